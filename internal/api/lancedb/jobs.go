@@ -62,10 +62,13 @@ func (c *call) createIndex(body []byte) (any, error) {
 		s.Mutation = job.MutationCreate
 	}
 	made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, s)
-	if p, ok := errors.AsType[*api.Problem](err); ok && keep && p.Code == job.CodeIndexExists {
-		return struct{}{}, nil
-	} else if ok && keep && p.Code == job.CodeFenceHeld && p.Holder != 0 { // somebody else is creating it; wait with them
-		return created(p.Holder), nil
+	if p, ok := errors.AsType[*api.Problem](err); ok && keep {
+		switch {
+		case p.Code == job.CodeIndexExists:
+			return struct{}{}, nil
+		case p.Code == job.CodeFenceHeld && c.builds(p.Holder): // somebody else is creating it; wait with them
+			return created(p.Holder), nil
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -74,6 +77,12 @@ func (c *call) createIndex(body []byte) (any, error) {
 		return struct{}{}, nil
 	}
 	return created(made.Job.ID), nil
+}
+
+// builds reports whether a job builds an index. If it holds the name of another build, it builds the same index.
+func (c *call) builds(id job.ID) bool {
+	j, err := ask[api.Job](c, http.MethodGet, fmt.Sprintf("/jobs/%d", id), nil, nil)
+	return err == nil && j.Spec.Mutation.Builds()
 }
 
 // choose takes over what a request says of the index.
@@ -375,5 +384,6 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
+	_ = control.SetWriteDeadline(time.Now().Add(stall)) // the time for it began with the request
 	refuse(w, r, &api.Problem{Status: http.StatusNotAcceptable, Detail: told})
 }

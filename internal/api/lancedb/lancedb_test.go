@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/lancedb"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -22,12 +24,21 @@ type caller struct {
 	t       *testing.T
 	master  *apitest.Master
 	address string
+	key     string
 	request int
 }
 
-func serve(t *testing.T) *caller {
+// serve serves a master that asks nobody for a token.
+func serve(t *testing.T) *caller { return serveTo(t, job.RoleAdmin) }
+
+// serveTo serves a master on which whoever has no token has a role; zero: none.
+func serveTo(t *testing.T, anonymous job.Role) *caller {
 	t.Helper()
 	m := apitest.New(t)
+	m.Config.Auth = auth.New(auth.Config{Anonymous: anonymous, Registry: func() (all []*job.Token) {
+		m.Config.State.Read(func(l *job.Live) { all = l.Tokens() })
+		return all
+	}})
 	root, err := filepath.Abs("../../../testdata/lance")
 	if err != nil {
 		t.Fatal(err)
@@ -37,9 +48,11 @@ func serve(t *testing.T) *caller {
 		{Key: "aws_secret_access_key", Ref: "env:SECRET"}, {Key: "endpoint", Value: "https://store"}, {Key: "region", Value: "eu"},
 	}}})
 	m.Must(t, job.AddBackend{Header: head, Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
-	server := httptest.NewServer(lancedb.New(api.New(m.Config), true))
+	server := httptest.NewUnstartedServer(lancedb.New(api.New(m.Config), anonymous != 0))
+	server.Config.WriteTimeout = time.Nanosecond // a call may take longer than the server gives it
+	server.Start()
 	t.Cleanup(server.Close)
-	return &caller{t: t, master: m, address: server.URL}
+	return &caller{t: t, master: m, address: server.URL, key: "what the client insists on"}
 }
 
 // call returns the status and the answer. A path with a slash at its end is of LanceDB's clients, one without of others.
@@ -59,10 +72,12 @@ func (c *caller) repeat(path, body string) (int, string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	r.Header.Set("X-Api-Key", "what the client insists on")
 	r.Header.Set("X-Request-Id", fmt.Sprint("request-", c.request))
 	if strings.HasSuffix(path, "/") || strings.HasPrefix(path, "/v1/jobs") {
+		r.Header.Set("X-Api-Key", c.key)
 		r.Header.Set("X-Lancedb-Database", "lake")
+	} else {
+		r.Header.Set("Authorization", "Bearer "+c.key)
 	}
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil {
@@ -138,7 +153,13 @@ func TestIndexes(t *testing.T) {
 	c.want("/v1/table/indexed/index/id_btree/stats/", `{}`, 200, `"num_unindexed_rows":0`)
 	c.want("/v1/table/indexed/create_index/", `{"column":"id","name":"id_btree"}`, 200, `"job_id":"3"`)
 	c.want("/v1/table/indexed/index/id_btree/stats/", `{}`, 200, `"num_unindexed_rows":256`)
+
+	// Whoever wants an index that somebody else is creating waits with them. There is nothing to wait for in other jobs.
 	c.want("/v1/table/typed/create_index/?exist_ok=true", `{"column":"vec","replace":false}`, 200, `"job_id":"1"`)
+	if _, err := c.master.Config.Submit(t.Context(), job.Submission{Actor: "ops", Table: "lake/behind", Mutation: job.MutationCompact}); err != nil {
+		t.Fatal(err)
+	}
+	c.want("/v1/table/behind/create_index/?exist_ok=true", `{"column":"id","replace":false}`, 400, "the whole table is held by job 4")
 }
 
 func TestJobs(t *testing.T) {
@@ -180,6 +201,35 @@ func TestJobs(t *testing.T) {
 	if strings.Join(found, " ") != "4 1" {
 		t.Errorf("jobs in progress: %v", found)
 	}
+}
+
+// Where tokens are needed, the client's key is one, and has its role.
+func TestKeys(t *testing.T) {
+	c := serveTo(t, 0)
+	for _, key := range []string{"", "any", auth.NewToken()} {
+		c.key = key
+		c.want("/v1/table/", "", 401, `"code":16`)
+		c.want("/v1/table/typed/create_index", `{"column":"id"}`, 401, `"code":16`)
+	}
+	c.login(job.RoleRead)
+	c.want("/v1/table/", "", 200, `"typed"`)
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role submit", `"code":15`)
+	c.want("/v1/table/indexed/index/id_btree/drop/", `{}`, 403, "needs the role submit")
+	c.login(job.RoleSubmit)
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
+	c.want("/v1/table/typed/create_index", `{"column":"title"}`, 200, `"job_id":"2"`)
+	c.want("/v1/table/indexed/index/none/drop/", `{}`, 404, "has no such index")
+}
+
+// login has the client use a token with a role.
+func (c *caller) login(role job.Role) {
+	c.t.Helper()
+	c.key = auth.NewToken()
+	hash, err := auth.HashToken(c.key)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.master.Must(c.t, job.PutToken{Header: job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: "ops"}, Token: role.String(), Role: role, Hash: hash})
 }
 
 // A page of another site cannot have a browser change anything.
