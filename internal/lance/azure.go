@@ -27,8 +27,10 @@ const (
 // azureEnvironment are options that Lance takes from variables like AZURE_STORAGE_ACCOUNT_NAME.
 var azureEnvironment = []string{"account_name", "account_key", "sas_token", "sas_key", "endpoint", "use_emulator"}
 
-// odd is the error for an answer that is not Azure's.
-var odd = &Error{Code: Unreadable, Reason: "the store does not answer as Azure does; check azure_storage_endpoint"}
+// odd returns the error for an answer that is not Azure's.
+func odd() error {
+	return &Error{Code: Unreadable, Reason: "the store does not answer as Azure does; check azure_storage_endpoint"}
+}
 
 // azureStore is a container in Azure's blob storage.
 type azureStore struct {
@@ -146,7 +148,7 @@ func (a *azureStore) list(ctx context.Context, q query) (l listing, err error) {
 			return l, a.failure(ctx, err)
 		}
 		if page.Segment == nil {
-			return l, odd
+			return l, odd()
 		}
 		blobs, next = page.Segment.BlobItems, page.NextMarker
 	} else {
@@ -155,7 +157,7 @@ func (a *azureStore) list(ctx context.Context, q query) (l listing, err error) {
 			return l, a.failure(ctx, err)
 		}
 		if page.Segment == nil {
-			return l, odd
+			return l, odd()
 		}
 		blobs, next = page.Segment.BlobItems, page.NextMarker
 		for _, f := range page.Segment.BlobPrefixes {
@@ -164,7 +166,7 @@ func (a *azureStore) list(ctx context.Context, q query) (l listing, err error) {
 	}
 	for _, b := range blobs {
 		if b.Name == nil || b.Properties == nil || b.Properties.ContentLength == nil {
-			return l, odd
+			return l, odd()
 		}
 		l.objects = append(l.objects, object{*b.Name, *b.Properties.ContentLength})
 	}
@@ -199,7 +201,7 @@ func (a *azureStore) written(ctx context.Context, key string) (time.Time, error)
 		return time.Time{}, a.failure(ctx, err)
 	}
 	if found.LastModified == nil {
-		return time.Time{}, odd
+		return time.Time{}, odd()
 	}
 	return *found.LastModified, nil
 }

@@ -28,9 +28,11 @@ func TestAzureOddAnswers(t *testing.T) {
 			options := map[string]string{
 				"azure_storage_account_name": "someone", "azure_storage_account_key": "aHVudGVyMg==", "azure_storage_endpoint": server.URL, "allow_http": "true",
 			}
-			_, err := r.Open(ctx, "az://lake/t", options)
-			if CodeOf(err) == "" || strings.Contains(err.Error(), "hunter2") {
-				t.Errorf("opening it: %v", err)
+			for _, table := range []string{"az://lake/s", "az://lake/t"} {
+				_, err := r.Open(ctx, table, options)
+				if CodeOf(err) == "" || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), table) {
+					t.Errorf("opening %s: %v", table, err)
+				}
 			}
 			_ = r.Find(ctx, "az://lake", options, true, func(f Found) {
 				if f.Err == nil {
