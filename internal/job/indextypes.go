@@ -240,6 +240,12 @@ func (t IndexType) Valid() bool {
 	return ok && parsed == t
 }
 
+// Announced reports whether only those backends build the type that say so.
+func (t IndexType) Announced() bool {
+	d, _ := findIndexType(string(t))
+	return d.Announced
+}
+
 // IndexTypeOfDetails returns the type that the name of a message in a manifest identifies, or nothing.
 func IndexTypeOfDetails(message string) IndexType {
 	for _, d := range indexTypes {

@@ -51,7 +51,7 @@ func (st *jobState) noteEnd(rec *job.Record, now time.Time) {
 	}
 }
 
-// sweepHopeless ends the jobs that need more memory than any worker has.
+// sweepHopeless ends the jobs that need more memory than any worker has that could do them.
 func (r *run) sweepHopeless(s *state) (next time.Time) {
 	for _, rec := range s.waiting {
 		if rec.Memory == 0 || rec.Settling != "" || !r.allTooSmall(rec, s.backends) || time.Now().Before(r.proposeAfter(rec.ID)) {
@@ -70,7 +70,9 @@ func (r *run) sweepHopeless(s *state) (next time.Time) {
 
 func (r *run) allTooSmall(rec *job.Record, backends []*job.Backend) bool {
 	for _, b := range backends {
-		if status, ok := r.d.cfg.Liveness.Status(b.ID); b.Worker && (!ok || !TooSmall(status.Worker, rec)) {
+		status, ok := r.d.cfg.Liveness.Status(b.ID)
+		other := rec.Spec.Engine != "" && status.Worker != nil && !status.Worker.Runs(rec.Spec.Engine)
+		if b.Worker && (!ok || !other && !TooSmall(status.Worker, rec)) {
 			return false
 		}
 	}

@@ -114,6 +114,8 @@ func unablePlain(rec *job.Record, settings job.Settings, hidden bool) string {
 	switch {
 	case rec.OnlySettles():
 		return "is no lancemaster worker, and the job needs one"
+	case rec.Spec.Mutation.Builds() && rec.Spec.IndexType.Announced():
+		return fmt.Sprintf("does not say that it builds %s", rec.Spec.IndexType)
 	case hidden:
 		return unseen
 	case rec.Snapshot.Nullable() && !settings.NullableColumnsAllowed:

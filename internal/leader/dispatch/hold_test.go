@@ -73,6 +73,7 @@ func TestUnable(t *testing.T) {
 	drop := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: job.IndexBitmap, Mutation: job.MutationDrop}}
 	compact := &job.Record{Target: drop.Target, Spec: job.Spec{Mutation: job.MutationCompact}}
 	spread := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: job.IndexBTree, Mutation: job.MutationCreate, Engine: job.EngineRay}}
+	words := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: job.IndexInverted, Mutation: job.MutationCreate}}
 	nullable := &job.Record{Spec: local.Spec, Snapshot: job.Snapshot{SchemaContract: `{"scv":1,"flds":[{"fid":0,"nn":"x","nt":"int64","nul":true}]}`}}
 	for i, c := range []struct {
 		worker *job.WorkerInfo
@@ -94,6 +95,7 @@ func TestUnable(t *testing.T) {
 		{nil, true, compact, false},
 		{all, true, spread, false},
 		{nil, true, spread, false},
+		{nil, true, words, false},
 		{&job.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Engine: "pylance 15.0.0, ray"}, true, spread, true},
 	} {
 		if why := Unable(c.worker, c.rec, job.Settings{}, c.alone); (why == "") != c.builds {

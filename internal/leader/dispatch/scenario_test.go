@@ -276,7 +276,7 @@ func (w *world) admit(a args) {
 		},
 		Spec: job.Spec{
 			Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "id", MaxNumPartitions: 4096, MaxNumSubVectors: 256,
-			ExecuteDeadline: job.Duration(w.duration(a.get("deadline", "1h"))),
+			ExecuteDeadline: job.Duration(w.duration(a.get("deadline", "1h"))), Engine: a.get("engine", ""),
 		},
 		Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: a.get("contract", "{}"), Source: job.SnapshotCaller},
 	})
@@ -334,9 +334,9 @@ func backendVerb(w *world, a args) string {
 		}})
 		w.mu.Lock()
 		w.backends[answer.Backend.ID] = &fakeBackend{process: 100}
-		if worker { // memory=GB
+		if worker { // memory=GB engine=ray
 			w.backends[answer.Backend.ID].status.Worker = &job.WorkerInfo{
-				IndexTypes: []job.IndexType{job.IndexBTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")),
+				IndexTypes: []job.IndexType{job.IndexBTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")), Engine: a.get("engine", ""),
 			}
 		}
 		w.beat(answer.Backend.ID, 100, "10.0.0.1:9050", time.Now())
