@@ -127,6 +127,8 @@ func TestPages(t *testing.T) {
 	b.send("/do/create", create, 200, "<h1>Job 1")
 	b.see("/jobs", 200, "<b>id_idx</b>", "pending")
 	b.send("/do/cancel", url.Values{"job": {"1"}}, 200, "cancelled", "no worker ever had the job")
+	b.send("/do/optimize", url.Values{"table": {"file://" + b.root + "/behind.lance"}}, 200, "<h1>Job 2", "pending")
+	b.send("/do/drop", url.Values{"table": {"file://" + b.root + "/indexed.lance"}, "index": {"id_btree"}}, 200, "<h1>Job 3", "id_btree", "pending")
 	b.send("/do/create", url.Values{"table": {locator}, "column": {"nope"}}, 400, "has no column", "What to do")
 	b.send("/do/anything", nil, 404)
 	b.send("/do/keep", url.Values{"tables": {"lake/typed"}, "indexes": {"id:btree, title:fts"}, "lag": {"5m"}, "back": {"/tables/lake/typed"}}, 200, `value="id:btree, title:inverted"`, `value="5m"`)
