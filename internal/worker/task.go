@@ -77,7 +77,7 @@ func (w *Worker) build(t *task) *report.TLanceIndexJobReport {
 		}
 		r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
 		if c.starved {
-			r.MemoryBytes = new(w.jobMemory())
+			r.MemoryBytes = new(w.limits.memory) // what the child had, whatever a cluster has
 		}
 		return r
 	case <-t.life.Done():
