@@ -360,7 +360,7 @@ func (a *cli) applyRules(ctx context.Context, change api.RulesBody, prune bool) 
 			return plan, err
 		}
 		for _, w := range plan.Work {
-			if w.Mutation != job.MutationDrop || w.Waits != "" {
+			if w.Mutation != job.MutationDrop || w.Stuck {
 				continue
 			}
 			s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: job.MutationDrop, IndexName: w.Index, IfExists: true}
@@ -381,7 +381,7 @@ func planText(out *page, p upkeep.Plan, follows, follow string) {
 	}
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
-		if w.Waits != "" {
+		if w.Stuck {
 			jobs--
 		}
 	}

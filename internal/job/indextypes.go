@@ -246,6 +246,12 @@ func (t IndexType) Announced() bool {
 	return d.Announced
 }
 
+// Takes reports whether the type has a parameter.
+func (t IndexType) Takes(param string) bool {
+	d, _ := findIndexType(string(t))
+	return slices.ContainsFunc(d.Params, func(p Param) bool { return p.Name == param })
+}
+
 // IndexTypeOfDetails returns the type that the name of a message in a manifest identifies, or nothing.
 func IndexTypeOfDetails(message string) IndexType {
 	for _, d := range indexTypes {

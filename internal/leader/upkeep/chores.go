@@ -33,6 +33,8 @@ const (
 	leftovers = 7 * 24 * time.Hour
 	// longestPause bounds the wait after failures.
 	longestPause = 24 * time.Hour
+	// hopeless is after how many failures in a row a person is asked to look.
+	hopeless = 3
 	// trainedAnew is the share of rows that came since a vector index was built; then it is built anew, or it would find
 	// fewer neighbours. manyRows take long, and new ones would wait meanwhile.
 	trainedAnew, manyRows = 0.5, 10_000_000
@@ -55,24 +57,39 @@ func (t *table) chores(s job.Settings, now time.Time) []Chore {
 		c := &list[i]
 		c.submission.Mutation, c.submission.IndexName, c.submission.Table = c.Mutation, c.Index, t.target.Locator
 		c.submission.Actor, c.submission.Catalog = job.ActorSystem, t.target.Catalog
-		if !t.rule.Allows(c.Mutation) {
-			c.Waits, c.Stuck = "the rule says never "+strings.ToLower(c.Mutation.String()), true
-			continue
-		}
-		at := later(c.At.Time(), now)
-		for _, key := range []string{keyOf(c.Mutation, c.Index), everything} {
-			if back := t.setbacks[key]; back.until.After(at) {
-				at, c.Waits = back.until, back.why
-			}
-		}
-		if opens := t.rule.Opens(at); opens.After(at) {
-			at, c.Waits = opens, "work may begin in the hours "+t.rule.Hours+" UTC"
-		}
-		if c.At = millis(at); !at.After(now) && !c.Stuck {
-			c.Waits = ""
+		switch {
+		case !t.rule.Allows(c.Mutation):
+			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
+		case c.Stuck:
+			c.At = millis(now)
+		default:
+			t.schedule(c, now)
 		}
 	}
 	return list
+}
+
+// schedule puts a chore off while it pauses after a failure, and until the hours of the rule.
+func (t *table) schedule(c *Chore, now time.Time) {
+	own := t.setbacks[keyOf(c.Mutation, c.Index)]
+	if own.times >= hopeless && c.Mutation != job.MutationCompact { // which loses as long as others write
+		c.Wrong, c.Waits = true, own.why
+	}
+	at, why := later(c.At.Time(), now), c.Waits
+	for _, back := range []setback{own, t.setbacks[everything]} {
+		if back.until.After(at) {
+			at, why = back.until, back.why
+		}
+	}
+	if opens := t.rule.Opens(at); opens.After(at) {
+		at, why = opens, "work may begin in the hours "+t.rule.Hours+" UTC"
+	}
+	if !at.After(now) {
+		why = ""
+	}
+	if c.At = millis(at); !c.Wrong {
+		c.Waits = why
+	}
 }
 
 // blocked says why nothing can be done for the table before a person has cured it.
@@ -92,10 +109,14 @@ func (t *table) interval(s job.Settings) time.Duration {
 
 func (t *table) last(m job.Mutation) time.Time { return t.care.Last(m).Time() }
 
+// worseThan reports whether the fragments beyond these are worth a compaction.
+func (t *table) worseThan(c counts) bool {
+	return t.report.SmallFragments-c.small >= health.SmallFragments || t.report.WornFragments > c.worn
+}
+
 func (t *table) compact(s job.Settings) []Chore {
 	small, worn := t.report.SmallFragments, t.report.WornFragments
-	if t.report.Deferred || t.report.Rows == job.RowsUnknown ||
-		small-t.settled.small < health.SmallFragments && worn <= t.settled.worn {
+	if t.report.Deferred || t.report.Rows == job.RowsUnknown || !t.worseThan(t.settled) {
 		return nil
 	}
 	c := Chore{Mutation: job.MutationCompact, Text: "compact " + fragments(small, "small")}
@@ -103,6 +124,9 @@ func (t *table) compact(s job.Settings) []Chore {
 		c.Text = "compact " + fragments(worn, "worn") + ", with many deleted rows"
 	}
 	at := t.last(job.MutationCompact).Add(t.interval(s))
+	if !t.worseThan(t.left) {
+		at, c.Waits = later(at, t.written.Add(s.UpkeepInterval)), "the last compaction left them, and the table is not quiet yet"
+	}
 	if t.care != nil && t.care.Lost > 0 {
 		// A table that is quiet since then is tried sooner.
 		lost, pause := t.care.LostAt.Time(), min(s.UpkeepInterval<<min(t.care.Lost-1, 16), leftovers)
@@ -127,21 +151,22 @@ func (t *table) build() (list []Chore) {
 		if m.instead != "" {
 			c.Mutation, c.Text = job.MutationReplace, fmt.Sprintf("build index %s anew, as the rule says %s", name, m.instead)
 		}
-		if m.instead == "" || !t.rebuilt[name] {
-			list = append(list, c)
+		if m.instead != "" && t.rebuilt[name] {
+			c.Stuck, c.Wrong, c.Waits = true, true, "it was built anew, and still differs; change the rule, or drop the index"
 		}
+		list = append(list, c)
 	}
 	// An index that the rule does not ask for has parameters that nobody here knows. So it is left alone.
-	for _, x := range t.rule.Indexes {
+	for _, x := range t.wanted {
 		c := Chore{
 			Mutation: job.MutationReplace, Index: x.IndexName(), rows: max(t.report.Rows, 0),
 			submission: job.Submission{Column: x.Column, IndexType: string(x.Type), Properties: x.Properties()},
 		}
 		i := indexOf(t.report, c.Index)
 		switch {
-		case t.hollow[c.Index] && !t.rebuilt[c.Index]:
+		case t.hollow[c.Index].times > 0 && !t.rebuilt[c.Index]:
 			c.Text = fmt.Sprintf("build index %s anew, as it covers nothing", c.Index)
-		case i >= 0 && t.report.Indexes[i].Metric != "" && t.report.Rows >= fewRows &&
+		case i >= 0 && x.Type != "" && t.report.Indexes[i].Metric != "" && t.report.Rows >= fewRows &&
 			float64(t.care.FoldedInto(c.Index)) >= trainedAnew*float64(t.report.Rows):
 			c.Text = fmt.Sprintf("build index %s anew, as half of its rows are new", c.Index)
 			if t.report.Rows > manyRows {
@@ -157,34 +182,53 @@ func (t *table) build() (list []Chore) {
 	return list
 }
 
-// fold has new rows taken into the indexes: at once if there are many, else in good time before they lag too long.
+// fold has new rows taken into the indexes.
 func (t *table) fold(s job.Settings, now time.Time) (list []Chore) {
+	last := t.last(job.MutationOptimize)
 	for _, x := range t.report.Indexes {
-		c := x.Coverage
-		if t.hollow[x.Name] || c == nil || c.UncoveredFragments == 0 && x.Segments <= health.Segments ||
-			t.report.Rows != job.RowsUnknown && t.report.Rows < fewRows && c.Fragments == 0 {
+		c, at := t.foldOf(x, now)
+		if c.Text == "" {
 			continue
 		}
-		at := t.behind[x.Name].Add(t.rule.MaxLag() / 2)
-		if t.tooMany(c) || x.Segments > health.Segments {
-			at = now
+		if pause := last.Add(t.interval(s)); pause.After(at) {
+			at, c.Waits = pause, fmt.Sprintf("the last optimize was %s ago", job.FormatDuration(now.Sub(last).Truncate(time.Second)))
 		}
-		waits := ""
-		if pause := t.last(job.MutationOptimize).Add(t.interval(s)); pause.After(at) {
-			at, waits = pause, fmt.Sprintf("the last optimize was %s ago", job.FormatDuration(now.Sub(t.last(job.MutationOptimize)).Truncate(time.Second)))
+		if back, hollow := t.hollow[x.Name]; hollow {
+			at, c.Waits, c.Wrong = later(at, back.until), back.why, back.times >= hopeless
 		}
-		text := fmt.Sprintf("fold %d rows into %s", c.UncoveredRows, x.Name)
-		if c.UncoveredRows <= 0 {
-			text = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name)
-		}
-		list = append(list, Chore{
-			Mutation: job.MutationOptimize, Index: x.Name, Text: text, rows: max(c.UncoveredRows, 0),
-			At: millis(at), Waits: waits,
-		})
+		c.At = millis(at)
+		list = append(list, c)
 	}
 	// So that one index that cannot be folded does not take each turn from another.
 	slices.SortStableFunc(list, func(a, b Chore) int { return t.behind[a.Index].Compare(t.behind[b.Index]) })
 	return list
+}
+
+// foldOf says what an index needs, and when: at once if it misses many rows, else before they lag too long. A chore without a
+// text is none.
+func (t *table) foldOf(x health.IndexHealth, now time.Time) (c Chore, at time.Time) {
+	c = Chore{Mutation: job.MutationOptimize, Index: x.Name}
+	switch {
+	case x.Coverage == nil && t.version != t.folded[x.Name]: // the table does not say what is missing
+		c.Text, at = "fold new rows into "+x.Name, t.last(job.MutationOptimize).Add(t.rule.MaxLag()/2)
+	case t.lags(x):
+		c.Text, at = "fold new rows into "+x.Name, t.behind[x.Name].Add(t.rule.MaxLag()/2)
+		if rows := x.Coverage.UncoveredRows; rows > 0 {
+			c.Text, c.rows = fmt.Sprintf("fold %d rows into %s", rows, x.Name), rows
+		}
+		if t.tooMany(x.Coverage) || x.Segments > health.Segments {
+			at = now
+		}
+	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
+		c.Text = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name)
+	}
+	return c, later(at, now)
+}
+
+// lags reports whether an index misses rows. One that is empty may stay so while the table has few rows.
+func (t *table) lags(x health.IndexHealth) bool {
+	few := t.report.Rows != job.RowsUnknown && t.report.Rows < fewRows
+	return x.Coverage != nil && x.Coverage.UncoveredFragments > 0 && (!few || x.Coverage.Fragments > 0)
 }
 
 // tooMany reports whether an index misses more rows than the rule allows.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -42,15 +43,18 @@ type table struct {
 	written  time.Time
 	report   health.Report
 	problems []health.Problem // the worst first
+	wanted   []job.RuleIndex  // see complete
 	missing  []missing
 	extra    []string             // indexes that the rule does not ask for
 	behind   map[string]time.Time // indexes that miss rows, and since when
 	care     *job.Care
 
-	ended    []*job.Record   // jobs on the table since a look last began
-	settled  counts          // what the last compaction left as it was
-	hollow   map[string]bool // indexes that cover nothing, although new rows were folded in
-	rebuilt  map[string]bool // those that were built anew once
+	ended    []*job.Record      // jobs on the table since a look last began
+	left     counts             // what the last compaction left as it was
+	settled  counts             // what a compaction could do nothing about
+	hollow   map[string]setback // indexes that cover nothing, although new rows were folded in
+	rebuilt  map[string]bool    // indexes that were built anew, which did not help
+	folded   map[string]int64   // indexes of unknown coverage, and the version that was last folded in
 	setbacks map[string]setback
 	others   map[string]time.Time // what somebody else did, and when it was seen
 
@@ -105,14 +109,14 @@ func (t *table) observe(d *reading, s job.Settings, now time.Time, ended []*job.
 		t.written = now
 	}
 	t.version, t.scheme, t.care, t.first, t.clean, t.read = d.Version, d.NamingScheme, d.care, d.first, d.clean, now
-	t.missing, t.extra = compare(t.rule, d.Dataset, s)
+	t.compare(d.Dataset, s)
 	if !first && !busy && len(ended) == 0 {
 		t.noticeOthers(before, now)
 	}
 	compacted := slices.ContainsFunc(ended, func(r *job.Record) bool { return r.Spec.Mutation == job.MutationCompact })
 	behind := map[string]time.Time{}
 	for _, x := range t.report.Indexes {
-		if x.Coverage == nil || x.Coverage.UncoveredFragments == 0 {
+		if !t.lags(x) {
 			continue
 		}
 		// Rows can be missing since the last look that found none, or since the index was last brought up to date.
@@ -130,38 +134,62 @@ func (t *table) observe(d *reading, s job.Settings, now time.Time, ended []*job.
 	}
 	t.behind = behind
 	for _, r := range ended {
-		t.learn(r)
+		t.learn(r, s, now)
 	}
+	t.forget()
 }
 
 // quarter is the part of a rule's lag that a new leader takes for over.
 const quarter = 4
 
 // learn draws conclusions from a job that has ended, now that its effect can be seen.
-func (t *table) learn(r *job.Record) {
-	if !r.WentWell() {
-		return
-	}
-	switch r.Spec.Mutation {
-	case job.MutationCompact:
-		t.settled = counts{t.report.SmallFragments, t.report.WornFragments}
-	case job.MutationReplace:
-		if t.rebuilt == nil {
-			t.rebuilt = map[string]bool{}
+func (t *table) learn(r *job.Record, s job.Settings, now time.Time) {
+	switch m := r.Spec.Mutation; {
+	case !r.WentWell():
+	case m == job.MutationCompact:
+		t.left = counts{t.report.SmallFragments, t.report.WornFragments}
+		if r.State != job.StateCommitted {
+			t.settled = t.left
 		}
-		t.rebuilt[r.Target.IndexName] = true
-	case job.MutationOptimize:
-		if t.hollow == nil {
-			t.hollow = map[string]bool{}
-		}
+	case m == job.MutationReplace && r.Creator == job.ActorSystem:
+		put(&t.rebuilt, r.Target.IndexName, true)
+	case m == job.MutationOptimize:
+		const why = "it covered nothing after the last optimize; see whether its column has values"
 		for _, x := range t.report.Indexes {
-			if r.Target.IndexName == "" || r.Target.IndexName == x.Name {
-				t.hollow[x.Name] = x.Coverage != nil && x.Coverage.Fragments == 0 && t.report.Rows >= fewRows
+			switch {
+			case r.Target.IndexName != "" && r.Target.IndexName != x.Name:
+			case x.Coverage == nil:
+				put(&t.folded, x.Name, r.Snapshot.DatasetVersion)
+			case t.coversNothing(x.Name):
+				put(&t.hollow, x.Name, t.hollow[x.Name].again(why, now, s.UpkeepInterval))
 			}
 		}
-	default:
 	}
-	t.settled.small, t.settled.worn = min(t.settled.small, t.report.SmallFragments), min(t.settled.worn, t.report.WornFragments)
+}
+
+// forget drops the conclusions that the table has overtaken.
+func (t *table) forget() {
+	for _, c := range []*counts{&t.left, &t.settled} {
+		c.small, c.worn = min(c.small, t.report.SmallFragments), min(c.worn, t.report.WornFragments)
+	}
+	maps.DeleteFunc(t.hollow, func(name string, _ setback) bool { return !t.coversNothing(name) })
+	maps.DeleteFunc(t.rebuilt, func(name string, _ bool) bool {
+		differs := slices.ContainsFunc(t.missing, func(m missing) bool { return m.instead != "" && m.index.IndexName() == name })
+		return !differs && !t.coversNothing(name)
+	})
+}
+
+func (t *table) coversNothing(name string) bool {
+	i := indexOf(t.report, name)
+	return i >= 0 && t.lags(t.report.Indexes[i]) && t.report.Indexes[i].Coverage.Fragments == 0
+}
+
+// put makes a map only when it is needed: most tables need none.
+func put[V any](m *map[string]V, key string, value V) {
+	if *m == nil {
+		*m = map[string]V{}
+	}
+	(*m)[key] = value
 }
 
 func indexOf(r health.Report, name string) int {
@@ -173,25 +201,47 @@ func indexOf(r health.Report, name string) int {
 	return -1
 }
 
-// compare returns the indexes of a rule that a table does not have, and those that only the table has.
-func compare(rule *job.Rule, d *lance.Dataset, s job.Settings) (list []missing, extra []string) {
+// compare finds the indexes of the rule that the table does not have, and those that only the table has.
+func (t *table) compare(d *lance.Dataset, s job.Settings) {
+	t.wanted, t.missing, t.extra = nil, nil, nil
 	asked := map[string]bool{}
-	for _, x := range rule.Indexes {
+	for _, x := range t.rule.Indexes {
 		m, found := seek(x, d, asked)
+		t.wanted = append(t.wanted, m.index)
 		if found {
 			continue
 		}
 		if m.waits == "" {
-			m.waits, m.wrong = obstacle(x, d, s, rule.Pattern())
+			m.waits, m.wrong = obstacle(m.index, d, s, t.rule.Pattern())
 		}
-		list = append(list, m)
+		t.missing = append(t.missing, m)
 	}
 	for _, has := range d.Indexes {
-		if !asked[has.Name] && !strings.HasPrefix(has.Name, job.ReservedPrefix) && !slices.Contains(extra, has.Name) {
-			extra = append(extra, has.Name)
+		if !asked[has.Name] && !strings.HasPrefix(has.Name, job.ReservedPrefix) && !slices.Contains(t.extra, has.Name) {
+			t.extra = append(t.extra, has.Name)
 		}
 	}
-	return list, extra
+}
+
+// complete takes what a rule does not say from the index that is there. So a new build keeps its type and its metric.
+func complete(x job.RuleIndex, has lance.Index) job.RuleIndex {
+	x.Type, x.Set = cmp.Or(x.Type, has.Type), slices.Clone(x.Set)
+	keep := func(name string, value any) {
+		said := slices.ContainsFunc(x.Set, func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), name+"=") })
+		if !said && x.Type.Takes(name) {
+			x.Set = append(x.Set, fmt.Sprintf("%s=%v", name, value))
+		}
+	}
+	if has.Metric != "" {
+		keep("metric", has.Metric)
+	}
+	if has.NumSubVectors > 0 {
+		keep("num_sub_vectors", has.NumSubVectors)
+	}
+	if has.NumBits > 0 && x.Type == has.Type {
+		keep("num_bits", has.NumBits)
+	}
+	return x
 }
 
 // seek finds the index that a rule asks for. What the table has because of it is marked as asked for.
@@ -208,8 +258,8 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 		switch {
 		case named && !same && err == nil:
 			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
-		case named && !fits:
-			m.instead = differs
+		case named:
+			m.index, m.instead = complete(x, has), differs
 		}
 		if named || fits && x.Name == "" {
 			asked[has.Name] = true
@@ -269,12 +319,7 @@ func (t *table) noticeOthers(before health.Report, now time.Time) {
 	}
 }
 
-func (t *table) note(what string, now time.Time) {
-	if t.others == nil {
-		t.others = map[string]time.Time{}
-	}
-	t.others[what] = now
-}
+func (t *table) note(what string, now time.Time) { put(&t.others, what, now) }
 
 // end takes in a job that has ended on the table.
 func (t *table) end(r *job.Record, s job.Settings, now time.Time) {
@@ -285,24 +330,21 @@ func (t *table) end(r *job.Record, s job.Settings, now time.Time) {
 		delete(t.setbacks, key)
 	case r.Creator != job.ActorSystem || r.Result == nil:
 	case r.Cancelled != nil && r.Cancelled.Actor == job.ActorSystem:
-		t.setBack(everything, "it makes way for somebody's job", now, courtesy)
+		put(&t.setbacks, everything, setback{why: "it makes way for somebody's job", until: now.Add(courtesy)})
 	default:
-		if r.Result.Work.Amount > 0 { // it has done a part, and the next one may, too
+		if r.Result.Work.Amount > 0 && r.Spec.Mutation != job.MutationCleanup { // it has done a part, and the next one may, too
 			delete(t.setbacks, key)
 		}
 		t.setBack(key, fmt.Sprintf("job %d failed: %s", r.ID, r.Result.Message), now, s.UpkeepInterval)
 	}
 }
 
-// setBack has chores wait: twice as long after each failure.
+// setBack has a chore wait after a failure.
 func (t *table) setBack(key, why string, now time.Time, pause time.Duration) {
-	if t.setbacks == nil {
-		t.setbacks = map[string]setback{}
-	}
-	b := setback{times: t.setbacks[key].times + 1, why: why}
-	if key != everything {
-		pause = min(pause<<min(b.times-1, 10), longestPause)
-	}
-	b.until = now.Add(pause)
-	t.setbacks[key] = b
+	put(&t.setbacks, key, t.setbacks[key].again(why, now, pause))
+}
+
+// again counts one more failure. The pause is twice as long each time.
+func (b setback) again(why string, now time.Time, pause time.Duration) setback {
+	return setback{times: b.times + 1, why: why, until: now.Add(min(pause<<min(b.times, 10), longestPause))}
 }

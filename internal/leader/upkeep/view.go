@@ -240,7 +240,7 @@ func expense(m job.Mutation) int {
 	return slices.Index([]job.Mutation{job.MutationCleanup, job.MutationOptimize, job.MutationCompact, job.MutationCreate, job.MutationReplace, job.MutationDrop}, m)
 }
 
-// foresee reads the tables and adds what would be done at once.
+// foresee reads the tables and adds what would be done as soon as work may begin.
 func (s *Service) foresee(ctx context.Context, p places, found []string, prune bool, out *Plan) {
 	var mu sync.Mutex
 	var reading sync.WaitGroup
@@ -269,7 +269,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 				work = append(work, s.unnamed(t)...)
 			}
 			for _, c := range work {
-				if !c.At.Time().After(now) {
+				if !c.At.Time().After(rule.Opens(now)) {
 					out.Work = append(out.Work, PlannedJob{name, target.Locator, c})
 				}
 			}
@@ -291,7 +291,7 @@ func (s *Service) unnamed(t *table) (list []Chore) {
 			target := t.target
 			target.IndexName, target.IndexKey = name, job.FenceName(c.Mutation, name)
 			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(refusal.Holder).Creator != job.ActorSystem {
-				c.Waits = refusal.Message // a drop on its way, mostly
+				c.Stuck, c.Waits = true, refusal.Message // a drop on its way, mostly
 			}
 			list = append(list, c)
 		}

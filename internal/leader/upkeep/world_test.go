@@ -390,3 +390,20 @@ func (w *world) jobs() map[string]int {
 	w.done = nil
 	return counts
 }
+
+// worst is the first table of the list.
+func (w *world) worst() TableHealth { return w.service.List("", 0, 1).Tables[0] }
+
+// edit changes the table t, as another program would.
+func (w *world) edit(change func(*lance.Dataset)) {
+	w.locked(func() {
+		d := w.tables["s3://lake/t.lance"]
+		change(d)
+		w.commit(d)
+	})
+}
+
+// index adds an index to the table t, as another program would.
+func (w *world) index(x lance.Index) {
+	w.edit(func(d *lance.Dataset) { d.Indexes = append(d.Indexes, x) })
+}

@@ -133,6 +133,11 @@ def test_compact_refuses_a_table_with_a_deferred_remap(uri):
     lance.dataset(uri).optimize.compact_files(defer_index_remap=True)
     ended = keep(uri, "COMPACT")
     assert (ended["code"], "__lance_frag_reuse" in ended["message"]) == (engine.REJECTED, True)
+    append(uri)  # new rows are still folded in, and then there is nothing to do
+    assert keep(uri, "OPTIMIZE")["code"] == engine.OK
+    ds = lance.dataset(uri)
+    assert ds.count_rows("id = 5") == ds.count_rows("id = 10005") == 1
+    assert (keep(uri, "OPTIMIZE")["code"], lance.dataset(uri).version) == (engine.NOT_FOUND, ds.version)
 
 
 def test_cleanup_keeps_what_jobs_need(uri):
