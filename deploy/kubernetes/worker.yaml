@@ -88,12 +88,15 @@ spec:
         - name: secrets
           secret: {secretName: lanceworker, defaultMode: 0400}
 ---
-# As many workers as there are open jobs, at least 1 and at most 10. It needs prometheus-adapter with this rule:
+# One worker for each open job, and for each table that waits for upkeep: at least 1 and at most 10.
+# It needs prometheus-adapter with this rule:
 #
 #   externalRules:
 #     - seriesQuery: 'lancemaster_jobs_unresolved'
 #       name: {as: lancemaster_open_jobs}
-#       metricsQuery: 'sum(max by (state) (lancemaster_jobs_unresolved{state=~"PENDING|RUNNING"}))'
+#       metricsQuery: >-
+#         sum(max by (state) (lancemaster_jobs_unresolved{state=~"PENDING|RUNNING"}))
+#         + (max(lancemaster_upkeep_waiting_tables) or vector(0))
 #
 # Without it, remove this object, and set replicas above.
 apiVersion: autoscaling/v2
