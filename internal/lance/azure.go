@@ -41,7 +41,7 @@ type azureStore struct {
 func (r *Reader) azure(_ context.Context, name string, given map[string]string) (objectStore, error) {
 	prefixes := []string{"azure_storage_", "azure_"}
 	options := readOptions(given, prefixes, nil)
-	if options["account_name"] == "" { // else what this machine has could go to somebody else's account
+	if options.first("account_name", "endpoint") == "" { // else what this machine has could go to somebody else's account
 		options = readOptions(given, prefixes, azureEnvironment)
 	}
 	account, key := options["account_name"], options.first("account_key", "access_key", "master_key")

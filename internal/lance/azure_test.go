@@ -45,3 +45,12 @@ func TestAzureOddAnswers(t *testing.T) {
 		})
 	}
 }
+
+// A token in this machine's environment does not go to an endpoint that a catalog names.
+func TestAzureKeepsTheMachinesToken(t *testing.T) {
+	t.Setenv("AZURE_STORAGE_SAS_TOKEN", "sig=hunter2")
+	store, err := new(Reader).azure(t.Context(), "lake", map[string]string{"azure_storage_endpoint": "https://elsewhere.example"})
+	if s, ok := store.(*azureStore); err != nil || !ok || strings.Contains(s.client.URL(), "hunter2") {
+		t.Errorf("the token is in the address, or there is none: %v", err)
+	}
+}
