@@ -55,6 +55,10 @@ func (t *teller) send(ctx context.Context, kind, id, subject string, at time.Tim
 		_, err = t.cfg.Post(ctx, message)
 	}
 	t.metrics.posted(err)
+	if err == nil {
+		t.rest = 0
+		t.setFault(nil)
+	}
 	return err == nil, err
 }
 

@@ -29,18 +29,20 @@ type teller struct {
 	accepted map[job.ID]bool      // jobs of the next index that are told
 	told     map[string]time.Time // when a table was said to be behind, by its locator
 	looked   time.Time
+	rest     time.Duration   // the pause after the last failure; 0 after a message was accepted
+	fresh    []upkeep.Behind // tables that are being told; a retry has the same ones, and so the same id
+	freshAt  time.Time
 }
 
 func (t *teller) run(ctx context.Context, done chan struct{}) {
 	defer close(done)
-	rest := firstRest
 	var before wanted
 	for ctx.Err() == nil {
 		changed := t.cfg.State.AppliedChanged() // before the look, or a change in between goes unseen
 		settings := t.settings()
 		if settings != before { // somebody else may listen now, or to more
 			clear(t.told)
-			before = settings
+			before, t.rest, t.fresh = settings, 0, nil
 		}
 		err := t.tell(ctx)
 		if ctx.Err() != nil {
@@ -48,16 +50,15 @@ func (t *teller) run(ctx context.Context, done chan struct{}) {
 		}
 		t.setFault(err)
 		if err == nil {
-			rest = firstRest
 			wait(ctx, look-time.Since(t.looked), changed)
 			continue
 		}
-		t.cfg.Logger.Warn("the webhook was not told; it is tried again", "in", rest.String(), "error", err)
-		for end := time.Now().Add(rest); ctx.Err() == nil && time.Now().Before(end) && t.settings() == settings; {
-			changed := t.cfg.State.AppliedChanged()
+		t.rest = min(max(2*t.rest, firstRest), longestRest)
+		t.cfg.Logger.Warn("the webhook was not told; it is tried again", "in", t.rest.String(), "error", err)
+		for end := time.Now().Add(t.rest); ctx.Err() == nil && time.Now().Before(end) && t.settings() == settings; {
 			wait(ctx, time.Until(end), changed)
+			changed = t.cfg.State.AppliedChanged()
 		}
-		rest = min(2*rest, longestRest)
 	}
 }
 
@@ -172,13 +173,15 @@ func (t *teller) tellBehind(ctx context.Context) error {
 	if time.Since(t.looked) < look {
 		return nil
 	}
-	now := t.cfg.Now()
-	var fresh []upkeep.Behind
-	for _, b := range t.cfg.Behind() {
-		if now.Sub(t.told[b.Locator]) >= again {
-			fresh = append(fresh, b)
+	if t.fresh == nil {
+		t.freshAt = t.cfg.Now()
+		for _, b := range t.cfg.Behind() {
+			if t.freshAt.Sub(t.told[b.Locator]) >= again {
+				t.fresh = append(t.fresh, b)
+			}
 		}
 	}
+	fresh, now := t.fresh, t.freshAt
 	if len(fresh) > 0 {
 		text := fmt.Sprintf("The indexes of %s lag longer than the rule allows, by up to %s. See: lancemaster table list",
 			names(fresh), time.Duration(fresh[0].Overdue).Truncate(time.Second))
@@ -195,7 +198,7 @@ func (t *teller) tellBehind(ctx context.Context) error {
 			delete(t.told, locator)
 		}
 	}
-	t.looked = time.Now()
+	t.looked, t.fresh = time.Now(), nil
 	return nil
 }
 

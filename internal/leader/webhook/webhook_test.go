@@ -321,6 +321,45 @@ func TestFaults(t *testing.T) {
 	})
 }
 
+// A receiver that takes a few messages at a time gets the next ones soon.
+func TestAReceiverWithALimit(t *testing.T) {
+	play(t, func(w *world) {
+		w.set("webhook.url", "https://host/x")
+		for range 50 {
+			w.end("ann")
+		}
+		posts := 0
+		w.take = func() (bool, error) {
+			if posts++; posts%3 == 0 {
+				return false, errors.New("429")
+			}
+			return true, nil
+		}
+		defer w.lead().Stop()
+		await.Pass(time.Minute)
+		if got := len(w.ids()); got != 50 {
+			t.Errorf("%d of 50 messages arrived in a minute", got)
+		}
+	})
+}
+
+// A message whose answer was lost comes again with its id, though more tables are behind by then.
+func TestARetryHasTheSameID(t *testing.T) {
+	play(t, func(w *world) {
+		w.set("webhook.url", "https://host/x")
+		w.behind = []upkeep.Behind{{Locator: "s3://b/a"}}
+		w.take = func() (bool, error) {
+			w.behind, w.take = append(w.behind, upkeep.Behind{Locator: "s3://b/b"}), works
+			return true, errors.New("the answer is lost")
+		}
+		defer w.lead().Stop()
+		await.Pass(10 * time.Minute)
+		if got := w.ids(); len(got) != 3 || got[0] != got[1] || got[1] == got[2] {
+			t.Errorf("got %v", got)
+		}
+	})
+}
+
 func TestMessage(t *testing.T) {
 	play(t, func(w *world) {
 		s := w.lead()
