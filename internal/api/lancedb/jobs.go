@@ -61,7 +61,7 @@ func (c *call) createIndex(body []byte) (any, error) {
 	if keep {
 		s.Mutation = job.MutationCreate
 	}
-	made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, s)
+	made, err := c.submit(s)
 	if p, ok := errors.AsType[*api.Problem](err); ok && keep {
 		switch {
 		case p.Code == job.CodeIndexExists:
@@ -81,8 +81,35 @@ func (c *call) createIndex(body []byte) (any, error) {
 
 // builds reports whether a job builds an index. If it holds the name of another build, it builds the same index.
 func (c *call) builds(id job.ID) bool {
-	j, err := ask[api.Job](c, http.MethodGet, fmt.Sprintf("/jobs/%d", id), nil, nil)
-	return err == nil && j.Spec.Mutation.Builds()
+	j, err := c.look(id)
+	return err == nil && j.Spec.Mutation.Builds() && (j.State == job.StateCommitted || !j.State.Terminal() && j.Cancelled == nil)
+}
+
+// refreshTime bounds the wait for a job that has ended to free its index name.
+const refreshTime = time.Minute
+
+// submit submits a job. One that has ended holds its name until the catalog is refreshed. Clients know nothing of that,
+// so this waits for it.
+func (c *call) submit(s job.Submission) (api.Submitted, error) {
+	for end := time.Now().Add(refreshTime); ; {
+		made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, s)
+		p, refused := errors.AsType[*api.Problem](err)
+		if !refused || p.Code != job.CodeFenceHeld || time.Now().After(end) {
+			return made, err
+		}
+		if j, failed := c.look(p.Holder); failed != nil || !j.State.Terminal() || j.State == job.StateUnknown {
+			return made, err
+		}
+		select {
+		case <-c.ctx.Done():
+			return made, err
+		case <-time.After(5 * pause):
+		}
+	}
+}
+
+func (c *call) look(id job.ID) (api.Job, error) {
+	return ask[api.Job](c, http.MethodGet, fmt.Sprintf("/jobs/%d", id), nil, nil)
 }
 
 // choose takes over what a request says of the index.
@@ -141,7 +168,7 @@ func (c *call) dropIndex(_ []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, job.Submission{
+	made, err := c.submit(job.Submission{
 		Table: table, Mutation: job.MutationDrop, IndexName: c.r.PathValue("name"), RequestID: c.requestID(),
 	})
 	if err != nil {
@@ -212,7 +239,7 @@ func (c *call) jobByID(text string) (api.Job, error) {
 	if err != nil || id <= 0 {
 		return api.Job{}, &api.Problem{Code: job.CodeNotFound, Detail: fmt.Sprintf("there is no job %.64q", text)}
 	}
-	return ask[api.Job](c, http.MethodGet, fmt.Sprintf("/jobs/%d", id), nil, nil)
+	return c.look(job.ID(id))
 }
 
 func message(j api.Job) string {
@@ -323,7 +350,7 @@ func (c *call) cancelJob(body []byte) (any, error) {
 		_, err = ask[api.Job](c, http.MethodPost, fmt.Sprintf("/jobs/%d/cancel", j.ID), nil, api.Verb{Note: "by a LanceDB client"})
 	}
 	if err != nil && j.ID != 0 { // it may have ended meanwhile, or have been cancelled by a call whose answer was lost
-		if now, failed := c.jobByID(idOf(j)); failed == nil && now.State.Terminal() {
+		if now, failed := c.look(j.ID); failed == nil && now.State.Terminal() {
 			err = nil
 		}
 	}
@@ -345,9 +372,8 @@ func (c *call) describeTransaction(_ []byte) (any, error) {
 
 const (
 	// maxData bounds how much of an insert is read before it is refused. A client that is answered earlier sees a broken
-	// connection, and no text. stall is how long it may send nothing.
+	// connection, and no text.
 	maxData = 1 << 30
-	stall   = 20 * time.Second
 	// lookTime bounds the look for where the table is.
 	lookTime = 5 * time.Second
 )
@@ -357,6 +383,7 @@ var ofData = []string{"query", "insert", "update", "delete", "merge_insert", "co
 
 // elsewhere answers calls for data, and all that we do not have.
 func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
+	control := http.NewResponseController(w)
 	told := "lancemaster does not have this call: it manages indexes"
 	if rest, ok := strings.CutPrefix(strings.TrimSuffix(r.URL.Path, "/"), "/v1/table/"); ok {
 		id, what, _ := strings.Cut(rest, "/")
@@ -369,6 +396,7 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if slices.Contains(ofData, what) {
+			_ = control.SetReadDeadline(time.Now().Add(patience)) // each of our servers' connections can
 			told = "not served here: this connection is for indexes; read and write the storage directly"
 			if err == nil {
 				place, name := path.Split(strings.TrimSuffix(location(t), lance.Suffix))
@@ -376,14 +404,7 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	control := http.NewResponseController(w)
-	for read := int64(0); read < maxData; {
-		_ = control.SetReadDeadline(time.Now().Add(stall)) // each of our servers' connections can
-		n, err := io.CopyN(io.Discard, r.Body, 1<<20)
-		if read += n; err != nil {
-			break
-		}
-	}
-	_ = control.SetWriteDeadline(time.Now().Add(stall)) // the time for it began with the request
+	_, _ = io.CopyN(io.Discard, r.Body, maxData)              // it is refused, however much of it arrives
+	_ = control.SetWriteDeadline(time.Now().Add(time.Minute)) // the time for it began with the request
 	refuse(w, r, &api.Problem{Status: http.StatusNotAcceptable, Detail: told})
 }

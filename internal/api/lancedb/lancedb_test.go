@@ -159,7 +159,29 @@ func TestIndexes(t *testing.T) {
 	if _, err := c.master.Config.Submit(t.Context(), job.Submission{Actor: "ops", Table: "lake/behind", Mutation: job.MutationCompact}); err != nil {
 		t.Fatal(err)
 	}
-	c.want("/v1/table/behind/create_index/?exist_ok=true", `{"column":"id","replace":false}`, 400, "the whole table is held by job 4")
+	c.want("/v1/table/behind/create_index/?exist_ok=true", `{"column":"id","name":"new","replace":false}`, 400, "the whole table is held by job 4")
+}
+
+// A client that has heard of a job's end can change the index again, though the catalog is still being refreshed.
+func TestRightAfterAJob(t *testing.T) {
+	c := serve(t)
+	m, head := c.master, job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: job.ActorSystem}
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
+	rec := m.Must(t, job.MarkRunning{
+		Header: head, Job: 1, Backend: 1, ProcessEpoch: 1, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: head.At + 60_000, Slots: 1,
+	}).Job
+	rec = m.Must(t, job.Complete{Header: head, Identity: rec.Identity(), Code: job.CodeNativeOK, Proof: job.ProofChildReaped}).Job
+	m.Must(t, job.RefreshStart{Header: head, Job: 1, Expected: rec.Revision})
+	own := api.New(m.Config)
+	server := httptest.NewServer(lancedb.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		own.ServeHTTP(w, r)
+		if strings.HasSuffix(r.URL.Path, "/jobs/1") { // it was refused once
+			m.Must(t, job.RefreshFinish{Header: head, Job: 1, Attempt: 1, Evidence: "none"})
+		}
+	}), true))
+	defer server.Close()
+	c.address = server.URL
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"2"`)
 }
 
 func TestJobs(t *testing.T) {
