@@ -40,11 +40,12 @@ type ruleForm struct {
 	Like    string // whose rule it begins with
 	Indexes string
 	Lag     job.Duration
-	Back    string // the page to come back to
+	Seen    job.Millis // when the rule was last changed, as this form shows it; 0: there is none
+	Back    string     // the page to come back to
 }
 
 func formOf(r job.Rule, back string) ruleForm {
-	return ruleForm{r.Tables, "", indexWords(r), r.Lag, back}
+	return ruleForm{r.Tables, "", indexWords(r), r.Lag, r.UpdatedAt, back}
 }
 
 // catalog has tables under a rule or not.
@@ -210,6 +211,9 @@ func tablePage(v *visit) (string, any, error) {
 			d.Asked = append(d.Asked, x.IndexName())
 		}
 	}
+	if !d.OwnRule {
+		d.Form.Seen = 0
+	}
 	d.Form.Tables, d.Form.Like, d.Form.Back = d.Name, d.Rule, tablePath(d.Name)
 	return "table.html", d, err
 }
@@ -233,6 +237,7 @@ func indexWords(r job.Rule) string {
 
 type jobs struct {
 	Open, Ended []api.Job
+	MoreOpen    bool
 	State       string
 	Table       string
 	States      []string
@@ -244,7 +249,7 @@ func (jobs) refresh() int { return often }
 func jobsPage(v *visit) (string, any, error) {
 	query := v.r.URL.Query()
 	d := jobs{State: query.Get("state"), Table: query.Get("table"), States: []string{"PENDING", "RUNNING", "COMMITTED", "NOT_COMMITTED", "UNKNOWN"}}
-	ask := url.Values{"limit": {strconv.Itoa(perPage)}}
+	ask := url.Values{"limit": {strconv.Itoa(job.MaxPageLimit)}} // the quotas keep open jobs few
 	for _, name := range []string{"state", "table"} {
 		if value := query.Get(name); value != "" {
 			ask.Set(name, value)
@@ -256,9 +261,10 @@ func jobsPage(v *visit) (string, any, error) {
 		if err != nil {
 			return "", nil, err
 		}
-		d.Open = open.Jobs
+		d.Open, d.MoreOpen = open.Jobs, open.Next != ""
 	}
 	ask.Set("open", "false")
+	ask.Set("limit", strconv.Itoa(perPage))
 	ask.Set("page_token", query.Get("page_token"))
 	ended, err := get[api.Jobs](v, "/jobs", ask)
 	if ended.Next != "" {
@@ -294,7 +300,7 @@ func (d oneJob) Proof() string {
 		return fmt.Sprintf("version %d of the table was written by this job's own transaction, %s", r.Commit.Version, r.Commit.Transaction)
 	case d.Job.State == job.StateUnknown:
 		return "neither a worker nor the table can tell"
-	case d.Job.State == job.StateNotCommitted && d.Job.Dispatch.Proof.Proves():
+	case d.Job.State == job.StateNotCommitted && d.Job.Dispatch.Proof.Proves() && !d.Job.Spec.Mutation.Upkeep(): // which commits in steps
 		return "the process that did the work is gone, and the table has no commit of this job"
 	case !d.Job.Dispatch.Dispatched():
 		return "no worker ever had the job"
@@ -407,26 +413,15 @@ func (v *visit) keep(form func(string) string) error {
 		return err
 	}
 	tables := form("tables")
-	rule := ruleOf(all, tables)
-	if rule != nil && form("new") != "" {
-		return &api.Problem{Status: http.StatusConflict, Detail: fmt.Sprintf("there is a rule for %s by now; nothing was changed", tables), Next: "change it on the page of tables"}
-	}
-	seen := job.Millis(0)
-	if rule != nil {
-		seen = rule.UpdatedAt
-	} else {
-		rule = ruleOf(all, form("like"))
-	}
-	if rule == nil {
-		rule = &job.Rule{}
-	}
+	seen, _ := strconv.ParseInt(form("seen"), 10, 64) // else the form is for a new rule
+	rule := cmp.Or(ruleOf(all, tables), ruleOf(all, form("like")), &job.Rule{})
 	rule.Tables, rule.Lag = tables, 0
 	if lag := form("lag"); lag != "" {
 		if err := rule.Lag.UnmarshalText([]byte(lag)); err != nil {
 			return &api.Problem{Status: http.StatusBadRequest, Detail: err.Error(), Next: "write it as 30m or 2h"}
 		}
 	}
-	rule.AskFor(strings.FieldsFunc(form("indexes"), func(r rune) bool { return r == ',' || r == ' ' }))
-	_, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []job.Rule{*rule}, Expected: &seen})
+	rule.AskFor(strings.Split(form("indexes"), ","))
+	_, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []job.Rule{*rule}, Expected: new(job.Millis(seen))})
 	return err
 }

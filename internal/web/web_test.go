@@ -2,12 +2,15 @@ package web_test
 
 import (
 	"context"
+	"fmt"
+	"html"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +30,7 @@ type browser struct {
 	address string
 	root    string
 	client  *http.Client
+	page    string // that was seen last
 }
 
 func open(t *testing.T, anonymous job.Role) *browser {
@@ -53,7 +57,7 @@ func open(t *testing.T, anonymous job.Role) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &browser{t, m, server.URL, root, &http.Client{Jar: jar}}
+	return &browser{t, m, server.URL, root, &http.Client{Jar: jar}, ""}
 }
 
 // see opens a page, and looks for texts on it.
@@ -89,6 +93,7 @@ func (b *browser) look(r *http.Request, path string, status int, texts []string)
 	if err != nil || answer.StatusCode != status {
 		b.t.Errorf("%s: %s, %v, not %d\n%s", path, answer.Status, err, status, page)
 	}
+	b.page = string(page)
 	for _, text := range texts {
 		if !strings.Contains(string(page), text) {
 			b.t.Errorf("%s does not say %q\n%s", path, text, page)
@@ -97,6 +102,16 @@ func (b *browser) look(r *http.Request, path string, status int, texts []string)
 	if !strings.Contains(answer.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 		b.t.Errorf("%s has no policy", path)
 	}
+}
+
+// find returns what the group of a pattern matches on the last page.
+func (b *browser) find(pattern string) string {
+	b.t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(b.page)
+	if found == nil {
+		b.t.Fatalf("the page has no %s\n%s", pattern, b.page)
+	}
+	return html.UnescapeString(found[1])
 }
 
 func TestPages(t *testing.T) {
@@ -135,11 +150,42 @@ func TestPages(t *testing.T) {
 	b.send("/do/forget", url.Values{"tables": {"lake/typed"}, "back": {"//elsewhere.example/"}}, 200, "<h1>Tables</h1>")
 }
 
+// The form of a rule changes only what was edited, and nothing that somebody else has changed since it was shown.
+func TestTheFormOfARule(t *testing.T) {
+	b := open(t, job.RoleAdmin)
+	form := url.Values{"tables": {"lake/**"}, "indexes": {"Sp ace"}, "lag": {"2h30m"}, "back": {"/"}}
+	b.send("/do/keep", form, 200, `value="Sp ace"`, `value="2h30m"`)
+	b.master.Pass(time.Second)
+	form.Set("seen", b.find(`name="seen" value="(\d+)"`))
+	form.Set("indexes", "Sp ace, id")
+	b.send("/do/keep", form, 200, `value="Sp ace, id"`)
+	b.send("/do/keep", form, 200) // to send it twice does no harm
+	form.Set("indexes", "title")
+	b.send("/do/keep", form, 409, "somebody has changed the rule")
+}
+
+// All open jobs are on the first page. Those that have ended come in pages.
+func TestManyJobs(t *testing.T) {
+	const jobs = 55
+	b := open(t, job.RoleAdmin)
+	head := job.Header{At: job.Millis(b.master.Now().UnixMilli()), Actor: "ops"}
+	b.master.Must(t, job.ChangeSettings{Header: head, Values: []job.SettingValue{{Name: "admission.max_unresolved_per_table", Value: "60"}}})
+	for n := range jobs {
+		b.send("/do/create", url.Values{"table": {"lake/typed"}, "column": {"id"}, "index": {fmt.Sprint("x", n)}}, 200)
+	}
+	b.see("/jobs", 200, "<b>x0</b>", "<b>x54</b>")
+	for n := range job.ID(jobs) {
+		b.master.Must(t, job.Cancel{Header: head, Job: n + 1})
+	}
+	b.see("/jobs", 200, "<b>x54</b>", "<b>x5</b>")
+	b.see(b.find(`href="([^"]+)" rel="next"`), 200, "<b>x4</b>", "<b>x0</b>")
+}
+
 // What the journal has done is not tried again, where that would fail.
 func TestDoneOnce(t *testing.T) {
 	b := open(t, job.RoleAdmin)
-	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "new": {"yes"}, "back": {"/"}}, 200)
-	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "new": {"yes"}, "indexes": {"id"}}, 409, "there is a rule for lake/** by now")
+	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "back": {"/"}}, 200)
+	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "indexes": {"id"}}, 409, "somebody has changed the rule")
 	b.master.Lose = func(job.Command) error { return context.DeadlineExceeded }
 	b.send("/do/forget", url.Values{"tables": {"lake/**"}}, 500, "it is not known whether this was done")
 	b.master.Lose = nil

@@ -11,11 +11,12 @@ const touched = (field) =>
 const busy = () => document.hidden || !getSelection().isCollapsed || [...main.querySelectorAll("input, select")].some(touched);
 
 async function refresh() {
-  const answer = await fetch(location.href).catch(() => null);
+  const answer = await fetch(location.href, { signal: AbortSignal.timeout(30_000) }).catch(() => null);
   if (answer?.status === 401) return location.reload(); // to log in
-  silent.hidden = answer?.status < 500;
+  const page = answer?.ok && (await answer.text().catch(() => null));
+  silent.hidden = Boolean(page);
   if (!silent.hidden || busy()) return;
-  const next = new DOMParser().parseFromString(await answer.text(), "text/html").getElementById("main");
+  const next = new DOMParser().parseFromString(page, "text/html").getElementById("main");
   for (const open of main.querySelectorAll("details[id]")) {
     const same = next.querySelector(`#${CSS.escape(open.id)}`);
     if (same) same.open = open.open;
