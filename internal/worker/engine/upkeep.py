@@ -116,8 +116,8 @@ def plan(ds: LanceDataset, fragments: set[int]) -> list[CompactionTask]:
 def cleanup(job: Job) -> dict:
     """Remove old versions, and old files that no version has.
 
-    Unfinished jobs need all from the admitted version on. Readers may have opened what was the newest version within the
-    given time, however old it is.
+    Unfinished jobs need all from the admitted version on. Readers may have opened what was the newest version within
+    the given time, however old it is.
     """
     ds = job.open()
     job.supervisor.progress("cleaning up")
