@@ -224,10 +224,10 @@ func (tb *table) serve(data string, at []string) *programs.Process {
 	return p
 }
 
-func (tb *table) worker(at []string) *programs.Process {
+func (tb *table) worker(at []string, flags ...string) *programs.Process {
 	tb.t.Helper()
-	p := programs.Launch(tb.t, "worker", tb.env, programs.Path(tb.t, "lancemaster"), "worker", "--python", python,
-		"--port", portOf(at[2]), "--heartbeat-port", portOf(at[3]))
+	args := []string{"worker", "--python", python, "--port", portOf(at[2]), "--heartbeat-port", portOf(at[3])}
+	p := programs.Launch(tb.t, "worker", tb.env, programs.Path(tb.t, "lancemaster"), append(args, flags...)...)
 	p.ExpectLine(`the worker takes jobs`)
 	return p
 }

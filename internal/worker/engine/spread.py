@@ -5,7 +5,12 @@ The job's ids, its commit and its proof are those of engine.py. What runs in a t
 
 from __future__ import annotations
 
+import contextlib
+import os
 import sys
+import threading
+import time
+import uuid
 from typing import TYPE_CHECKING
 
 import lance
@@ -25,6 +30,9 @@ if TYPE_CHECKING:
 
 # Lance cannot join parts of these, since each learns numbers of its own.
 WHOLE = ("IVF_SQ", "IVF_RQ", "IVF_HNSW_SQ")
+# Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
+OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
+GRACE = 3  # seconds in which Ray ends the tasks of a process that died
 SAMPLES = 256  # rows for each partition, which training wants
 ROWS = 100_000  # with fewer, one process is as fast, and there are too few to train a codebook for all parts
 
@@ -44,28 +52,80 @@ def build(job: engine.Job, ds: LanceDataset, column: str, name: str, settings: d
     if partitions:
         job.supervisor.progress("train")
         settings = settings | trained(ds, column, settings)
-    where = {"uri": job.uri, "version": ds.version, "storage_options": job.options}
     settings = settings | {"column": column, "index_type": name, "name": job.index, "replace": True}
+    return in_parts(job, ds, [fragments[i::tasks] for i in range(tasks)], settings)
 
-    @ray.remote
-    def part(fragment_ids: list[int]) -> Index:
-        return lance.dataset(**where).create_index_uncommitted(fragment_ids=fragment_ids, **settings)
 
-    running = [part.remote(fragments[i::tasks]) for i in range(tasks)]
-    parts = []
+def in_parts(job: engine.Job, ds: LanceDataset, groups: list[list[int]], settings: dict) -> Index:
+    """Build a part for each group of fragments, and join them. Their files go, however this ends."""
+    where = {"uri": job.uri, "version": ds.version, "storage_options": job.options}
+    pulse = Pulse.remote()
+    sweeper = Sweeper.remote(pulse)
+    running, parts = [build_part.remote(sweeper, where, group, settings) for group in groups], []
     try:
         while running:
-            job.supervisor.progress("build_parts", len(parts), tasks, "parts")
+            job.supervisor.progress("build_parts", len(parts), len(groups), "parts")
             done, running = ray.wait(running)
             parts += ray.get(done)
         job.supervisor.progress("join_parts")
-        return ds.merge_existing_index_segments(parts)
+        whole = ds.merge_existing_index_segments(parts)
+        ray.get(pulse.beat.remote())  # if Ray took this process for dead, files may have gone during the join
+        ray.get(sweeper.sweep.remote())
+        ray.kill(sweeper)
+        return whole
     except ray.exceptions.RayTaskError as error:
         raise error.cause from None  # as if it had happened here
     finally:
         for task in running:
             ray.cancel(task, force=True)
-        remove(job, parts)
+        ray.kill(pulse)
+
+
+@ray.remote
+def build_part(sweeper: Sweeper, where: dict, fragments: list[int], settings: dict) -> Index:
+    if settings["index_type"] not in OWN_IDS:
+        settings = settings | {"index_uuid": str(uuid.uuid4())}
+        ray.get(sweeper.note.remote(where, settings["index_uuid"]))
+    part = lance.dataset(**where).create_index_uncommitted(fragment_ids=fragments, **settings)
+    ray.get(sweeper.note.remote(where, part.uuid))
+    return part
+
+
+@ray.remote(num_cpus=0)
+class Pulse:
+    """Lives as long as the build. Ray ends it with the process that made it, like that process's tasks."""
+
+    def beat(self) -> None: ...
+
+
+@ray.remote(num_cpus=0, lifetime="detached")
+class Sweeper:
+    """Removes the files of the parts. It outlives a build that was killed, by some seconds."""
+
+    def __init__(self, pulse: Pulse) -> None:
+        self.parts: dict[str, dict] = {}
+        threading.Thread(target=self._watch, args=(pulse,), daemon=True).start()
+
+    def note(self, where: dict, part: str) -> None:
+        self.parts[part] = where  # not an argument of __init__, since Ray stores those and it has secrets
+
+    def sweep(self) -> None:
+        for part, where in list(self.parts.items()):
+            folder = LanceFileSession(f"{where['uri']}/_indices/{part}", storage_options=where["storage_options"])
+            for file in folder.list():
+                folder.delete_file(file)
+
+    def _watch(self, pulse: Pulse) -> None:
+        try:
+            while True:
+                with contextlib.suppress(ray.exceptions.ActorUnavailableError):
+                    ray.get(pulse.beat.remote())
+                time.sleep(1)
+        except ray.exceptions.ActorDiedError:
+            time.sleep(GRACE)
+            self.sweep()
+        finally:
+            os._exit(0)
 
 
 def trained(ds: LanceDataset, column: str, settings: dict) -> dict:
@@ -79,14 +139,6 @@ def trained(ds: LanceDataset, column: str, settings: dict) -> dict:
     return shared
 
 
-def remove(job: engine.Job, parts: list[Index]) -> None:
-    """Remove the files of parts. Those of a killed job go with a cleanup, after 7 days."""
-    for part in parts:
-        folder = LanceFileSession(f"{job.uri}/_indices/{part.uuid}", storage_options=job.options)
-        for file in folder.list():
-            folder.delete_file(file)
-
-
 def connect() -> None:
     ray.init(log_to_driver=False, ignore_reinit_error=True)  # RAY_ADDRESS says where
 
@@ -97,4 +149,5 @@ def selftest(usual=engine.selftest) -> dict:
     return usual() | {"memory": int(ray.cluster_resources().get("memory", 0))}
 
 
+ray.cloudpickle.register_pickle_by_value(sys.modules[__name__])  # the machines of the cluster do not have this file
 engine.build_in_parts, engine.selftest = build, selftest

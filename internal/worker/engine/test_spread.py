@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import json
+import os
 import random
+import subprocess
+import sys
+import time
 from pathlib import Path
 
 import lance
@@ -11,6 +16,7 @@ import pytest
 
 ray = pytest.importorskip("ray")
 
+import engine  # noqa: E402
 import spread  # noqa: E402
 from test_engine import coverage, request, run  # noqa: E402
 
@@ -38,6 +44,29 @@ def table() -> pa.Table:
     )
 
 
+@pytest.fixture
+def large(table, tmp_path) -> str:
+    uri = str(tmp_path / "table")
+    lance.write_dataset(table, uri, max_rows_per_file=ROWS // 5)
+    return uri
+
+
+def folders(uri: str) -> int:
+    """Count the segments that have files."""
+    folder = Path(uri, "_indices")
+    return len({f.relative_to(folder).parts[0] for f in folder.rglob("*") if f.is_file()})
+
+
+def parts(asked: dict) -> int:
+    """Build an index, of which one whole segment must be left. Return how many parts it had."""
+    supervisor, totals = engine.Alone(), {}
+    supervisor.progress = lambda stage, _done=0, total=0, _unit="": totals.update({stage: total})
+    end = engine.run(asked, supervisor)
+    assert end["code"] == engine.OK, end
+    assert (coverage(asked["dataset_uri"]), folders(asked["dataset_uri"])) == ([ROWS], 1)
+    return totals.get("build_parts", 0)
+
+
 @pytest.mark.parametrize(
     ("column", "kind", "query"),
     [
@@ -48,39 +77,67 @@ def table() -> pa.Table:
         ("id", "ZONEMAP", {"filter": "id = 77777"}),
         ("id", "BLOOMFILTER", {"filter": "id = 77777"}),
         ("tags", "LABEL_LIST", {"filter": "array_has_any(tags, ['t3'])", "limit": 1}),
-        ("vector", "IVF_PQ", None),
-        ("vector", "IVF_FLAT", None),
-        ("vector", "IVF_SQ", None),  # in one piece
     ],
 )
-def test_parts_become_one_index(table, tmp_path, monkeypatch, column, kind, query):
-    uri = str(tmp_path / "table")
-    lance.write_dataset(table, uri, max_rows_per_file=ROWS // 5)
-    joined = []
-    monkeypatch.setattr(spread, "remove", lambda job, parts: joined.append(len(parts)) or remove(job, parts))
-    end = run(request(uri, column=column, kind=kind))
-    assert end["code"] == "NATIVE_OK", end
-    assert joined == ([] if kind in spread.WHOLE else [2])
-    assert coverage(uri) == [ROWS]
-    ds = lance.dataset(uri)
-    query = query or {"nearest": {"column": "vector", "q": table["vector"][5].as_py(), "k": 1}}
-    assert ds.scanner(**query).to_table().num_rows == 1
-    folder = Path(uri, "_indices")
-    assert len({f.relative_to(folder).parts[0] for f in folder.rglob("*") if f.is_file()}) == 1
+def test_parts_become_one_index(large, column, kind, query):
+    assert parts(request(large, column=column, kind=kind)) == 2
+    assert lance.dataset(large).scanner(**query).to_table().num_rows == 1
 
 
-remove = spread.remove
+@pytest.mark.parametrize(
+    ("kind", "metric"),
+    [
+        ("IVF_PQ", "l2"),
+        ("IVF_PQ", "cosine"),
+        ("IVF_PQ", "dot"),
+        ("IVF_FLAT", "l2"),
+        ("IVF_HNSW_FLAT", "l2"),
+        ("IVF_HNSW_PQ", "cosine"),
+        ("IVF_SQ", "l2"),
+    ],
+)
+def test_joined_vectors_find_their_neighbours(table, large, kind, metric):
+    properties = {"metric": metric} | ({"num_sub_vectors": 4} if "PQ" in kind else {})
+    asked = request(large, column="vector", kind=kind, properties_json=json.dumps(properties))
+    assert parts(asked) == (0 if kind in spread.WHOLE else 2)
+    ds = lance.dataset(large)
+
+    def near(row: int, **how) -> set[int]:
+        query = {"column": "vector", "q": table["vector"][row].as_py(), "k": 10, "metric": metric} | how
+        return set(ds.to_table(nearest=query)["id"].to_pylist())
+
+    found = [near(row, refine_factor=5, nprobes=12) & near(row, use_index=False) for row in range(5, ROWS, ROWS // 20)]
+    assert sum(map(len, found)) >= 0.85 * 10 * len(found)
 
 
-def test_one_processor_and_faults(table, tmp_path, monkeypatch):
-    uri = str(tmp_path / "table")
-    lance.write_dataset(table, uri, max_rows_per_file=ROWS // 5)
-    end = run(request(uri, column="tags", kind="BTREE"))  # fails in a task
+KILLED = """
+import json, os, signal, sys, engine, spread
+class Killer(engine.Alone):
+    def progress(self, stage, done=0, *_):
+        if stage == "build_parts" and done:
+            os.kill(os.getpid(), signal.SIGKILL)
+engine.run(json.loads(sys.argv[1]), Killer())
+"""
+
+
+@pytest.mark.parametrize(("column", "kind"), [("text", "INVERTED"), ("vector", "IVF_FLAT")])
+def test_a_killed_build_leaves_nothing(large, column, kind):
+    command = [sys.executable, "-B", "-c", KILLED, json.dumps(request(large, column=column, kind=kind))]
+    env = os.environ | {"RAY_ADDRESS": ray.get_runtime_context().gcs_address}
+    assert subprocess.run(command, cwd=Path(__file__).parent, env=env, timeout=120, check=False).returncode == -9
+    end = time.monotonic() + 60
+    while any(a["State"] != "DEAD" for a in ray._private.state.actors().values()):
+        assert time.monotonic() < end, "an actor has outlived the build"
+        time.sleep(0.1)
+    assert (folders(large), ray.available_resources()["CPU"]) == (0, 2)
+
+
+def test_one_processor_and_faults(large, monkeypatch):
+    end = run(request(large, column="tags", kind="BTREE"))  # fails in a task
     assert end["code"] == "PRE_INVOCATION_UNSUPPORTED_SCHEMA_CONTRACT", end
     assert "Traceback" not in end["message"], end
     monkeypatch.setattr(ray, "cluster_resources", dict)
-    assert run(request(uri, column="text", kind="INVERTED"))["code"] == "NATIVE_OK"
-    assert coverage(uri) == [ROWS]
+    assert parts(request(large, column="id", kind="BTREE")) == 0
 
 
 def test_a_worker_counts_the_memory_of_its_cluster():
