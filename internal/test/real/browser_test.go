@@ -35,7 +35,10 @@ func openTab(t *testing.T, master string) *tab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox)
+	options := chromedp.DefaultExecAllocatorOptions[:]
+	if os.Geteuid() == 0 { // Chromium has no sandbox for root
+		options = append(options, chromedp.NoSandbox)
+	}
 	ctx, end := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(end)
 	ctx, end = chromedp.NewContext(ctx)
@@ -59,7 +62,7 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 func (b *tab) text() (string, error) {
 	ctx, end := context.WithTimeout(b.ctx, 10*time.Second)
 	defer end()
-	return chromedp.Run(ctx, chromedp.Text("main"))
+	return chromedp.Run(ctx, chromedp.Evaluate[string]("document.getElementById('main').innerText"))
 }
 
 // says waits until the page has a text, without being loaded anew.
@@ -147,17 +150,18 @@ func TestBrowser(t *testing.T) {
 	b.says("tables are kept") // which the page before did not say
 	b.says("shop/orders")
 
+	c.pause()
 	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold, chromedp.SetValue(`select[name="column"]`, "vec"),
 		chromedp.Click(`form[action="/do/create"] button`), chromedp.WaitVisible("ol.line"))
-	c.killLeader()
+	c.killLeaderWith(1)
 	b.says("committed")
 	b.says("by this job's own transaction")
 
-	c.run("settings", "set", "dispatch.paused=true") // so that the next job can be cancelled in time
+	c.pause() // so that the next job can be cancelled in time
 	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold, chromedp.SetValue(`select[name="column"]`, "text"),
 		chromedp.Click(`form[action="/do/create"] button`), chromedp.Click(`form[action="/do/cancel"] button`))
 	b.says("no worker ever had the job")
-	c.run("settings", "set", "dispatch.paused=false")
+	c.resume()
 
 	// New rows are in no index for a while, once there is one.
 	b.do(chromedp.Navigate(b.at+"/tables/lake/documents"), chromedp.WaitReady("#drop-id_idx"))

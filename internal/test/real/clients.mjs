@@ -11,15 +11,12 @@ await table.createIndex("vec", { config: lancedb.Index.ivfPq({ distanceType: "co
 await table.createIndex("id");
 await table.createIndex("kind", { config: lancedb.Index.bitmap() });
 await table.createIndex("text", { config: lancedb.Index.fts() });
-console.log("indexes are being built");
 await table.waitForIndex(["vec_idx", "id_idx", "kind_idx", "text_idx"], 180);
 assert.equal((await table.listIndices()).length, 4);
 const stats = await table.indexStats("vec_idx");
 assert.deepEqual([stats.distanceType, stats.numUnindexedRows], ["cosine", 0]);
 
-await table.createIndex("id", { name: "a b/ü?%" });
-await table.waitForIndex(["a b/ü?%"], 180);
+await (await table.createIndexAsync("id", { name: "a b/ü?%" })).wait();
 await table.dropIndex("a b/ü?%");
 assert.equal((await table.listIndices()).length, 4);
 await assert.rejects(table.countRows(), /open_table/);
-console.log("all is well");

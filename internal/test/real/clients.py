@@ -1,4 +1,4 @@
-"""The stock Python client of LanceDB against masters: clients.py URL ROOT. Pylance makes and judges the tables."""
+"""The stock Python client of LanceDB against masters: clients.py one|many URL ROOT. Pylance judges the tables."""
 
 import datetime as dt
 import decimal
@@ -131,27 +131,38 @@ def connect(url: str) -> lancedb.DBConnection:
     return lancedb.connect("db://lake", api_key="any", host_override=url)
 
 
-def main(url: str, root: str) -> None:
+def one(url: str, root: str) -> None:
     make(f"{root}/types.lance")
-    for number in range(USERS):
-        columns = {f"c{n}": pa.array(range(ROWS)) for n in range(4)}
-        lance.write_dataset(pa.table(columns), f"{root}/many{number}.lance")
     db = connect(url)
     assert "types" in db.table_names()
     all_types(db, f"{root}/types.lance")
-    print("one user is served", flush=True)
+    away = lancedb.connect_namespace("rest", {"uri": url}, storage_options={"aws_endpoint": os.environ["AWS_ENDPOINT"]})
+    assert away.open_table("types").count_rows() == ROWS
+
+    vectors = pa.array([[float("nan")] * VECTOR] * ROWS, pa.list_(pa.float32(), VECTOR))
+    lance.write_dataset(pa.table({"vec": vectors}), f"{root}/nan.lance")
+    job = db.open_table("nan").create_index_async("vec", config=IvfPq())
+    refused("no vectors to train on", lambda: job.wait(WAIT))
+    assert len(list(db.list_jobs(state="failed"))) == 1
+
+
+def many(url: str, root: str) -> None:
+    """Cancel a job, and have many users wait. No job begins before all of them do."""
+    db = connect(url)
+    job = db.open_table("types").create_index_async("int8", config=BTree())
+    db.open_job(job.job_id()).cancel()
+    refused("cancel", lambda: job.wait(WAIT))
+    for number in range(USERS):
+        columns = {f"c{n}": pa.array(range(ROWS)) for n in range(4)}
+        lance.write_dataset(pa.table(columns), f"{root}/many{number}.lance")
     failures = []
     users = [threading.Thread(target=user, args=(url, root, n, failures)) for n in range(USERS)]
     for thread in users:
         thread.start()
-    print("many users wait", flush=True)
     for thread in users:
         thread.join()
     assert not failures, "\n".join(failures)
-    away = lancedb.connect_namespace("rest", {"uri": url}, storage_options={"aws_endpoint": os.environ["AWS_ENDPOINT"]})
-    assert away.open_table("types").count_rows() == ROWS
-    print("all users are served", flush=True)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    {"one": one, "many": many}[sys.argv[1]](*sys.argv[2:])
