@@ -24,7 +24,7 @@ func (a *cli) indexCmd() *cobra.Command {
 		Use:   "index",
 		Short: "Create, replace, drop and list the indexes of a table",
 		Long: `Create, replace, drop and list the indexes of a table. A change is a job: a worker makes it, and
-followed to its end.
+you can follow it to its end.
 
 ` + tableHelp + ".",
 		Example: `  lancemaster index create lake/items vec --wait
@@ -51,7 +51,8 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		Use:        "create TABLE COLUMN",
 		SuggestFor: []string{"add", "build"},
 		Short:      "Create or replace an index",
-		Long: `Create an index on a column, or with --replace build an existing one anew.
+		Long: `Create an index on a column, or with --replace build an existing one anew. The new one keeps the type, the
+metric, the bits and the sub-vectors of the old one, unless you give others. Other parameters get their defaults.
 
 ` + tableHelp + `.
 The type follows from the column, the name is COLUMN_idx, and the parameters follow from the number of rows and

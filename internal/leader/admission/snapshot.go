@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -53,6 +54,7 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		if err != nil {
 			return "", DatasetRefusal(err)
 		}
+		inherit(p, d, column)
 		if err := s.define(p, column.Path, contract, d.Rows); err != nil {
 			return "", err
 		}
@@ -80,6 +82,31 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 	return "", nil
 }
 
+// inherit takes what a REPLACE does not say from the index that is there, so that searches keep their metric.
+func inherit(p *plan, d *lance.Dataset, column lance.Column) {
+	key := job.NormalizeIndexName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
+	old, found, _ := d.FindIndex(key) // an ambiguous name is refused later
+	if p.sub.Mutation != job.MutationReplace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
+		return
+	}
+	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))
+	kind, _ := job.ParseIndexType(p.sub.IndexType)
+	kept := stored(old)
+	maps.DeleteFunc(kept, func(name, value string) bool {
+		return value == "" || !kind.Takes(name) || kind != old.Type && name != "metric"
+	})
+	for name := range p.sub.Properties {
+		delete(kept, strings.ToLower(name))
+	}
+	maps.Copy(kept, p.sub.Properties)
+	p.sub.Properties = kept
+}
+
+// stored are the parameters of an index that a manifest keeps. Those that it lacks are empty.
+func stored(x lance.Index) map[string]string {
+	return map[string]string{"metric": string(x.Metric), "num_sub_vectors": number(x.NumSubVectors), "num_bits": number(x.NumBits)}
+}
+
 // existing decides a CREATE of a name that the dataset has.
 func existing(p *plan, index lance.Index, column lance.Column) (noop string, err error) {
 	differs := difference(p, index, column)
@@ -103,28 +130,15 @@ func existing(p *plan, index lance.Index, column lance.Column) (noop string, err
 // request leaves open and what the manifest does not keep, and always num_partitions.
 func difference(p *plan, index lance.Index, column lance.Column) string {
 	if p.sub.IndexType != "" && index.Type != p.spec.IndexType {
-		stored := string(index.Type)
-		if stored == "" {
-			stored = "another type"
-		}
-		return fmt.Sprintf("it is %s, not %s", stored, p.spec.IndexType)
+		return fmt.Sprintf("it is %s, not %s", cmp.Or(index.Type, "another type"), p.spec.IndexType)
 	}
 	if len(index.FieldIDs) != 1 || index.FieldIDs[0] != column.ID {
 		return fmt.Sprintf("it is on another column than %q", column.Path)
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.sub.Properties)) {
-		stored := ""
-		switch strings.ToLower(key) {
-		case "metric":
-			stored = string(index.Metric)
-		case "num_sub_vectors":
-			stored = number(index.NumSubVectors)
-		case "num_bits":
-			stored = number(index.NumBits)
-		}
-		asked := p.sub.Properties[key]
-		if stored != "" && !strings.EqualFold(stored, strings.TrimLeft(asked, "0")) {
-			return fmt.Sprintf("its %s is %s, not %s", strings.ToLower(key), stored, asked)
+		has, asked := stored(index)[strings.ToLower(key)], p.sub.Properties[key]
+		if has != "" && !strings.EqualFold(has, strings.TrimLeft(asked, "0")) {
+			return fmt.Sprintf("its %s is %s, not %s", strings.ToLower(key), has, asked)
 		}
 	}
 	return ""

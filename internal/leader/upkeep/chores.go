@@ -166,7 +166,7 @@ func (t *table) build() (list []Chore) {
 		switch {
 		case t.hollow[c.Index].times > 0 && !t.rebuilt[c.Index]:
 			c.Text = fmt.Sprintf("build index %s anew, as it covers nothing", c.Index)
-		case i >= 0 && x.Type != "" && t.report.Indexes[i].Metric != "" && t.report.Rows >= fewRows &&
+		case i >= 0 && t.report.Indexes[i].Type != "" && t.report.Indexes[i].Metric != "" && t.report.Rows >= fewRows &&
 			float64(t.care.FoldedInto(c.Index)) >= trainedAnew*float64(t.report.Rows):
 			c.Text = fmt.Sprintf("build index %s anew, as half of its rows are new", c.Index)
 			if t.report.Rows > manyRows {

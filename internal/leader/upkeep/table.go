@@ -43,7 +43,7 @@ type table struct {
 	written  time.Time
 	report   health.Report
 	problems []health.Problem // the worst first
-	wanted   []job.RuleIndex  // see complete
+	wanted   []job.RuleIndex  // of the rule, with the names that they have in the table
 	missing  []missing
 	extra    []string             // indexes that the rule does not ask for
 	behind   map[string]time.Time // indexes that miss rows, and since when
@@ -212,7 +212,7 @@ func (t *table) compare(d *lance.Dataset, s job.Settings) {
 			continue
 		}
 		if m.waits == "" {
-			m.waits, m.wrong = obstacle(m.index, d, s, t.rule.Pattern())
+			m.waits, m.wrong = obstacle(x, d, s, t.rule.Pattern())
 		}
 		t.missing = append(t.missing, m)
 	}
@@ -221,27 +221,6 @@ func (t *table) compare(d *lance.Dataset, s job.Settings) {
 			t.extra = append(t.extra, has.Name)
 		}
 	}
-}
-
-// complete takes what a rule does not say from the index that is there. So a new build keeps its type and its metric.
-func complete(x job.RuleIndex, has lance.Index) job.RuleIndex {
-	x.Type, x.Set = cmp.Or(x.Type, has.Type), slices.Clone(x.Set)
-	keep := func(name string, value any) {
-		said := slices.ContainsFunc(x.Set, func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), name+"=") })
-		if !said && x.Type.Takes(name) {
-			x.Set = append(x.Set, fmt.Sprintf("%s=%v", name, value))
-		}
-	}
-	if has.Metric != "" {
-		keep("metric", has.Metric)
-	}
-	if has.NumSubVectors > 0 {
-		keep("num_sub_vectors", has.NumSubVectors)
-	}
-	if has.NumBits > 0 && x.Type == has.Type {
-		keep("num_bits", has.NumBits)
-	}
-	return x
 }
 
 // seek finds the index that a rule asks for. What the table has because of it is marked as asked for.
@@ -254,12 +233,13 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 		differs := difference(x, has)
 		fits := same && differs == ""
 		// If the rule names no index, any on the column will do.
-		found = found || fits && (named || x.Name == "")
 		switch {
+		case fits && (named || x.Name == "" && !found):
+			found, m.index.Name = true, has.Name
 		case named && !same && err == nil:
 			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
 		case named:
-			m.index, m.instead = complete(x, has), differs
+			m.instead = differs
 		}
 		if named || fits && x.Name == "" {
 			asked[has.Name] = true

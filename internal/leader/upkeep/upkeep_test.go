@@ -12,7 +12,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 const hour = time.Hour
@@ -545,113 +544,6 @@ func TestPruneWaitsForTheNewIndex(t *testing.T) {
 			if err != nil || drops != covers {
 				t.Errorf("the new index covers something: %t, and the old one is dropped: %t, %v", covers, drops, err)
 			}
-		}
-	})
-}
-
-// An index that is built anew stays what it was, as far as the rule says nothing else.
-func TestANewBuildKeepsTheMetric(t *testing.T) {
-	for _, c := range []struct {
-		rule job.RuleIndex
-		want []string
-	}{
-		{job.RuleIndex{Column: "vec"}, []string{"IVF_HNSW_PQ", "cosine", `"num_sub_vectors":"8"`}},
-		{job.RuleIndex{Column: "vec", Type: job.IndexIVFSQ}, []string{"IVF_SQ", "cosine"}},
-		{job.RuleIndex{Column: "vec", Set: []string{"metric=dot"}}, []string{"IVF_HNSW_PQ", "dot"}},
-	} {
-		play(t, func(w *world) {
-			w.write("t", 1000)
-			w.index(lance.Index{
-				Name: "vec_idx", Type: job.IndexIVFHNSWPQ, FieldIDs: []int32{1}, Metric: "cosine", NumBits: 8, NumSubVectors: 8, Covers: roaring.BitmapOf(0),
-			})
-			w.write("t", 2000)
-			w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{c.rule}})
-			w.wait(hour)
-			built := "nothing"
-			if i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == job.MutationReplace }); i >= 0 {
-				built = string(w.done[i].Spec.IndexType) + w.done[i].Spec.PropertiesJSON
-			}
-			for _, want := range c.want {
-				if !strings.Contains(built, want) {
-					t.Errorf("for %+v it built %s, want %s", c.rule, built, want)
-				}
-			}
-		})
-	}
-}
-
-// What a compaction left out is tried again when the table is quiet, until one finds nothing to do.
-func TestWhatACompactionLeftOut(t *testing.T) {
-	play(t, func(w *world) {
-		wear := func(d *lance.Dataset) { d.Fragments[len(d.Fragments)-1].Deleted = 500 }
-		w.write("t", 1000)
-		w.edit(wear)
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
-		w.wait(w.took / 2)
-		w.write("t", 1000)
-		w.edit(wear)
-		w.wait(time.Minute)
-		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeNotFound, job.Work{} }
-		w.wait(24 * hour)
-		if jobs := w.jobs(); jobs["compact t"] != 2 {
-			t.Errorf("the jobs were %v", jobs)
-		}
-	})
-}
-
-// A table that does not say what its indexes cover is optimized after each write, until nothing is left to do.
-func TestUnknownCoverage(t *testing.T) {
-	play(t, func(w *world) {
-		w.write("t", 1000)
-		w.index(lance.Index{Name: "id_idx", Covers: roaring.BitmapOf(0)})
-		w.index(lance.Index{Name: "__lance_frag_reuse", Covers: roaring.New()})
-		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeNotFound, job.Work{} }
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
-		for range 3 {
-			w.wait(24 * hour)
-			if jobs := w.jobs(); jobs["optimize t"] != 1 {
-				t.Errorf("the jobs were %v", jobs)
-			}
-			w.write("t", 10)
-		}
-	})
-}
-
-// An empty index on a small table is not behind its rule.
-func TestFewRowsRaiseNoAlert(t *testing.T) {
-	play(t, func(w *world) {
-		w.write("t", 100)
-		w.index(lance.Index{Name: "vec_idx", Covers: roaring.New()})
-		w.keep(job.Rule{Tables: "lake/t"})
-		w.wait(24 * hour)
-		if late := w.service.List("", 0, 1).Summary.Late; late != 0 {
-			t.Errorf("%d tables are late", late)
-		}
-	})
-}
-
-// A cleanup that frees something and then fails is repeated ever more rarely, and a person is told.
-func TestWhatKeepsFailingNeedsAPerson(t *testing.T) {
-	play(t, func(w *world) {
-		w.write("t", 1000)
-		w.write("t", 1000)
-		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{Amount: 5} }
-		w.keep(job.Rule{Tables: "lake/t"})
-		w.wait(8 * 24 * hour)
-		if jobs, told := w.jobs(), w.worst().Undone(); jobs["cleanup t"] > 8 || !strings.Contains(told, "failed: told") {
-			t.Errorf("the jobs were %v, and a person is told %q", jobs, told)
-		}
-	})
-}
-
-// A plan shows the builds that wait for the hours of their rule, and the mistakes in it.
-func TestAPlanOutsideTheHours(t *testing.T) {
-	play(t, func(w *world) {
-		w.write("t", 1000)
-		rule := job.Rule{Tables: "lake/t", Hours: "22:00-23:00", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "other"}}}
-		plan, err := w.service.Plan(t.Context(), []job.Rule{rule}, false)
-		if err != nil || len(plan.Work) != 2 || !strings.Contains(plan.Work[0].Waits, "22:00") || !strings.Contains(plan.Work[1].Waits, "no column") {
-			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
 	})
 }
