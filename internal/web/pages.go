@@ -167,7 +167,9 @@ func below(all []api.Field, parent int32, path string, depth int) (list []Column
 	for _, f := range all {
 		if f.ParentID == parent {
 			list = append(list, Column{path + f.Name, f.Type, depth})
-			list = append(list, below(all, f.ID, path+f.Name+".", depth+1)...)
+			if f.Type == "struct" { // the items of a list cannot be indexed alone
+				list = append(list, below(all, f.ID, path+f.Name+".", depth+1)...)
+			}
 		}
 	}
 	return list
@@ -376,9 +378,13 @@ func (v *visit) act(what string) (to string, err error) {
 	switch what {
 	case "create", "replace", "drop", "optimize", "compact", "cleanup":
 		m, _ := job.ParseMutation(strings.ToUpper(what))
-		return v.submit(job.Submission{
+		s := job.Submission{
 			Table: form("table"), Column: form("column"), IndexName: form("index"), IndexType: form("type"), Mutation: m, RequestID: form("request_id"),
-		})
+		}
+		if metric := form("metric"); metric != "" {
+			s.Properties = map[string]string{"metric": metric}
+		}
+		return v.submit(s)
 	case "cancel":
 		path := "/jobs/" + url.PathEscape(form("job"))
 		_, err = once[api.Job](v, http.MethodPost, path+"/cancel", api.Verb{Note: "on a page"})

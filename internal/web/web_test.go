@@ -145,6 +145,7 @@ func TestPages(t *testing.T) {
 	b.send("/do/optimize", url.Values{"table": {"file://" + b.root + "/behind.lance"}}, 200, "<h1>Job 2", "pending")
 	b.send("/do/drop", url.Values{"table": {"file://" + b.root + "/indexed.lance"}, "index": {"id_btree"}}, 200, "<h1>Job 3", "id_btree", "pending")
 	b.send("/do/create", url.Values{"table": {locator}, "column": {"nope"}}, 400, "has no column", "What to do")
+	b.send("/do/create", url.Values{"table": {locator}, "column": {"vec"}, "metric": {"cosine"}}, 200, "<h1>Job 4", "metric=cosine")
 	b.send("/do/anything", nil, 404)
 	b.send("/do/keep", url.Values{"tables": {"lake/typed"}, "indexes": {"id:btree, title:fts"}, "lag": {"5m"}, "back": {"/tables/lake/typed"}}, 200, `value="id:btree, title:inverted"`, `value="5m"`)
 	b.send("/do/forget", url.Values{"tables": {"lake/typed"}, "back": {"//elsewhere.example/"}}, 200, "<h1>Tables</h1>")
