@@ -279,18 +279,25 @@ func checkRuleIndex(x *RuleIndex, of string) *Refusal {
 			return invalid("%s sets %q; write it as metric=cosine", of, printable(pair))
 		}
 		if !slices.ContainsFunc(possible, func(d IndexTypeDef) bool { return d.accepts(pair) }) {
-			return refuse(CodeInvalid, fmt.Sprintf("%s sets %q on %q, which no index takes", of, printable(pair), printable(x.Column)), whatTheyTake(possible))
+			return refuse(CodeInvalid, fmt.Sprintf("%s sets %q on %q, which no index takes", of, printable(pair), printable(x.Column)), whatTheyTake(possible, pair))
 		}
 	}
 	return nil
 }
 
-// whatTheyTake lists the parameters of some index types.
-func whatTheyTake(types []IndexTypeDef) string {
+// whatTheyTake lists the parameters of some index types, or the values of the one that was set.
+func whatTheyTake(types []IndexTypeDef, pair string) string {
 	var names []string
 	for _, d := range types {
 		for _, p := range d.Params {
-			names = append(names, p.Name)
+			switch {
+			case !strings.HasPrefix(lower(pair), p.Name+"="):
+				names = append(names, p.Name)
+			case p.Words != nil:
+				return "choose one of " + strings.Join(p.Words, ", ")
+			default:
+				return fmt.Sprintf("give a number of at least %d", p.Min)
+			}
 		}
 	}
 	slices.Sort(names)

@@ -92,9 +92,9 @@ func (x *explanation) eligible() bool {
 		}
 		unfit = append(unfit, r)
 	}
-	if !slices.ContainsFunc(unfit, func(r Reason) bool { return r.Code != SlotsFull || r.Next != "" }) {
+	if len(unfit) == 1 || !slices.ContainsFunc(unfit, func(r Reason) bool { return r.Code != SlotsFull || r.Next != "" }) {
 		x.reasons = append(x.reasons, unfit[:min(len(unfit), maxBackends)]...)
-		return false // it waits its turn
+		return false // it waits its turn, or the one reason says it all
 	}
 	x.say(NoEligibleBackend, "see: lancemaster backend list", "none of the %d registered backends can take it now", len(x.backends))
 	more := len(unfit) - maxBackends

@@ -47,7 +47,7 @@ func (r *Reader) Open(ctx context.Context, table job.Target) (*lance.Dataset, er
 	missing, ok := errors.AsType[*lance.Error](err)
 	if ok && missing.Code == lance.DatasetMissing && catalog != nil && job.CatalogAbove([]*job.Catalog{catalog}, table.Locator) != nil {
 		if near := r.datasets.Near(ctx, table.Locator, options); len(near) > 0 {
-			missing.Reason += "; there are " + strings.Join(near, ", ")
+			missing.Reason += "; the nearest names are " + strings.Join(near, ", ")
 		}
 	}
 	return d, err

@@ -63,7 +63,7 @@ func TestOpensWithTheCatalogsOptions(t *testing.T) {
 		t.Errorf("got %+v, %v", d, err)
 	}
 	table.Locator = "s3://lake/db/tpyed.lance"
-	if _, err := reader.Open(t.Context(), table); lance.CodeOf(err) != lance.DatasetMissing || !strings.Contains(err.Error(), "there are typed") {
+	if _, err := reader.Open(t.Context(), table); lance.CodeOf(err) != lance.DatasetMissing || !strings.Contains(err.Error(), "the nearest names are typed") {
 		t.Errorf("with a wrong name: %v", err)
 	}
 	table.Catalog = "sea"
@@ -88,7 +88,7 @@ func TestAWrongNameInAFolder(t *testing.T) {
 			t.Fatal(refusal)
 		}
 	}
-	for catalog, want := range map[string]string{"local": "; there are items, items2, orders", "other": "there is no such folder", "": "there is no such folder"} {
+	for catalog, want := range map[string]string{"local": "; the nearest names are items, items2, orders", "other": "there is no such folder", "": "there is no such folder"} {
 		_, err := tables.New(s, nil).Open(t.Context(), job.Target{Catalog: catalog, Locator: "file://" + root + "/itmes.lance"})
 		if lance.CodeOf(err) != lance.DatasetMissing || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("in the catalog %q: %v", catalog, err)
