@@ -92,11 +92,13 @@ func (x *explanation) eligible() bool {
 		}
 		unfit = append(unfit, r)
 	}
-	if len(unfit) == 1 || !slices.ContainsFunc(unfit, func(r Reason) bool { return r.Code != SlotsFull || r.Next != "" }) {
+	if !slices.ContainsFunc(unfit, func(r Reason) bool { return r.Code != SlotsFull || r.Next != "" }) {
 		x.reasons = append(x.reasons, unfit[:min(len(unfit), maxBackends)]...)
-		return false // it waits its turn, or the one reason says it all
+		return false // it waits its turn
 	}
-	x.say(NoEligibleBackend, "see: lancemaster backend list", "none of the %d registered backends can take it now", len(x.backends))
+	if len(unfit) > 1 || unfit[0].Code != NoEligibleBackend { // else that one says it better
+		x.say(NoEligibleBackend, "see: lancemaster backend list", "none of the %d registered backends can take it now", len(x.backends))
+	}
 	more := len(unfit) - maxBackends
 	x.reasons = append(x.reasons, unfit[:min(len(unfit), maxBackends)]...)
 	if more > 0 {
