@@ -24,9 +24,9 @@ func (s *Server) registerCluster() {
 	register(s, operation{id: "add-member", method: http.MethodPost, path: "/cluster/members", role: job.RoleAdmin, access: writes,
 		summary: "Add or replace a member", lost: lookAtCluster}, s.addMember)
 	register(s, operation{id: "remove-member", method: http.MethodDelete, path: "/cluster/members/{id}", role: job.RoleAdmin, access: writes,
-		summary: "Remove a member", lost: lookAtCluster}, s.removeMember)
+		summary: "Remove a member", lost: lookAtCluster, handsOver: true}, s.removeMember)
 	register(s, operation{id: "transfer-leadership", method: http.MethodPost, path: "/cluster/transfer", role: job.RoleAdmin, access: writes,
-		summary: "Hand the leadership over", lost: lookAtCluster}, s.transfer)
+		summary: "Hand the leadership over", lost: lookAtCluster, handsOver: true}, s.transfer)
 	register(s, operation{id: "reopen-cluster", method: http.MethodPost, path: "/cluster/reopen", role: job.RoleAdmin, access: writes,
 		summary: "End the quarantine after a restore or a recovery", lost: lookAtCluster}, s.reopen)
 	s.registerSnapshot()

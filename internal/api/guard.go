@@ -42,6 +42,8 @@ type operation struct {
 	role    job.Role
 	access  access
 	lost    string // what to do when nobody knows whether a change was made
+	// handsOver says that the leader may give up its leadership for the call, and then goes on with it.
+	handsOver bool
 }
 
 // output is how the library wants an answer.
@@ -264,7 +266,7 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	r.Body, r.ContentLength, r.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	go s.watchLeader(ctx, cancel, leader)
+	go s.watchLeader(ctx, cancel, op, leader)
 	late := time.AfterFunc(time.Hour, cancel) // others may have all connections to the leader
 	defer late.Stop()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -296,12 +298,16 @@ func (l lasting) Write(b []byte) (int, error) {
 	return patient{l.ResponseWriter, http.NewResponseController(l.ResponseWriter)}.Write(b)
 }
 
-// overtaken is how long a former leader has for calls that it serves still.
-const overtaken = 2 * time.Second
+// overtaken is how long a former leader has for calls that it serves still. It has longer for one that made it hand over.
+const overtaken, handedOver = 2 * time.Second, 15 * time.Second
 
 // watchLeader gives a call up when another master leads: the former leader may hang.
-func (s *Server) watchLeader(ctx context.Context, giveUp func(), leader string) {
-	tick := time.NewTicker(overtaken)
+func (s *Server) watchLeader(ctx context.Context, giveUp func(), op operation, leader string) {
+	grace := overtaken
+	if op.handsOver {
+		grace = handedOver
+	}
+	tick := time.NewTicker(grace)
 	defer tick.Stop()
 	strikes := 0
 	for {
