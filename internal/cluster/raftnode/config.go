@@ -43,8 +43,8 @@ type Config struct {
 	SnapshotThreshold, TrailingLogs uint64
 
 	// Tests make these short, and connect members in memory.
-	barrierTimeout, drainTimeout time.Duration
-	transport                    raft.Transport
+	barrierTimeout, drainTimeout, transferPause time.Duration
+	transport                                   raft.Transport
 }
 
 const (
@@ -66,6 +66,9 @@ const (
 func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.transferPause == 0 {
+		c.transferPause = defaultTransferPause
 	}
 	if c.barrierTimeout == 0 {
 		c.barrierTimeout = defaultBarrierTimeout

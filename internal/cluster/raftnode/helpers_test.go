@@ -264,7 +264,7 @@ func startCluster(t *testing.T, wrap func(below memory) raft.Transport) *cluster
 // steady makes a member's timeouts long enough that a busy machine does not unseat the leader.
 func steady(config *Config) {
 	config.HeartbeatTimeout, config.ElectionTimeout = time.Second, time.Second
-	config.LeaderLease = time.Second
+	config.LeaderLease, config.transferPause = time.Second, time.Second
 }
 
 // propose has a command appended by whoever leads, and returns that member.

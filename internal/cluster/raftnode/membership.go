@@ -2,7 +2,9 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -66,6 +68,18 @@ func (n *Node) ask(ctx context.Context, what string, begin func(*raft.Raft) raft
 	}
 }
 
+// failedTransfer may have left a request with the member's replication, which has room for one. A second one would block
+// Raft's transfer, and with it all commands: for good, if the term ends meanwhile. So the next transfer has to wait.
+type failedTransfer struct {
+	term uint64
+	at   time.Time
+}
+
+// defaultTransferPause is longer than replication to a member that is back can pause and wait for an answer.
+const defaultTransferPause = 30 * time.Second
+
+var errTransferPause = errors.New("the last try has just failed")
+
 // TransferLeadership hands the leadership to the member whose log is most complete, and returns when
 // this node has ceased to lead. It fails when there is no other voter.
 func (n *Node) TransferLeadership(ctx context.Context) error {
@@ -76,6 +90,10 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 // Who is not in the member list means the member whose log is most complete. Another member may win the
 // election all the same: ask Leader.
 func (n *Node) TransferLeadershipTo(ctx context.Context, id string) error {
+	term, leads := n.Term()
+	if last := n.failedTransfer.Load(); leads && last != nil && last.term == term && time.Since(last.at) < n.config.transferPause {
+		return fmt.Errorf("transfer leadership: %w; wait for %s", errTransferPause, n.config.transferPause)
+	}
 	err := n.ask(ctx, "the leadership to be transferred", func(r *raft.Raft) raft.Future {
 		for _, s := range n.Servers() {
 			if s.ID == id {
@@ -85,6 +103,9 @@ func (n *Node) TransferLeadershipTo(ctx context.Context, id string) error {
 		return r.LeadershipTransfer()
 	})
 	if err != nil {
+		if !notAppended(err) { // else Raft has not begun
+			n.failedTransfer.Store(&failedTransfer{term, time.Now()})
+		}
 		return fmt.Errorf("transfer leadership: %w", translate(err))
 	}
 	return nil

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -227,4 +229,37 @@ func TestTransferToNamedMember(t *testing.T) {
 			return c.leader(t) == to
 		})
 	}
+}
+
+// stalled holds back the entries for one member.
+type stalled struct {
+	memory
+	member  *atomic.Value
+	release <-chan struct{}
+}
+
+func (s stalled) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	if s.member.Load() == string(id) && len(request.Entries) > 0 {
+		<-s.release
+	}
+	return s.memory.AppendEntries(id, to, request, answer)
+}
+
+// The leader goes on taking commands, however often it is asked to hand over to a member that is stuck.
+func TestTransfersToAStalledMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var member atomic.Value
+		c := startCluster(t, func(below memory) raft.Transport { return stalled{below, &member, t.Context().Done()} })
+		lead := c.leader(t)
+		leader, to := c.nodes[lead], c.nodes[(lead+1)%3].config.ID
+		member.Store(to)
+		for range 3 {
+			propose(t, leader, "x")
+			synctest.Wait()
+			if leader.TransferLeadershipTo(within(t), to) == nil {
+				t.Fatal("a member that lacks entries has taken over")
+			}
+			synctest.Wait()
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -41,6 +42,8 @@ type Node struct {
 	raftEnded chan struct{}
 	// background holds the node's own goroutines.
 	background sync.WaitGroup
+
+	failedTransfer atomic.Pointer[failedTransfer] // the last one, or nil
 
 	stopOnce sync.Once
 	stopped  chan struct{}
