@@ -212,7 +212,7 @@ readme: ## Run the commands of the README, getting started and the API page as t
 	@GO='$(GO)' bash .ci/readme.sh
 
 .PHONY: nightly
-nightly: ## Run what CI has no time for: release, images, long fault runs; an hour (root on Debian)
+nightly: ## Run what CI has no time for: release, images, long fault runs; 80 minutes (root on Debian)
 	@bash .ci/nightly
 
 .PHONY: generate
