@@ -53,7 +53,7 @@ test: ## Run the unit tests: no network, no root
 # of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one processor. It finds the
 # same races there: it goes by what happens before what.
 NO_GOROUTINES := job|job/jobtest|lance|test/archtest
-LONG_BUBBLES := cluster/members|cluster/term|leader/dispatch|leader/upkeep|test/testcluster
+LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|leader/upkeep|test/testcluster
 
 .PHONY: race
 race: export CGO_ENABLED := 1

@@ -5,14 +5,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -220,52 +217,6 @@ func TestConnectionsEndWhenCertificatesAreReloaded(t *testing.T) {
 	check("anew without their CA", each(), none)
 	issue(after)
 	check("with the new CA", each(), all)
-}
-
-// Masters that are given new certificates make their connections anew, and go on as a cluster.
-func TestMastersConnectAnewWithNewCertificates(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*wait)
-	defer cancel()
-	p, n := pki{t, t.TempDir()}, &names{bound: map[string]string{}}
-	ca := p.ca("ca")
-	p.write("ca.crt", ca.Cert)
-	var masters []*master
-	for i := range 3 {
-		masters = append(masters, &master{names: n, number: i + 1, dir: filepath.Join(t.TempDir(), "data")})
-	}
-	issue := func() {
-		for _, m := range masters {
-			id := fmt.Sprint("m", m.number)
-			p.issue(ca, id, tlsconf.Request{Name: id, Role: tlsconf.RoleMaster, Node: id, Hosts: []string{fmt.Sprint("127.0.0.", m.number)}, Validity: time.Hour})
-		}
-	}
-	issue()
-	for _, m := range masters {
-		t.Cleanup(func() { m.stop(t) })
-		file := p.path(fmt.Sprint("m", m.number))
-		m.start(t, map[string]string{"raft.tls": "mutual", "tls.cert_file": file + ".crt", "tls.key_file": file + ".key", "tls.ca_file": p.path("ca.crt")})
-	}
-	_, followers := leaderOf(ctx, t, masters)
-	put(ctx, t, clientOf(t, followers[0]), "before")
-	n.mu.Lock()
-	standing := slices.Clone(n.dialled)
-	n.mu.Unlock()
-	issue()
-	for _, m := range masters {
-		m.Reload(m.cfg, nil)
-	}
-	for _, c := range standing {
-		if tcp, ok := c.(*net.TCPConn); !ok || tcp.SetNoDelay(true) == nil {
-			t.Errorf("a connection to %s stands", c.RemoteAddr())
-		}
-	}
-	_, followers = leaderOf(ctx, t, masters)
-	c := clientOf(t, followers[0])
-	put(ctx, t, c, "after")
-	if got := catalogs(ctx, t, c); len(got) != 2 {
-		t.Errorf("the cluster knows %v", got)
-	}
 }
 
 // All uses of TLS share the files, and a fault in them is told once.

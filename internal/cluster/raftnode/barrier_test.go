@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -61,26 +62,28 @@ func TestBarrierBeginsAfterItsCallers(t *testing.T) {
 
 // What was acknowledged before the call has been applied when the barrier returns.
 func TestReadBarrierSeesWhatWasAcknowledged(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	c.propose(t, "x")
-	c.transfer(t)
-	next := c.leader(t) // leader waits for a barrier
-	if got := c.fsms[next].applied(); len(got) != 1 || got[0] != "x" {
-		t.Errorf("a new leader has applied %q", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		c.propose(t, "x")
+		c.transfer(t)
+		next := c.leader(t) // leader waits for a barrier
+		if got := c.fsms[next].applied(); len(got) != 1 || got[0] != "x" {
+			t.Errorf("a new leader has applied %q", got)
+		}
+	})
 }
 
 // A leader that was cut off, and does not know it yet, does not pass a barrier.
 func TestReadBarrierOfALeaderCutOff(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	lead := c.leader(t)
-	c.cut(lead)
-	err := c.nodes[lead].ReadBarrier(within(t))
-	if !errors.Is(err, ErrLeadershipLost) && !errors.Is(err, ErrNotLeader) {
-		t.Errorf("barrier: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		lead := c.leader(t)
+		c.cut(lead)
+		err := c.nodes[lead].ReadBarrier(within(t))
+		if !errors.Is(err, ErrLeadershipLost) && !errors.Is(err, ErrNotLeader) {
+			t.Errorf("barrier: %v", err)
+		}
+	})
 }
 
 // stuckContext stands for a command whose caller has given up just while it is given to Raft.

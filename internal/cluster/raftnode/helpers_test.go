@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -233,8 +234,10 @@ type cluster struct {
 	transports []*raft.InmemTransport
 }
 
+// startCluster needs virtual time. In real time, a busy machine unseats the leader.
 func startCluster(t *testing.T, wrap func(below memory) raft.Transport) *cluster {
 	t.Helper()
+	synctest.Wait() // panics outside of a bubble
 	c := &cluster{}
 	var members []Server
 	for i := range 3 {
@@ -261,7 +264,7 @@ func startCluster(t *testing.T, wrap func(below memory) raft.Transport) *cluster
 	return c
 }
 
-// steady makes a member's timeouts long enough that a busy machine does not unseat the leader.
+// steady gives a member timeouts like those in production.
 func steady(config *Config) {
 	config.HeartbeatTimeout, config.ElectionTimeout = time.Second, time.Second
 	config.LeaderLease, config.transferPause = time.Second, time.Second

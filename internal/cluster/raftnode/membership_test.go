@@ -57,148 +57,152 @@ func voters(n *Node) (ids []string) {
 }
 
 func TestMembersComeAndGo(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	c.propose(t, "x")
-	i := c.join(t)
-	id := c.nodes[i].config.ID
-	c.change(t, func(n *Node) error { return n.AddNonvoter(within(t), id, c.address(i)) })
-	eventually(t, "the new member does not follow", func() bool { return slices.Equal(c.fsms[i].applied(), []string{"x"}) })
-	lead := c.nodes[c.leader(t)]
-	if got := voters(lead); !slices.Equal(got, []string{"m1", "m2", "m3"}) {
-		t.Errorf("%v vote", got)
-	}
-	c.change(t, func(n *Node) error { return n.AddVoter(within(t), id, c.address(i)) })
-	c.change(t, func(n *Node) error { return n.AddVoter(within(t), id, c.address(i)) })
-	c.change(t, func(n *Node) error { return n.AddNonvoter(within(t), id, c.address(i)) })
-	if got := voters(c.nodes[c.leader(t)]); len(got) != 4 {
-		t.Errorf("saying it again has changed something: %v vote", got)
-	}
-	c.change(t, func(n *Node) error { return n.RemoveServer(within(t), id) })
-	if got := c.nodes[c.leader(t)].Servers(); len(got) != 3 {
-		t.Errorf("the members are %v", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		c.propose(t, "x")
+		i := c.join(t)
+		id := c.nodes[i].config.ID
+		c.change(t, func(n *Node) error { return n.AddNonvoter(within(t), id, c.address(i)) })
+		eventually(t, "the new member does not follow", func() bool { return slices.Equal(c.fsms[i].applied(), []string{"x"}) })
+		lead := c.nodes[c.leader(t)]
+		if got := voters(lead); !slices.Equal(got, []string{"m1", "m2", "m3"}) {
+			t.Errorf("%v vote", got)
+		}
+		c.change(t, func(n *Node) error { return n.AddVoter(within(t), id, c.address(i)) })
+		c.change(t, func(n *Node) error { return n.AddVoter(within(t), id, c.address(i)) })
+		c.change(t, func(n *Node) error { return n.AddNonvoter(within(t), id, c.address(i)) })
+		if got := voters(c.nodes[c.leader(t)]); len(got) != 4 {
+			t.Errorf("saying it again has changed something: %v vote", got)
+		}
+		c.change(t, func(n *Node) error { return n.RemoveServer(within(t), id) })
+		if got := c.nodes[c.leader(t)].Servers(); len(got) != 3 {
+			t.Errorf("the members are %v", got)
+		}
+	})
 }
 
 func TestChangesThatAreRefused(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	lead := c.leader(t)
-	ctx := within(t)
-	if err := c.nodes[(lead+1)%3].RemoveServer(ctx, "m1"); !errors.Is(err, ErrNotLeader) || !errors.Is(err, ErrNotAppended) {
-		t.Errorf("on a follower: %v", err)
-	}
-	last := c.nodes[lead].Stats().LastLogIndex
-	for what, err := range map[string]error{
-		"a member's address": c.nodes[lead].AddVoter(ctx, "m9", c.address(0)),
-		"no address":         c.nodes[lead].AddVoter(ctx, "m9", ""),
-	} {
-		if err == nil {
-			t.Errorf("%s is taken for a new member", what)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		lead := c.leader(t)
+		ctx := within(t)
+		if err := c.nodes[(lead+1)%3].RemoveServer(ctx, "m1"); !errors.Is(err, ErrNotLeader) || !errors.Is(err, ErrNotAppended) {
+			t.Errorf("on a follower: %v", err)
 		}
-	}
-	if now := c.nodes[lead].Stats().LastLogIndex; now != last {
-		t.Errorf("the log has grown from %d to %d", last, now)
-	}
-	config, _ := testConfig(t, "m1", t.TempDir(), &recorder{})
-	single := startSingle(t, config)
-	if err := single.RemoveServer(ctx, "m1"); err == nil || len(voters(single)) != 1 {
-		t.Errorf("the last voter is removed: %v", err)
-	}
-	stop(t, single)
-	if err := single.RemoveServer(ctx, "m1"); !errors.Is(err, ErrStopped) || !errors.Is(err, ErrNotAppended) {
-		t.Errorf("stopped: %v", err)
-	}
+		last := c.nodes[lead].Stats().LastLogIndex
+		for what, err := range map[string]error{
+			"a member's address": c.nodes[lead].AddVoter(ctx, "m9", c.address(0)),
+			"no address":         c.nodes[lead].AddVoter(ctx, "m9", ""),
+		} {
+			if err == nil {
+				t.Errorf("%s is taken for a new member", what)
+			}
+		}
+		if now := c.nodes[lead].Stats().LastLogIndex; now != last {
+			t.Errorf("the log has grown from %d to %d", last, now)
+		}
+		single := runSingle(t, newWorld().node(t, "m1", t.TempDir(), 1, &recorder{}))
+		if err := single.RemoveServer(ctx, "m1"); err == nil || len(voters(single)) != 1 {
+			t.Errorf("the last voter is removed: %v", err)
+		}
+		stop(t, single)
+		if err := single.RemoveServer(ctx, "m1"); !errors.Is(err, ErrStopped) || !errors.Is(err, ErrNotAppended) {
+			t.Errorf("stopped: %v", err)
+		}
+	})
 }
 
 // A change that does not get through keeps the next out, and its outcome is open.
 func TestOneChangeAtATime(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	i := c.leader(t)
-	lead := c.nodes[i]
-	// A lease long enough that it leads for a while without the others.
-	c.cut(i)
-	ctx, cancel := context.WithTimeout(within(t), 50*time.Millisecond)
-	defer cancel()
-	err := lead.RemoveServer(ctx, c.nodes[(i+1)%3].config.ID)
-	if err == nil || errors.Is(err, ErrNotAppended) {
-		t.Fatalf("cut off: %v", err)
-	}
-	if err = lead.AddVoter(within(t), "m9", "elsewhere"); !errors.Is(err, ErrNotAppended) {
-		t.Errorf("while another is under way: %v", err)
-	}
-	// The future's goroutine has an end too: shutdown, in cleanup, waits for it.
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		i := c.leader(t)
+		lead := c.nodes[i]
+		// A lease long enough that it leads for a while without the others.
+		c.cut(i)
+		ctx, cancel := context.WithTimeout(within(t), 50*time.Millisecond)
+		defer cancel()
+		err := lead.RemoveServer(ctx, c.nodes[(i+1)%3].config.ID)
+		if err == nil || errors.Is(err, ErrNotAppended) {
+			t.Fatalf("cut off: %v", err)
+		}
+		if err = lead.AddVoter(within(t), "m9", "elsewhere"); !errors.Is(err, ErrNotAppended) {
+			t.Errorf("while another is under way: %v", err)
+		}
+		// The future's goroutine has an end too: shutdown, in cleanup, waits for it.
+	})
 }
 
 func TestLeaderRemovesItself(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	i := c.propose(t, "x")
-	old := c.nodes[i]
-	ok(t, old.RemoveServer(within(t), old.config.ID))
-	next := c.leader(t, i)
-	if got := c.nodes[next].Servers(); len(got) != 2 || slices.Contains(voters(c.nodes[next]), old.config.ID) {
-		t.Errorf("the members are %v", got)
-	}
-	if _, leads := old.Term(); leads {
-		t.Error("the removed member leads")
-	}
-	c.propose(t, "y")
-	// It stays up, knows that it is out, and does not campaign.
-	if got := old.Servers(); len(got) != 2 {
-		t.Errorf("the removed member knows the members as %v", got)
-	}
-	if s := old.Stats(); s.State != raft.Follower.String() {
-		t.Errorf("%+v", s)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		i := c.propose(t, "x")
+		old := c.nodes[i]
+		ok(t, old.RemoveServer(within(t), old.config.ID))
+		next := c.leader(t, i)
+		if got := c.nodes[next].Servers(); len(got) != 2 || slices.Contains(voters(c.nodes[next]), old.config.ID) {
+			t.Errorf("the members are %v", got)
+		}
+		if _, leads := old.Term(); leads {
+			t.Error("the removed member leads")
+		}
+		c.propose(t, "y")
+		// It stays up, knows that it is out, and does not campaign.
+		if got := old.Servers(); len(got) != 2 {
+			t.Errorf("the removed member knows the members as %v", got)
+		}
+		if s := old.Stats(); s.State != raft.Follower.String() {
+			t.Errorf("%+v", s)
+		}
+	})
 }
 
 // A member that was down when it was removed comes back with its old list and campaigns. It wins no
 // vote and raises no term: the leader stays.
 func TestRemovedMemberDoesNotDisturb(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	lead := c.leader(t)
-	out := (lead + 1) % 3
-	stop(t, c.nodes[out])
-	c.change(t, func(n *Node) error { return n.RemoveServer(within(t), c.nodes[out].config.ID) })
-	lead = c.leader(t, out)
-	term, _ := c.nodes[lead].Term()
-	_, _, changed := c.nodes[lead].Leadership()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		lead := c.leader(t)
+		out := (lead + 1) % 3
+		stop(t, c.nodes[out])
+		c.change(t, func(n *Node) error { return n.RemoveServer(within(t), c.nodes[out].config.ID) })
+		lead = c.leader(t, out)
+		term, _ := c.nodes[lead].Term()
+		_, _, changed := c.nodes[lead].Leadership()
 
-	config := c.nodes[out].config
-	address, below := raft.NewInmemTransportWithTimeout(raft.ServerAddress(c.address(out)), time.Second)
-	asked := make(chan struct{}, 100)
-	config.transport = campaigning{memory{below}, asked}
-	back := must(New(config))(t)
-	t.Cleanup(func() { stop(t, back) })
-	// One way only: the leader that removed it would still tell it, once.
-	for i, other := range c.transports {
-		if i != out {
-			below.Connect(other.LocalAddr(), other)
+		config := c.nodes[out].config
+		address, below := raft.NewInmemTransportWithTimeout(raft.ServerAddress(c.address(out)), time.Second)
+		asked := make(chan struct{}, 100)
+		config.transport = campaigning{memory{below}, asked}
+		back := must(New(config))(t)
+		t.Cleanup(func() { stop(t, back) })
+		// One way only: the leader that removed it would still tell it, once.
+		for i, other := range c.transports {
+			if i != out {
+				below.Connect(other.LocalAddr(), other)
+			}
 		}
-	}
-	ok(t, back.Start())
-	if got := back.Servers(); len(got) != 3 {
-		t.Fatalf("%s at %s has the list %v", config.ID, address, got)
-	}
-	// It asks both others, several times.
-	for range 6 {
+		ok(t, back.Start())
+		if got := back.Servers(); len(got) != 3 {
+			t.Fatalf("%s at %s has the list %v", config.ID, address, got)
+		}
+		// It asks both others, several times.
+		for range 6 {
+			select {
+			case <-asked:
+			case <-time.After(patience):
+				t.Fatalf("the removed member does not campaign: %+v", back.Stats())
+			}
+		}
 		select {
-		case <-asked:
-		case <-time.After(patience):
-			t.Fatalf("the removed member does not campaign: %+v", back.Stats())
+		case <-changed:
+			t.Error("the leader has lost its term")
+		default:
 		}
-	}
-	select {
-	case <-changed:
-		t.Error("the leader has lost its term")
-	default:
-	}
-	if now, leads := c.nodes[lead].Term(); !leads || now != term {
-		t.Errorf("term %d has become %d, led %v", term, now, leads)
-	}
+		if now, leads := c.nodes[lead].Term(); !leads || now != term {
+			t.Errorf("term %d has become %d, led %v", term, now, leads)
+		}
+	})
 }
 
 // campaigning tells of requests for votes.
@@ -216,19 +220,20 @@ func (c campaigning) RequestPreVote(id raft.ServerID, target raft.ServerAddress,
 }
 
 func TestTransferToNamedMember(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	for range 3 {
-		eventually(t, "the leadership does not get to the named member", func() bool {
-			lead := c.leader(t)
-			to := (lead + 1) % 3
-			if err := c.nodes[lead].TransferLeadershipTo(within(t), c.nodes[to].config.ID); err != nil {
-				t.Log(err)
-				return false
-			}
-			return c.leader(t) == to
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		for range 3 {
+			eventually(t, "the leadership does not get to the named member", func() bool {
+				lead := c.leader(t)
+				to := (lead + 1) % 3
+				if err := c.nodes[lead].TransferLeadershipTo(within(t), c.nodes[to].config.ID); err != nil {
+					t.Log(err)
+					return false
+				}
+				return c.leader(t) == to
+			})
+		}
+	})
 }
 
 // stalled holds back the entries for one member.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -94,23 +95,24 @@ func value(t *testing.T, n *Node, name string) float64 {
 // A leader tells of voters that do not answer, and of their return; a follower of the
 // leaders it has had.
 func TestMetricsOfACutMember(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	lead := c.leader(t)
-	cut, other := (lead+1)%3, (lead+2)%3
-	c.cut(cut)
-	const unreachable, changes = "lancemaster_raft_voters_unreachable", "lancemaster_raft_leader_changes_total"
-	eventually(t, "the cut member does not count as unreachable", func() bool { return value(t, c.nodes[lead], unreachable) == 1 })
-	if n := value(t, c.nodes[other], unreachable); n != 0 {
-		t.Errorf("a follower tells of %v unreachable voters", n)
-	}
-	c.connect(cut)
-	eventually(t, "the member that is back still counts as unreachable", func() bool {
-		return value(t, c.nodes[c.leader(t)], unreachable) == 0
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		lead := c.leader(t)
+		cut, other := (lead+1)%3, (lead+2)%3
+		c.cut(cut)
+		const unreachable, changes = "lancemaster_raft_voters_unreachable", "lancemaster_raft_leader_changes_total"
+		eventually(t, "the cut member does not count as unreachable", func() bool { return value(t, c.nodes[lead], unreachable) == 1 })
+		if n := value(t, c.nodes[other], unreachable); n != 0 {
+			t.Errorf("a follower tells of %v unreachable voters", n)
+		}
+		c.connect(cut)
+		eventually(t, "the member that is back still counts as unreachable", func() bool {
+			return value(t, c.nodes[c.leader(t)], unreachable) == 0
+		})
+		before := value(t, c.nodes[other], changes)
+		c.transfer(t)
+		eventually(t, "the change of the leader is not counted", func() bool { return value(t, c.nodes[other], changes) > before })
 	})
-	before := value(t, c.nodes[other], changes)
-	c.transfer(t)
-	eventually(t, "the change of the leader is not counted", func() bool { return value(t, c.nodes[other], changes) > before })
 }
 
 func TestMetricsBeforeStartAndAfterShutdown(t *testing.T) {

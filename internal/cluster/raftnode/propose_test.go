@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -55,23 +56,24 @@ func TestCommandSizeIsBounded(t *testing.T) {
 }
 
 func TestFollowerAppendsNothing(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	eventually(t, "no member follows for long enough", func() bool {
-		follower := c.nodes[(c.leader(t)+1)%3]
-		_, _, proposed := follower.Propose(within(t), []byte("x"))
-		read := follower.ReadBarrier(within(t))
-		transferred := follower.TransferLeadership(within(t))
-		if proposed == nil || read == nil || transferred == nil {
-			return false // it has come to lead
-		}
-		if !errors.Is(proposed, ErrNotAppended) || !errors.Is(proposed, ErrNotLeader) {
-			t.Errorf("propose on a follower: %v", proposed)
-		}
-		if !errors.Is(read, ErrNotLeader) || !errors.Is(transferred, ErrNotLeader) {
-			t.Errorf("barrier and transfer on a follower: %v, %v", read, transferred)
-		}
-		return true
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		eventually(t, "no member follows for long enough", func() bool {
+			follower := c.nodes[(c.leader(t)+1)%3]
+			_, _, proposed := follower.Propose(within(t), []byte("x"))
+			read := follower.ReadBarrier(within(t))
+			transferred := follower.TransferLeadership(within(t))
+			if proposed == nil || read == nil || transferred == nil {
+				return false // it has come to lead
+			}
+			if !errors.Is(proposed, ErrNotAppended) || !errors.Is(proposed, ErrNotLeader) {
+				t.Errorf("propose on a follower: %v", proposed)
+			}
+			if !errors.Is(read, ErrNotLeader) || !errors.Is(transferred, ErrNotLeader) {
+				t.Errorf("barrier and transfer on a follower: %v, %v", read, transferred)
+			}
+			return true
+		})
 	})
 }
 
@@ -92,47 +94,49 @@ func (d deaf) AppendEntries(id raft.ServerID, to raft.ServerAddress, request *ra
 
 // A leader that is cut off while a command is under way does not know what became of it.
 func TestLeadershipLostMidwayIsAmbiguous(t *testing.T) {
-	t.Parallel()
-	var off atomic.Bool
-	c := startCluster(t, func(below memory) raft.Transport {
-		return deaf{below, &off}
-	})
-	lead := c.leader(t)
-	before := c.nodes[lead].Stats().LastLogIndex
-	off.Store(true)
-	ended := make(chan error, 1)
-	go func() {
-		_, _, err := c.nodes[lead].Propose(context.Background(), []byte("maybe"))
-		ended <- err
-	}()
-	eventually(t, "the command is not in the leader's log", func() bool { return c.nodes[lead].Stats().LastLogIndex > before })
-	c.cut(lead)
-	if err := <-ended; !errors.Is(err, ErrLeadershipLost) || errors.Is(err, ErrNotAppended) {
-		t.Errorf("a command of a leader that was cut off: %v", err)
-	}
-	off.Store(false)
-	propose(t, c.nodes[c.leader(t, lead)], "known")
-	c.connect(lead)
-	eventually(t, "the former leader does not catch up", func() bool {
-		return slices.Equal(c.fsms[lead].applied(), []string{"known"})
+	synctest.Test(t, func(t *testing.T) {
+		var off atomic.Bool
+		c := startCluster(t, func(below memory) raft.Transport {
+			return deaf{below, &off}
+		})
+		lead := c.leader(t)
+		before := c.nodes[lead].Stats().LastLogIndex
+		off.Store(true)
+		ended := make(chan error, 1)
+		go func() {
+			_, _, err := c.nodes[lead].Propose(context.Background(), []byte("maybe"))
+			ended <- err
+		}()
+		eventually(t, "the command is not in the leader's log", func() bool { return c.nodes[lead].Stats().LastLogIndex > before })
+		c.cut(lead)
+		if err := <-ended; !errors.Is(err, ErrLeadershipLost) || errors.Is(err, ErrNotAppended) {
+			t.Errorf("a command of a leader that was cut off: %v", err)
+		}
+		off.Store(false)
+		propose(t, c.nodes[c.leader(t, lead)], "known")
+		c.connect(lead)
+		eventually(t, "the former leader does not catch up", func() bool {
+			return slices.Equal(c.fsms[lead].applied(), []string{"known"})
+		})
 	})
 }
 
 func TestTransferLeadership(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, nil)
-	eventually(t, "the leadership is not transferred", func() bool {
-		lead := c.nodes[c.leader(t)]
-		before, leads := lead.Term()
-		if !leads || lead.TransferLeadership(within(t)) != nil {
-			return false
-		}
-		if term, leads := lead.Term(); leads && term == before {
-			t.Error("the leader leads on")
-		}
-		return true
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		eventually(t, "the leadership is not transferred", func() bool {
+			lead := c.nodes[c.leader(t)]
+			before, leads := lead.Term()
+			if !leads || lead.TransferLeadership(within(t)) != nil {
+				return false
+			}
+			if term, leads := lead.Term(); leads && term == before {
+				t.Error("the leader leads on")
+			}
+			return true
+		})
+		c.propose(t, "x")
 	})
-	c.propose(t, "x")
 }
 
 func TestTransferAloneFails(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 )
 
 // A member that needs a snapshot gets a new one if the leader's newest cannot be sent.
@@ -22,29 +23,31 @@ func TestALostSnapshotIsMadeAgain(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, nil)
-			lead := c.propose(t, "first")
-			behind := (lead + 1) % len(c.nodes)
-			c.cut(behind)
-			leader := c.nodes[lead]
-			settings := leader.raft.ReloadableConfig()
-			settings.TrailingLogs = 1
-			ok(t, leader.raft.ReloadConfig(settings))
-			want := []string{"first"}
-			for round := range 2 {
-				for i := range 3 {
-					command := fmt.Sprint(round, "-", i)
-					propose(t, leader, command)
-					want = append(want, command)
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, nil)
+				lead := c.propose(t, "first")
+				behind := (lead + 1) % len(c.nodes)
+				c.cut(behind)
+				leader := c.nodes[lead]
+				settings := leader.raft.ReloadableConfig()
+				settings.TrailingLogs = 1
+				ok(t, leader.raft.ReloadConfig(settings))
+				want := []string{"first"}
+				for round := range 2 {
+					for i := range 3 {
+						command := fmt.Sprint(round, "-", i)
+						propose(t, leader, command)
+						want = append(want, command)
+					}
+					ok(t, leader.raft.Snapshot().Error())
 				}
-				ok(t, leader.raft.Snapshot().Error())
-			}
-			all := snapshotFiles(t, leader.config.Dir)
-			newest := must(leader.snapshots.List())(t)[0].ID
-			lose(t, filepath.Join(leader.config.Dir, snapshotDir, newest), all)
+				all := snapshotFiles(t, leader.config.Dir)
+				newest := must(leader.snapshots.List())(t)[0].ID
+				lose(t, filepath.Join(leader.config.Dir, snapshotDir, newest), all)
 
-			c.connect(behind)
-			eventually(t, "the member does not catch up", func() bool { return slices.Equal(c.fsms[behind].applied(), want) })
+				c.connect(behind)
+				eventually(t, "the member does not catch up", func() bool { return slices.Equal(c.fsms[behind].applied(), want) })
+			})
 		})
 	}
 }

@@ -2,10 +2,12 @@ package testcluster
 
 import (
 	"os"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 )
 
@@ -33,24 +35,53 @@ func formed(t *testing.T, f func(*testing.T, *Cluster, *Master)) {
 // formedAs is formed with extra configuration for some masters.
 func formedAs(t *testing.T, own map[string]map[string]string, f func(*testing.T, *Cluster, *Master)) {
 	t.Helper()
-	dir := memory(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := New(Config{Dir: dir, Masters: masters, Seed: 1, Own: own})
-		if err := c.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			c.Net.Heal()
-			if err := c.Stop(); err != nil {
-				t.Error(err)
-			}
-		})
-		m, err := c.WaitLeader(time.Minute)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f(t, c, m)
+		c, leader := form(t, Config{Own: own})
+		f(t, c, leader)
 	})
+}
+
+// form starts three masters in a bubble, and returns the one that leads.
+func form(t *testing.T, cfg Config) (*Cluster, *Master) {
+	t.Helper()
+	cfg.Dir, cfg.Masters, cfg.Seed = memory(t), masters, 1
+	c := New(cfg)
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		c.Net.Heal()
+		if err := c.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	m, err := c.WaitLeader(time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, m
+}
+
+// others returns all masters but one.
+func (c *Cluster) others(but *Master) []*Master {
+	return slices.DeleteFunc(slices.Clone(c.Masters), func(m *Master) bool { return m == but })
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// caller returns a client that tries some masters in turn, with the usual timeout.
+func (c *Cluster) caller(t *testing.T, token string, known ...*Master) *client.Client {
+	t.Helper()
+	cfg := client.Config{Token: token, Dial: c.Net.Host(ClientAddr(0)).Dial}
+	for _, m := range known {
+		cfg.Addresses = append(cfg.Addresses, m.Address())
+	}
+	return apitest.Client(t, cfg)
 }
 
 // clientOf returns a client at the nth address that knows one master only.

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/memnet"
 )
 
 // Ports of every master.
@@ -41,7 +42,7 @@ type Master struct {
 	busy    bool // a process is being stopped
 	dir     string
 	life    int // how many processes there were
-	host    *Host
+	host    *memnet.Host
 	app     *app.App
 	log     *slog.Logger
 	endings sync.WaitGroup // processes that were killed and have not ended
@@ -73,6 +74,16 @@ func (m *Master) App() *app.App {
 	return m.app
 }
 
+func (m *Master) config() (config.Config, error) {
+	overrides := map[string]string{
+		"node_id": m.Name, "data_dir": m.dir, "cluster.members": m.cluster.members(),
+		"raft.listen": m.at(raftPort), "report.listen": m.at(reportPort), "http.listen": m.at(apiPort),
+	}
+	maps.Copy(overrides, m.cluster.cfg.Overrides)
+	maps.Copy(overrides, m.cluster.cfg.Own[m.Name])
+	return config.Load("", nil, overrides)
+}
+
 // Start starts a process on the directory.
 func (m *Master) Start(ctx context.Context) error {
 	m.mu.Lock()
@@ -80,13 +91,7 @@ func (m *Master) Start(ctx context.Context) error {
 	if m.app != nil || m.busy {
 		return fmt.Errorf("%s runs already", m.Name)
 	}
-	overrides := map[string]string{
-		"node_id": m.Name, "data_dir": m.dir, "cluster.members": m.cluster.members(),
-		"raft.listen": m.at(raftPort), "report.listen": m.at(reportPort), "http.listen": m.at(apiPort),
-	}
-	maps.Copy(overrides, m.cluster.cfg.Overrides)
-	maps.Copy(overrides, m.cluster.cfg.Own[m.Name])
-	cfg, err := config.Load("", nil, overrides)
+	cfg, err := m.config()
 	if err != nil {
 		return err
 	}
@@ -193,7 +198,7 @@ type Config struct {
 
 // Cluster is masters and the network between them.
 type Cluster struct {
-	Net     *Network
+	Net     *memnet.Network
 	Masters []*Master
 
 	cfg   Config
@@ -218,7 +223,7 @@ func New(cfg Config) *Cluster {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Cluster{Net: NewNetwork(cfg.Seed), cfg: cfg, began: time.Now(), ended: make(chan struct{})}
+	c := &Cluster{Net: memnet.New(cfg.Seed), cfg: cfg, began: time.Now(), ended: make(chan struct{})}
 	for i := range cfg.Masters {
 		m := &Master{Name: masterName(i), Addr: MasterAddr(i), cluster: c, log: cfg.Logger}
 		m.dir = filepath.Join(cfg.Dir, m.Name)

@@ -1,4 +1,4 @@
-package testcluster
+package memnet
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"testing"
@@ -22,8 +23,8 @@ type joined struct {
 
 func join(t *testing.T) joined {
 	t.Helper()
-	n := NewNetwork(1)
-	j := joined{net: n, a: n.Host(MasterAddr(0)), b: n.Host(MasterAddr(1))}
+	n := New(1)
+	j := joined{net: n, a: n.Host(netip.MustParseAddr("127.0.0.1")), b: n.Host(netip.MustParseAddr("127.0.0.2"))}
 	l, err := j.b.Listen(t.Context(), "tcp", "127.0.0.2:80")
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package testcluster
+package memnet
 
 import (
 	"context"
@@ -38,8 +38,8 @@ const (
 	backlog      = 128
 )
 
-// NewNetwork makes a network without hosts. The seed decides the random latency.
-func NewNetwork(seed uint64) *Network {
+// New makes a network without hosts. The seed decides the random latency.
+func New(seed uint64) *Network {
 	return &Network{
 		random: rand.New(rand.NewPCG(seed, 1)), changed: make(chan struct{}), //nolint:gosec // repeatable on purpose
 		cuts: map[direction]bool{}, slow: map[direction]time.Duration{},
@@ -117,6 +117,16 @@ func (h *Host) Kill() {
 	for c := range conns {
 		c.reset()
 	}
+}
+
+// Conns returns the connections that this process has not closed.
+func (h *Host) Conns() (open []net.Conn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for c := range h.conns {
+		open = append(open, c)
+	}
+	return open
 }
 
 func (h *Host) track(c *conn) bool {
