@@ -113,9 +113,12 @@ func (r *Rule) Opens(now time.Time) time.Time {
 // parseHours reads a span of the day, as 22:00-06:00.
 func parseHours(s string) (from, to time.Duration, ok bool) {
 	a, b, found := strings.Cut(s, "-")
+	if !found {
+		return 0, 0, false
+	}
 	x, bad := time.Parse("15:04", a)
 	y, worse := time.Parse("15:04", b)
-	if !found || bad != nil || worse != nil || x.Equal(y) {
+	if bad != nil || worse != nil || x.Equal(y) {
 		return 0, 0, false
 	}
 	clock := func(t time.Time) time.Duration {
