@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 // TestExitStatusOfWaits is the table that scripts count on.
@@ -71,8 +72,19 @@ func TestAWaitOutlivesAnOutage(t *testing.T) {
 	s.happen(t, "backend")
 	s.lancemaster(t, "catalog", "create", "lake")
 	s.lancemaster(t, words("index drop s3://lake/items.lance x --catalog lake --dataset-version 7")...)
-	master := httptest.NewServer(api.New(s.master.Config))
-	address := master.Listener.Addr().String()
+	address := programs.FreeAddresses(t, 1)[0]
+	serve := func() *httptest.Server {
+		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := httptest.NewUnstartedServer(api.New(s.master.Config))
+		_ = server.Listener.Close()
+		server.Listener = l
+		server.Start()
+		return server
+	}
+	master := serve()
 	errs := &onLines{steps: []func() error{
 		func() error {
 			master.CloseClientConnections()
@@ -83,15 +95,7 @@ func TestAWaitOutlivesAnOutage(t *testing.T) {
 			for _, step := range []string{"run 1", "end 1 NATIVE_OK", "refresh 1"} {
 				s.happen(t, step)
 			}
-			l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", address)
-			if err != nil {
-				t.Error(err)
-				return nil
-			}
-			master = httptest.NewUnstartedServer(api.New(s.master.Config))
-			_ = master.Listener.Close()
-			master.Listener = l
-			master.Start()
+			master = serve()
 			return nil
 		},
 	}}

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -87,19 +88,27 @@ func Path(t testing.TB, name string) string {
 	return path
 }
 
+// Linux gives ports from 32768 on to sockets that name none. So it never takes one of these while its process is down.
+const firstPort, ports = 20000, 12000
+
+// portsTried makes sure that parallel tests get different ports.
+var portsTried atomic.Int64
+
 // FreeAddresses returns free loopback addresses, for tests that must know them before the start or reuse them after it.
-func FreeAddresses(t testing.TB, n int) []string {
+func FreeAddresses(t testing.TB, n int) (out []string) {
 	t.Helper()
-	var out []string
-	for range n {
-		l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
+	start := int64(os.Getpid()) * 997 // away from other runs on this machine
+	for range ports {
+		address := fmt.Sprint("127.0.0.1:", firstPort+(start+portsTried.Add(1))%ports)
+		if l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", address); err == nil && l.Close() == nil {
+			out = append(out, address)
 		}
-		defer l.Close() // all are held until the last is chosen, so that no two are one
-		out = append(out, l.Addr().String())
+		if len(out) == n {
+			return out
+		}
 	}
-	return out
+	t.Fatalf("found only %d of %d free ports", len(out), n)
+	return nil
 }
 
 // Environment returns the test's environment without settings for the programs under test, and adds more.
