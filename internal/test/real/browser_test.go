@@ -35,7 +35,7 @@ func openTab(t *testing.T, master string) *tab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := chromedp.DefaultExecAllocatorOptions[:]
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.WSURLReadTimeout(patience))
 	if os.Geteuid() == 0 { // Chromium has no sandbox for root
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -71,6 +71,28 @@ func (b *tab) says(text string) {
 	programs.Eventually(b.t, patience, func() string {
 		if page, err := b.text(); err != nil || !strings.Contains(page, text) {
 			return fmt.Sprintf("the page does not say %s: %s (%v)", text, page, err)
+		}
+		return ""
+	})
+}
+
+// submit fills in a field of a form, and clicks the button if nothing hides it. That is one step, since the page replaces
+// its elements every few seconds.
+func (b *tab) submit(action, field, value string) {
+	b.t.Helper()
+	script := fmt.Sprintf(`((action, field, value) => {
+		const form = document.querySelector('form[action="' + action + '"]'), button = form.querySelector("button");
+		button.scrollIntoView({block: "center"});
+		const box = button.getBoundingClientRect();
+		if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== button) throw "the button is hidden";
+		if (field) form.elements[field].value = value;
+		button.click();
+	})(%q, %q, %q)`, action, field, value)
+	ctx, end := context.WithTimeout(b.ctx, patience)
+	defer end()
+	programs.Eventually(b.t, patience, func() string {
+		if _, err := chromedp.Run(ctx, chromedp.Evaluate[chromedp.Void](script)); err != nil {
+			return fmt.Sprintf("cannot submit %s: %v", action, err)
 		}
 		return ""
 	})
@@ -146,29 +168,31 @@ func TestBrowser(t *testing.T) {
 	b := openTab(t, c.follower())
 	b.do(chromedp.Navigate(b.at))
 	b.says("shop/orders") // also without a rule
-	b.do(chromedp.SetValue(`input[name="indexes"]`, "id"), chromedp.Click(`form[action="/do/keep"] button`))
+	b.submit("/do/keep", "indexes", "id")
 	b.says("tables are kept") // which the page before did not say
 	b.says("shop/orders")
 
 	c.pause()
-	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold, chromedp.SetValue(`select[name="column"]`, "vec"),
-		chromedp.Click(`form[action="/do/create"] button`), chromedp.WaitVisible("ol.line"))
+	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold)
+	b.submit("/do/create", "column", "vec")
+	b.do(chromedp.WaitVisible("ol.line"))
 	c.killLeaderWith(1)
 	b.says("committed")
 	b.says("by this job's own transaction")
 
 	c.pause() // so that the next job can be cancelled in time
-	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold, chromedp.SetValue(`select[name="column"]`, "text"),
-		chromedp.Click(`form[action="/do/create"] button`), chromedp.Click(`form[action="/do/cancel"] button`))
+	b.do(chromedp.Navigate(b.at+"/tables/lake/products"), unfold)
+	b.submit("/do/create", "column", "text")
+	b.submit("/do/cancel", "", "")
 	b.says("no worker ever had the job")
 	c.resume()
 
 	// New rows are in no index for a while, once there is one.
 	b.do(chromedp.Navigate(b.at+"/tables/lake/documents"), chromedp.WaitReady("#drop-id_idx"))
 	c.address = c.s3.Bucket + "/db/documents.lance"
-	c.lance("append", "3")
+	c.lance("append", "1")
 	b.do(chromedp.Navigate(b.at))
-	b.says("fold 300 rows")
+	b.says("fold 100 rows")
 
 	b.looks(map[string]string{
 		"tables": "/", "table": "/tables/lake/products", "jobs": "/jobs", "job": "/jobs/1", "workers": "/workers", "cluster": "/cluster",

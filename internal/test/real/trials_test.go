@@ -187,7 +187,7 @@ func (tr *trials) one(s job.Submission, cancel bool, after time.Duration) (ended
 			cancel = false
 		}
 		if err = tr.insist(ctx, func() (err error) {
-			ended, err = tr.client.WaitJob(ctx, ended.ID, ended.Revision, 10*time.Second)
+			ended, err = tr.client.WaitJob(ctx, made.Job.ID, ended.Revision, 10*time.Second)
 			return err
 		}); err != nil {
 			return ended, fmt.Errorf("job %d: %w", made.Job.ID, err)
