@@ -60,9 +60,8 @@ WARN  no further voting member may fail
 }
 
 // A master that is stopped (SIGSTOP) stands first among the addresses. No command waits for it, and the doctor names it and finds
-// the leader well.
+// the leader well. Not parallel: other tests would use up the time.
 func TestAStoppedMasterStandsFirst(t *testing.T) {
-	t.Parallel()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0") // nobody accepts
 	if err != nil {
 		t.Fatal(err)

@@ -265,12 +265,13 @@ func TestJobsThatDoNotEndByThemselves(t *testing.T) {
 	}
 
 	late := s.job(w, "late")
-	late.DeadlineMs = time.Now().Add(200 * time.Millisecond).UnixMilli()
+	const soon = 3 * time.Second // not before the job has arrived, even on a busy machine
+	late.DeadlineMs = time.Now().Add(soon).UnixMilli()
 	workertest.WantStatus(t, w, late, shared.TStatusCode_OK)
 	wantResult(t, m, "late", rejected, "nothing was committed: the job's deadline passed", false)
 
 	settle := s.job(w, "settle")
-	settle.Settle, settle.DeadlineMs = new(true), time.Now().Add(200*time.Millisecond).UnixMilli()
+	settle.Settle, settle.DeadlineMs = new(true), time.Now().Add(soon).UnixMilli()
 	workertest.WantStatus(t, w, settle, shared.TStatusCode_OK)
 	wantResult(t, m, "settle", shared.TLanceIndexResultCode_NATIVE_IO, "not known", false)
 
@@ -367,8 +368,8 @@ func TestUpkeepCanBeStopped(t *testing.T) {
 	}
 }
 
+// Not parallel: a script cannot be run if another test has forked while it was open for writing.
 func TestWhatIsMissingIsSaid(t *testing.T) {
-	t.Parallel()
 	bare := filepath.Join(t.TempDir(), "python")
 	script := fmt.Sprintf("#!/bin/sh\nexec '%s' -S \"$@\"\n", python(t, "lance")) // without its packages
 	if err := os.WriteFile(bare, []byte(script), 0o755); err != nil {
