@@ -57,6 +57,7 @@ LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|le
 
 .PHONY: race
 race: export CGO_ENABLED := 1
+race: export GOGC := 400
 race: ## Run the unit tests under the race detector (gcc)
 	packages=$$($(GO) list ./internal/... | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
 	$(GO) test -race -p 4 -parallel 8 -timeout 10m $$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages"); \
@@ -86,7 +87,7 @@ e2e: build ## Test one real master from end to end
 
 .PHONY: real
 real: build $(BIN)/tools/versitygw ## Test masters and workers that build indexes, in files and on S3 (pylance: make pylance)
-	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -timeout 10m ./internal/test/real/
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 10m ./internal/test/real/
 
 # Trials: N=40 is how many jobs there are, SEED=n repeats a run's choices.
 .PHONY: trials
@@ -212,7 +213,7 @@ readme: ## Run the commands of the README, getting started and the API page as t
 	@GO='$(GO)' bash .ci/readme.sh
 
 .PHONY: nightly
-nightly: ## Run what CI has no time for: release, images, long fault runs; 80 minutes (root on Debian)
+nightly: ## Run what CI has no time for: release, images, long fault runs; 90 minutes (root on Debian)
 	@bash .ci/nightly
 
 .PHONY: generate

@@ -30,8 +30,8 @@ import (
 const (
 	// defaultKills is the number of kills in one run, over all clusters.
 	defaultKills = 200
-	// clusters run in parallel, because a restarted master mostly waits.
-	clusters   = 5
+	// clusters share the kills. All jobs of a cluster are checked after each kill, so many small ones are faster.
+	clusters   = 10
 	submitters = 8
 	// A master is killed this long after the load began. Every other time, the delay begins with the first acknowledged
 	// submission, so that a slow machine has something to lose.
