@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-//go:embed engine/engine.py engine/upkeep.py engine/spread.py
+//go:embed engine/*.py
 var engine embed.FS
 
 // program is what Python runs, in a folder with the engine.

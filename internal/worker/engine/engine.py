@@ -26,6 +26,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from outcome import ACCESS, CONFLICT, NOT_FOUND, OK, REJECTED, SCHEMA, STALE, UNKNOWN, Failure, brief
+
 OLDEST = 13  # of pylance; what is older was never tried
 NO_PYLANCE = 3  # exit code
 
@@ -48,29 +50,11 @@ HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateI
 PAUSES = (1, 5, 20)  # seconds before the same commit is sent again
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
 
-# Result codes of the backend contract. The first four promise that nothing was committed.
-STALE = "PRE_INVOCATION_STALE_ADMISSION"
-SCHEMA = "PRE_INVOCATION_UNSUPPORTED_SCHEMA_CONTRACT"
-ACCESS = "PRE_INVOCATION_CREDENTIAL_EXPIRED"
-REJECTED = "PRE_INVOCATION_RESOURCE_REJECTED"
-OK = "NATIVE_OK"
-CONFLICT = "NATIVE_COMMIT_CONFLICT"
-NOT_FOUND = "NATIVE_NOT_FOUND"
-UNKNOWN = "NATIVE_IO"
-
 # What object stores say to somebody who may not do this.
 DENIED = "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
 
 # What Lance says of a build that can never succeed.
 HOPELESS = "already exists with different fields|KMeans cannot train"
-
-
-class Failure(Exception):
-    """Says how a job ends without success. With retry, another attempt may do better."""
-
-    def __init__(self, code: str, message: str, retry: bool = False):
-        super().__init__(message)
-        self.code, self.retry = code, retry
 
 
 def flag(text: str) -> bool:
@@ -515,12 +499,6 @@ def selftest() -> dict:
         if settled != CONFLICT or late:
             raise Failure(REJECTED, f"pylance {lance.__version__} commits a job that was ended; install 15.0.0")
     return {"code": OK, "message": "", "pylance": lance.__version__, "types": types, "does": list(OPERATIONS)}
-
-
-def brief(error: BaseException) -> str:
-    """Say what went wrong, without the places in Lance's source and the XML of object stores."""
-    text = re.sub(r",? ?/\S+\.rs:\d+:\d+", "", str(error) or type(error).__name__)
-    return re.sub(r"<\?xml.*<Code>(.*?)</Code>.*<Message>(.*?)</Message>.*", r"\1: \2", text, flags=re.DOTALL)[:600]
 
 
 OPERATIONS = {"CREATE": create, "REPLACE": create, "DROP": drop}  # upkeep.py adds its own

@@ -15,11 +15,11 @@ from lance.file import LanceFileSession
 from lance.optimize import Compaction, CompactionTask
 
 import engine
-from engine import CONFLICT, NOT_FOUND, OK, REJECTED, ROUNDS, STALE, Failure, Job
+from engine import ROUNDS, Job
+from outcome import CONFLICT, NOT_FOUND, OK, REJECTED, STALE, Failure, size
 
 MANY = 10  # segments of an index; more are merged
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
-KILO = 1000
 
 
 def optimize(job: Job) -> dict:
@@ -163,14 +163,6 @@ def finish(job: Job, done: list[str], idle: str) -> dict:
     if done:
         return {"code": OK, "message": "; ".join(done)}
     return {"code": NOT_FOUND, "message": idle}
-
-
-def size(count: float) -> str:
-    for unit in ("bytes", "kB", "MB", "GB"):
-        if count < KILO:
-            return f"{count:.3g} {unit}"
-        count /= KILO
-    return f"{count:,.0f} TB"
 
 
 engine.OPERATIONS.update(OPTIMIZE=optimize, COMPACT=compact, CLEANUP=cleanup)
