@@ -63,6 +63,9 @@ func (j *journalWriter) Propose(ctx context.Context, c job.Command) (job.Answer,
 func (j *journalWriter) propose(ctx context.Context, c job.Command) (string, job.Answer, error) {
 	// At the level in force: what comes with a higher one would stop the older builds among the masters.
 	data, err := journal.EncodeAt(j.level(), c)
+	if refusal, ok := errors.AsType[*job.Refusal](err); ok {
+		return "refused", job.Answer{}, refusal
+	}
 	if err != nil {
 		return "not_appended", job.Answer{}, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
 	}

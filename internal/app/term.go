@@ -10,7 +10,7 @@ import (
 )
 
 // startTerm journals what a new leader must write first. That is the formation of a new cluster, a Quarantine that this
-// node owes, its own registration if outdated, and the start of its term.
+// node owes, its own registration and a single master's level if outdated, and the start of its term.
 func (a *App) startTerm(ctx context.Context, term uint64) error {
 	a.releaser.TermBegan(a.members.Members() > 1) // what others journaled is applied
 	if err := a.members.AwaitClocks(ctx); err != nil {
@@ -24,6 +24,9 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 	}
 	if err := a.members.EnsureRegistered(ctx); err != nil {
 		return err
+	}
+	if err := a.members.RaiseLevelAlone(ctx); err != nil {
+		return fmt.Errorf("cannot raise the feature level: %w", err)
 	}
 	_, err := a.journal.Propose(ctx, a.later(job.TermStart{Header: a.header(), Term: term}))
 	if job.IsCode(err, job.CodeStaleTerm) {

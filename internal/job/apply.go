@@ -19,7 +19,7 @@ func Apply(v View, p Position, c Command) (Change, *Refusal) {
 		return Change{}, refuse(CodeNotFormed, fmt.Sprintf("%s was refused: the cluster has not been formed", c.Name()),
 			"form it first; nothing else is accepted by an empty state")
 	}
-	if r := checkLevel(v, c); r != nil {
+	if r := CheckLevel(v.Cluster().Level, c); r != nil {
 		return Change{}, r
 	}
 	return applyFormed(v, p, c)

@@ -209,7 +209,8 @@ func (s *scenario) registered() string {
 }
 
 func (s *scenario) form(a args) job.Command {
-	settings := job.DefaultSettings()
+	level := int32(a.number("level", 1))
+	settings := job.LevelDefaults(0, level)
 	settings = slices.DeleteFunc(settings, func(v job.SettingValue) bool { return v.Name == a.keys["without"] })
 	for i, v := range settings {
 		settings[i].Value = a.text(v.Name, v.Value)
@@ -218,7 +219,7 @@ func (s *scenario) form(a args) job.Command {
 		settings[1] = settings[0]
 	}
 	return job.Form{
-		Header: s.head(), ClusterID: int32(a.number("id", 7)), Level: int32(a.number("level", 1)), Settings: settings,
+		Header: s.head(), ClusterID: int32(a.number("id", 7)), Level: level, Settings: settings,
 		Members: s.members(a, "master-1"),
 	}
 }

@@ -213,7 +213,7 @@ func (s *scenario) run(a args) string {
 		}
 		return ""
 	case "ready":
-		return s.ready()
+		return s.ready(a)
 	case "restart":
 		return s.restart()
 	case "show":
@@ -255,8 +255,8 @@ func (s *scenario) run(a args) string {
 
 // ready is where most scenarios begin: a cluster with an open gate, a catalog and
 // two slots on one backend.
-func (s *scenario) ready() string {
-	for _, line := range []string{"form", "catalog local", "backend 10.0.0.1", "set admission.enabled=true"} {
+func (s *scenario) ready(a args) string {
+	for _, line := range []string{"form level=" + a.text("level", "1"), "catalog local", "backend 10.0.0.1", "set admission.enabled=true"} {
 		if answer := s.run(parseArgs(s.t, line)); strings.HasPrefix(answer, "refused") {
 			s.t.Fatalf("%s: %s", line, answer)
 		}

@@ -10,8 +10,28 @@ import (
 // one journal. The newer build writes nothing new until the level is raised, which needs every master to support it.
 //
 // What a level adds is tagged with it: a field of a type, or the header of a new
-// command. level2.go is in no release: it makes a build that is one level ahead, to
+// command. nextlevel.go is in no release: it makes a build that is one level ahead, to
 // test upgrades with.
+
+const (
+	// CurrentLevel is the highest feature level of a normal build.
+	CurrentLevel int32 = 2
+	// NextLevel is that of the build tag nextlevel. Its fields are tagged level:"next".
+	NextLevel = CurrentLevel + 1
+)
+
+// FieldLevel returns the feature level that added a field.
+func FieldLevel(f reflect.StructField) int32 {
+	switch tag := f.Tag.Get("level"); tag {
+	case "":
+		return 1
+	case "next":
+		return NextLevel
+	default:
+		level, _ := strconv.ParseInt(tag, 10, 32)
+		return int32(level)
+	}
+}
 
 // LevelOf returns the lowest feature level that knows all that a value holds: the
 // highest tag "level" among the fields that are set.
@@ -30,9 +50,8 @@ func levelOf(v reflect.Value) int32 {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if tag := v.Type().Field(i).Tag.Get("level"); tag != "" && !v.Field(i).IsZero() {
-				level, _ := strconv.ParseInt(tag, 10, 32)
-				need = max(need, int32(level))
+			if level := FieldLevel(v.Type().Field(i)); level > need && !v.Field(i).IsZero() {
+				need = level
 			}
 			need = max(need, levelOf(v.Field(i)))
 		}
@@ -53,20 +72,20 @@ func LevelDefaults(above, upTo int32) []SettingValue {
 	return values
 }
 
-// checkLevel refuses a command that the level in force does not know. The proposer checks this first. If such a command
+// CheckLevel refuses a command that the level in force does not know. The proposer checks this first. If such a command
 // is journaled anyway, masters of older builds stop, and the others must do nothing.
-func checkLevel(v View, c Command) *Refusal {
-	need, level := LevelOf(c), max(v.Cluster().Level, 1)
+func CheckLevel(inForce int32, c Command) *Refusal {
+	need, level := LevelOf(c), max(inForce, 1)
 	if need <= level {
 		return nil
 	}
-	return aboveLevel(c.Name(), need, level)
+	return aboveLevel("this "+c.Name()+" request", need, level)
 }
 
 func aboveLevel(what string, need, level int32) *Refusal {
 	return refuse(CodeUnsupportedLevel,
-		fmt.Sprintf("%s comes with feature level %d, and the cluster's is %d", what, need, level),
-		"raise the level once every master runs a build that supports it")
+		fmt.Sprintf("%s needs feature level %d, and the cluster's is %d", what, need, level),
+		"upgrade every master; the level rises by itself once all are online (see: lancemaster cluster status)")
 }
 
 func unknownCommand(c Command) *Refusal {

@@ -78,6 +78,12 @@ func init() { _ = os.Setenv("AWS_EC2_METADATA_DISABLED", "true") }
 // New makes a master with admission open and local datasets allowed.
 func New(t testing.TB) *Master {
 	t.Helper()
+	return NewAt(t, job.CurrentLevel)
+}
+
+// NewAt is New at a feature level.
+func NewAt(t testing.TB, level int32) *Master {
+	t.Helper()
 	state, err := fsm.Open(fsm.Config{Path: filepath.Join(t.TempDir(), "state.db")})
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +117,7 @@ func New(t testing.TB) *Master {
 		Heartbeats: m.Beats.Status,
 		Node: func() api.Node {
 			return api.Node{NodeID: "master-1", Version: "v1", Ready: true, LeaderID: "master-1", RaftState: "Leader", RaftTerm: 1, StartedAt: job.Millis(Start.UnixMilli()),
-				AppliedIndex: state.Applied().Index, ClusterID: 1, Incarnation: 1, Level: 1, MaxLevel: 1, Voters: 1, Address: "127.0.0.1:8030"}
+				AppliedIndex: state.Applied().Index, ClusterID: 1, Incarnation: 1, Level: m.level(), MaxLevel: journal.MaxLevel, Voters: 1, Address: "127.0.0.1:8030"}
 		},
 		Snapshot: func(context.Context) (io.ReadCloser, int64, error) {
 			return io.NopCloser(strings.NewReader("a snapshot")), int64(len("a snapshot")), nil
@@ -123,7 +129,7 @@ func New(t testing.TB) *Master {
 		Metrics: http.NotFoundHandler(), Stopping: make(chan struct{}), Now: m.Now, Logger: slog.New(slog.DiscardHandler),
 	}
 	system := m.header(job.ActorSystem)
-	m.Must(t, job.Form{Header: system, ClusterID: 1, Level: 1, Settings: job.LevelDefaults(0, 1), Members: jobtest.Members("master-1")})
+	m.Must(t, job.Form{Header: system, ClusterID: 1, Level: level, Settings: job.LevelDefaults(0, level), Members: jobtest.Members("master-1")})
 	m.Must(t, job.TermStart{Header: system, Term: 1})
 	m.Must(t, job.ChangeSettings{Header: system, Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}})
 	return m
@@ -155,6 +161,11 @@ func (m *Master) header(actor string) job.Header {
 	return job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: actor}
 }
 
+func (m *Master) level() (level int32) {
+	m.Config.State.Read(func(l *job.Live) { level = l.Cluster().Level })
+	return level
+}
+
 // Must applies a command that cannot be refused.
 func (m *Master) Must(t testing.TB, c job.Command) job.Answer {
 	t.Helper()
@@ -167,7 +178,10 @@ func (m *Master) Must(t testing.TB, c job.Command) job.Answer {
 
 // Propose applies a command at once.
 func (m *Master) Propose(_ context.Context, c job.Command) (job.Answer, error) {
-	data, err := journal.EncodeAt(1, c)
+	data, err := journal.EncodeAt(m.level(), c)
+	if refusal, ok := errors.AsType[*job.Refusal](err); ok {
+		return job.Answer{}, refusal
+	}
 	if err != nil {
 		return job.Answer{}, errors.Join(job.ErrNotAppended, err)
 	}

@@ -179,6 +179,15 @@ func (c *Cluster) holdsInRaft(id, address string) bool {
 	return slices.ContainsFunc(c.cfg.Raft.Servers(), func(s raftnode.Server) bool { return s.ID != id && s.Address == address })
 }
 
+// RaiseLevelAlone raises the level of a single master at the start of its term, so that it never serves at an older one.
+// With other members that is left to the Tender, which hears from them first.
+func (c *Cluster) RaiseLevelAlone(ctx context.Context) error {
+	if servers := c.cfg.Raft.Servers(); len(servers) == 1 {
+		return c.raiseLevel(ctx, servers)
+	}
+	return nil
+}
+
 // raiseLevel allows what the oldest build among the members knows.
 func (c *Cluster) raiseLevel(ctx context.Context, servers []raftnode.Server) error {
 	var level int32

@@ -41,10 +41,13 @@ func New() *State {
 }
 
 // Formed returns a state after a formation with the default settings.
-func Formed() *State {
+func Formed() *State { return FormedAt(job.CurrentLevel) }
+
+// FormedAt is Formed at a feature level.
+func FormedAt(level int32) *State {
 	s := New()
 	if _, refusal := s.Apply(job.Form{
-		Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 1, Level: 1, Settings: job.DefaultSettings(),
+		Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 1, Level: level, Settings: job.LevelDefaults(0, level),
 		Members: Members("master-1"),
 	}); refusal != nil {
 		panic(refusal.Error()) // the defaults form a cluster

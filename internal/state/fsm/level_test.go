@@ -21,7 +21,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the journals and states in testdata instead of checking them")
 
 // The files of testdata are a journal, the sum of the state it leads to, and snapshots of the state after two thirds of
-// it. At level 1 each of the two builds wrote a snapshot, at level 2 only the newer one. Both builds' tests read them
+// it. At level 1 each of the two builds wrote a snapshot, at the next level only the newer one. Both builds' tests read them
 // all.
 //
 //	go test ./internal/state/fsm -run TestBuilds -rewrite
@@ -31,9 +31,9 @@ const (
 	levelOneSum      = "testdata/level1/sum"
 	snapshotOfOld    = "testdata/level1/snapshot-old.gz"
 	snapshotOfNew    = "testdata/level1/snapshot-new.gz"
-	levelTwoJournal  = "testdata/level2/journal.gz"
-	levelTwoSum      = "testdata/level2/sum"
-	levelTwoSnapshot = "testdata/level2/snapshot.gz"
+	nextLevelJournal  = "testdata/nextlevel/journal.gz"
+	nextLevelSum      = "testdata/nextlevel/sum"
+	nextLevelSnapshot = "testdata/nextlevel/snapshot.gz"
 )
 
 func readPinned(t *testing.T, path string) []byte {
@@ -130,7 +130,7 @@ func rewriteLevelOne(t *testing.T, snapshotFile string) {
 	if !*rewrite {
 		return
 	}
-	if journal.MaxLevel == 1 {
+	if journal.MaxLevel == job.CurrentLevel {
 		entries, _ := write(newSeeded(17), 240)
 		writePinned(t, levelOneJournal, journalText(entries))
 		m := openTemp(t)
@@ -170,7 +170,7 @@ func wantSharedState(t *testing.T, journalFile, sumFile string, snapshotFiles ..
 	}
 }
 
-// raises finds the entry that puts level 2 in force.
+// raises finds the entry that puts the next level in force.
 func raises(t *testing.T, entries []written) int {
 	t.Helper()
 	level1 := openTemp(t)
@@ -181,7 +181,7 @@ func raises(t *testing.T, entries []written) int {
 		}
 		level := int32(0)
 		level1.Read(func(l *job.Live) { level = l.Cluster().Level })
-		if level > 1 {
+		if level == job.NextLevel {
 			return i
 		}
 	}

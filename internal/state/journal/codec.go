@@ -54,15 +54,14 @@ func Encode(c job.Command) ([]byte, error) {
 }
 
 // EncodeAt is Encode for a journal in which a feature level is in force. It refuses what needs a higher one: masters
-// of older builds could not read it, and would stop.
+// of older builds could not read it, and would stop. That error is a *job.Refusal.
 func EncodeAt(level int32, c job.Command) ([]byte, error) {
 	data, err := Encode(c)
 	if err != nil {
 		return nil, err
 	}
-	if need := job.LevelOf(c); need > max(level, 1) {
-		return nil, &InvalidError{What: c.Name(), Err: fmt.Errorf("it comes with feature level %d, and the cluster's is %d;"+
-			" raise the level once every master runs a build that supports it", need, level)}
+	if refusal := job.CheckLevel(level, c); refusal != nil {
+		return nil, refusal
 	}
 	return data, nil
 }
@@ -72,12 +71,13 @@ func Decode(data []byte) (job.Command, error) {
 	if len(data) <= headerSize || data[0] != format {
 		return nil, &CorruptError{What: "a command", Err: errors.New("it does not begin as commands do")}
 	}
-	number := int(binary.BigEndian.Uint16(data[1:]))
-	if number == 0 || number >= len(commands) {
+	number := binary.BigEndian.Uint16(data[1:])
+	kind, ok := byNumber[number]
+	if !ok {
 		return nil, &UnsupportedError{What: fmt.Sprintf("command %d", number), Why: "it is not known here"}
 	}
-	value := reflect.New(reflect.TypeOf(commands[number]))
-	if err := decode(commands[number].Name(), data, headerSize, value.Interface()); err != nil {
+	value := reflect.New(reflect.TypeOf(kind))
+	if err := decode(kind.Name(), data, headerSize, value.Interface()); err != nil {
 		return nil, err
 	}
 	c, _ := value.Elem().Interface().(job.Command)

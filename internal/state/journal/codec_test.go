@@ -39,7 +39,7 @@ func TestRoundTrip(t *testing.T) {
 	for _, s := range subjects() {
 		t.Run(s.name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				v := s.make(later{drawn{t}})
+				v := s.make(upTo{MaxLevel, drawn{t}})
 				data, err := s.encode(v)
 				if err != nil {
 					t.Fatalf("encode %+v: %v", v, err)
@@ -65,7 +65,7 @@ func TestRoundTrip(t *testing.T) {
 func TestDamage(t *testing.T) {
 	for _, s := range subjects() {
 		t.Run(s.name, func(t *testing.T) {
-			v := s.make(later{&full{}})
+			v := s.make(upTo{MaxLevel, &full{}})
 			data, err := s.encode(v)
 			if err != nil {
 				t.Fatal(err)

@@ -39,12 +39,17 @@ var commands = append([]job.Command{
 	job.Told{},
 }, laterCommands...)
 
-var numbers = func() map[reflect.Type]uint16 {
-	byType := map[reflect.Type]uint16{}
-	for n, c := range commands {
-		if c != nil {
-			byType[reflect.TypeOf(c)] = uint16(n)
+// laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.
+const laterFrom = 1000
+
+var numbers, byNumber = func() (map[reflect.Type]uint16, map[uint16]job.Command) {
+	numbers, byNumber := map[reflect.Type]uint16{}, map[uint16]job.Command{}
+	var n uint16
+	for _, c := range commands[1:] {
+		if n++; int(n) == len(commands)-len(laterCommands) {
+			n = laterFrom
 		}
+		numbers[reflect.TypeOf(c)], byNumber[n] = n, c
 	}
-	return byType
+	return numbers, byNumber
 }()

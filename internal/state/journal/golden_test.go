@@ -25,8 +25,8 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files instead of che
 func TestGolden(t *testing.T) {
 	var want []string
 	for _, s := range subjects() {
-		if job.LevelOf(s.make(&full{})) > 1 {
-			continue // see testdata/level2
+		if job.LevelOf(s.make(&full{})) > job.CurrentLevel {
+			continue // see testdata/nextlevel
 		}
 		path := filepath.Join("testdata", strings.ToLower(strings.ReplaceAll(s.name, " ", "_"))+".txt")
 		want = append(want, filepath.Base(path))
@@ -34,6 +34,11 @@ func TestGolden(t *testing.T) {
 			text := s.name + "\n" +
 				describe(t, s, "every field set", s.make(&full{})) +
 				describe(t, s, "nothing set that may be left out", s.make(least{}))
+			for level := int32(2); level <= job.CurrentLevel; level++ {
+				if v := s.make(upTo{level, &full{}}); !reflect.DeepEqual(v, s.make(upTo{level - 1, &full{}})) {
+					text += describe(t, s, fmt.Sprintf("every field of level %d set", level), v)
+				}
+			}
 			if *rewrite {
 				if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 					t.Fatal(err)
@@ -122,8 +127,8 @@ func decodePinned(t *testing.T, s subject, golden string) {
 		}
 		found++
 	}
-	if found != 2 {
-		t.Errorf("%d pinned values in the file, not 2", found)
+	if found < 2 {
+		t.Errorf("%d pinned values in the file, not at least 2", found)
 	}
 }
 
@@ -166,7 +171,7 @@ func TestEveryCommandHasANumber(t *testing.T) {
 
 func buildContext() *build.Context {
 	context := build.Default
-	if MaxLevel > 1 {
+	if MaxLevel == job.NextLevel {
 		context.BuildTags = append(slices.Clone(context.BuildTags), "nextlevel")
 	}
 	return &context

@@ -10,10 +10,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-const levelTwoFile = "testdata/level2/values"
+const nextLevelFile = "testdata/nextlevel/values"
 
-// levelTwoSubjects are what level 2 changes or adds.
-func levelTwoSubject(name string) subject {
+// nextLevelSubjects are what the next level changes or adds.
+func nextLevelSubject(name string) subject {
 	for _, s := range append(subjects(), subject{name: name, decode: func(b []byte) (any, error) { return Decode(b) }}) {
 		if s.name == name {
 			return s
@@ -22,11 +22,11 @@ func levelTwoSubject(name string) subject {
 	panic("not reached: the last one has the name")
 }
 
-// pinnedLevelTwo are values of level 2, encoded by a build that knows it. Each line has the name of a command or
+// pinnedNextLevel are values of the next level, encoded by a build that knows it. Each line has the name of a command or
 // record, and its bytes.
-func pinnedLevelTwo(t *testing.T) map[string][]byte {
+func pinnedNextLevel(t *testing.T) map[string][]byte {
 	t.Helper()
-	text, err := os.ReadFile(levelTwoFile)
+	text, err := os.ReadFile(nextLevelFile)
 	if err != nil {
 		t.Fatal(err)
 	}

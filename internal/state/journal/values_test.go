@@ -9,7 +9,7 @@ import (
 )
 
 // source chooses the leaves of a generated value. What higher levels add to a type
-// stays at its zero unless the source is of type later.
+// stays at its zero unless the source is of type upTo.
 type source interface {
 	text(path string) string
 	number(path string, bits int) int64
@@ -63,7 +63,7 @@ func fill(s source, path string, v reflect.Value) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := path + "." + v.Type().Field(i).Name
-			if _, all := s.(later); !all && strings.HasPrefix(v.Type().Field(i).Name, "later") {
+			if f := v.Type().Field(i); f.Name != "Header" && job.FieldLevel(f) > levelOf(s) {
 				continue
 			}
 			if strings.HasSuffix(name, ".Level") {
@@ -120,8 +120,18 @@ func (f *full) pick(_ string, n int) int {
 }
 func (f *full) size(string) int { return 2 }
 
-// later is a source for all that this build knows, of whatever level.
-type later struct{ source }
+// upTo is a source for the fields of all levels up to one.
+type upTo struct {
+	level int32
+	source
+}
+
+func levelOf(s source) int32 {
+	if s, ok := s.(upTo); ok {
+		return s.level
+	}
+	return 1
+}
 
 // least leaves everything at its zero that may be.
 type least struct{}

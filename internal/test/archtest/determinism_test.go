@@ -257,9 +257,9 @@ func TestDeterministicPackages(t *testing.T) {
 	if len(patterns) < len(deterministic) {
 		t.Fatalf("only %d deterministic packages; this test would check nothing", len(patterns))
 	}
-	checkPatterns(t, patterns, "level2.go")
+	checkPatterns(t, patterns, "nextlevel.go")
 	t.Run("nextlevel", func(t *testing.T) {
-		checkPatterns(t, append([]string{"-tags", "nextlevel"}, patterns...), "level1.go")
+		checkPatterns(t, append([]string{"-tags", "nextlevel"}, patterns...), "nextlevel_off.go")
 	})
 }
 

@@ -3,11 +3,13 @@
 package faults
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
@@ -115,7 +117,7 @@ func TestLifeAddressesChange(t *testing.T) {
 // it. After that, an older build refuses to run on the data and says why.
 func TestLifeRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	const next = 2
+	const next = job.NextLevel
 	if journal.MaxLevel != next {
 		t.Fatalf("these tests know level %d, and must know %d to read what the new build writes: run make faults", journal.MaxLevel, next)
 	}
@@ -127,7 +129,7 @@ func TestLifeRollingUpgrade(t *testing.T) {
 	l.until(5)
 	nodes := c.followersFirst()
 	for i, n := range nodes {
-		if s := n.untilStatus("taking part", follows); s.Level != 1 {
+		if s := n.untilStatus("taking part", follows); s.Level != job.CurrentLevel {
 			t.Errorf("with %d new masters of %d, %s is at level %d", i, len(nodes), n.id, s.Level)
 		}
 		n.binary = programs.Path(t, "nextlevel/lancemaster")
@@ -145,7 +147,7 @@ func TestLifeRollingUpgrade(t *testing.T) {
 	back.binary = old
 	back.launch()
 	back.proc.Wait(patience)
-	if out := back.proc.Out(); back.proc.ExitCode() == 0 || !strings.Contains(out, "level 2") {
+	if out := back.proc.Out(); back.proc.ExitCode() == 0 || !strings.Contains(out, fmt.Sprint("level ", next)) {
 		t.Errorf("an old build on new data ended with exit code %d and does not say why:\n%s", back.proc.ExitCode(), out)
 	}
 	back.binary = programs.Path(t, "nextlevel/lancemaster")

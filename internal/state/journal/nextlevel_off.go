@@ -5,6 +5,6 @@ package journal
 import "github.com/lancemaster/lancemaster/internal/job"
 
 // MaxLevel is the highest feature level this build can read and write.
-const MaxLevel int32 = 1
+const MaxLevel = job.CurrentLevel
 
 var laterCommands []job.Command

@@ -16,7 +16,7 @@ func termStart(h job.Header, term uint64, _ string) job.TermStart {
 
 func leaderVersion(job.Cluster) string { return "" }
 
-// TestLevelOne: a normal build's commands are all of the first level.
+// TestLevelOne: a value in which no newer field is set is of the first level.
 func TestLevelOne(t *testing.T) {
 	for _, v := range []any{job.TermStart{}, job.Cluster{}, job.Event{}, job.Admit{}, (*job.Record)(nil), nil} {
 		if got := job.LevelOf(v); got != 1 {

@@ -41,10 +41,10 @@ func TestBuildsShareLevelOne(t *testing.T) {
 	wantSharedState(t, levelOneJournal, levelOneSum, snapshotOfOld, snapshotOfNew)
 }
 
-// TestLevelTwoStopsThisBuild: this build stops at the entry that raises the level, however often it is started again.
+// TestNextLevelStopsThisBuild: this build stops at the entry that raises the level, however often it is started again.
 // It applies all entries before that one.
-func TestLevelTwoStopsThisBuild(t *testing.T) {
-	entries := readJournal(t, levelTwoJournal)
+func TestNextLevelStopsThisBuild(t *testing.T) {
+	entries := readJournal(t, nextLevelJournal)
 	n := raises(t, entries)
 	before := openTemp(t)
 	replayed(t, before, entries[:n])
@@ -76,10 +76,10 @@ func TestLevelTwoStopsThisBuild(t *testing.T) {
 	}
 }
 
-// TestLevelTwoSnapshotStopsThisBuild: a state of level 2 is neither restored nor
+// TestNextLevelSnapshotStopsThisBuild: a state of the next level is neither restored nor
 // opened, and the one before is kept.
-func TestLevelTwoSnapshotStopsThisBuild(t *testing.T) {
-	snapshot := readPinned(t, levelTwoSnapshot)
+func TestNextLevelSnapshotStopsThisBuild(t *testing.T) {
+	snapshot := readPinned(t, nextLevelSnapshot)
 	m := openTemp(t)
 	var told fatals
 	m.fatal = told.add

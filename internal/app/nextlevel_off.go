@@ -9,7 +9,7 @@ import (
 )
 
 // later is what a build of the next feature level would add to the start of a
-// term; see level2.go.
+// term; see nextlevel.go.
 func (*App) later(c job.TermStart) job.TermStart { return c }
 
 // afterTermStart is what a build of the next feature level would journal then.

@@ -6,6 +6,6 @@ import "github.com/lancemaster/lancemaster/internal/job"
 
 // MaxLevel is the highest feature level this build can read and write. This build is for testing upgrades; see
 // package job.
-const MaxLevel int32 = 2
+const MaxLevel = job.NextLevel
 
 var laterCommands = []job.Command{job.Annotate{}}

@@ -2,17 +2,17 @@
 
 package job
 
-// Level 2 of this build is not the level 2 of any release. It has one new field and one new command, which is what
+// The highest level of this build is that of no release. It has one new field and one new command, which is what
 // upgrades are tested with.
 
 // later has the fields that the next feature level adds.
 type later struct {
-	Version string `cbor:"100,keyasint,omitzero" level:"2"` // of the leader's build
+	Version string `cbor:"100,keyasint,omitzero" level:"next"` // of the leader's build
 }
 
 // Annotate adds an operator's note to a job's history.
 type Annotate struct {
-	Header `level:"2"`
+	Header `level:"next"`
 	Job    ID     `cbor:"3,keyasint"`
 	Note   string `cbor:"4,keyasint"`
 }

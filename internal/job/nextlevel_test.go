@@ -23,5 +23,5 @@ func termStart(h job.Header, term uint64, version string) job.TermStart {
 
 func leaderVersion(c job.Cluster) string { return c.Version }
 
-// TestLevelTwoScenarios are those of what only this build has.
-func TestLevelTwoScenarios(t *testing.T) { playAll(t, "testdata/level2/*.txt") }
+// TestNextLevelScenarios are those of what only this build has.
+func TestNextLevelScenarios(t *testing.T) { playAll(t, "testdata/nextlevel/*.txt") }

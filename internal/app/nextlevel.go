@@ -16,7 +16,7 @@ import (
 
 // later uses the level's new field.
 func (a *App) later(c job.TermStart) job.TermStart {
-	if a.formed().Level >= 2 {
+	if a.formed().Level >= job.NextLevel {
 		c.Version = config.BuildInfo().Version
 	}
 	return c
@@ -24,7 +24,7 @@ func (a *App) later(c job.TermStart) job.TermStart {
 
 // afterTermStart uses the level's new command, on the newest open job.
 func (a *App) afterTermStart(ctx context.Context) error {
-	if a.formed().Level < 2 {
+	if a.formed().Level < job.NextLevel {
 		return nil
 	}
 	var newest job.ID

@@ -12,12 +12,12 @@ import (
 
 const mayBeLater = true
 
-// laterCommand is now and then one of level 2, be it in force or not, or raises the
+// laterCommand is now and then one of the next level, be it in force or not, or raises the
 // level.
 func (a *author) laterCommand() job.Command {
 	switch n := a.choose.below(20); {
 	case n == 19:
-		return job.RaiseLevel{Header: a.head(), Level: 2}
+		return job.RaiseLevel{Header: a.head(), Level: job.NextLevel, Defaults: job.LevelDefaults(a.model.Cluster().Level, job.NextLevel)}
 	case n >= 17 && len(a.ids) > 0:
 		return job.Annotate{Header: a.head(), Job: a.ids[a.choose.below(len(a.ids))], Note: "seen\nby ann"}
 	case n == 16:
@@ -36,9 +36,9 @@ func TestBuildsShareLevelOne(t *testing.T) {
 	wantSharedState(t, levelOneJournal, levelOneSum, snapshotOfOld, snapshotOfNew)
 }
 
-// TestBuildsOfLevelTwo: nodes of this build agree at level 2 too. They may start from any snapshot, or from a journal
+// TestBuildsOfNextLevel: nodes of this build agree at the next level too. They may start from any snapshot, or from a journal
 // that contains the raise.
-func TestBuildsOfLevelTwo(t *testing.T) {
+func TestBuildsOfNextLevel(t *testing.T) {
 	if *rewrite {
 		a := newAuthor(newSeeded(31))
 		a.later = true
@@ -46,37 +46,37 @@ func TestBuildsOfLevelTwo(t *testing.T) {
 		for range 300 {
 			entries = append(entries, a.next())
 		}
-		writePinned(t, levelTwoJournal, journalText(entries))
+		writePinned(t, nextLevelJournal, journalText(entries))
 		m := openTemp(t)
 		replayed(t, m, entries)
-		writePinned(t, levelTwoSum, fmt.Appendf(nil, "%x\n", hash(t, m)))
-		writePinned(t, levelTwoSnapshot, snapshotAt(t, entries))
+		writePinned(t, nextLevelSum, fmt.Appendf(nil, "%x\n", hash(t, m)))
+		writePinned(t, nextLevelSnapshot, snapshotAt(t, entries))
 	}
-	wantSharedState(t, levelTwoJournal, levelTwoSum, levelTwoSnapshot)
-	entries := readJournal(t, levelTwoJournal)
+	wantSharedState(t, nextLevelJournal, nextLevelSum, nextLevelSnapshot)
+	entries := readJournal(t, nextLevelJournal)
 	n := raises(t, entries)
 	if n >= len(entries)*2/3 {
-		t.Fatalf("the level is raised by entry %d of %d: too late for the snapshot to be of level 2", n, len(entries))
+		t.Fatalf("the level is raised by entry %d of %d: too late for the snapshot to be of the next level", n, len(entries))
 	}
 	used := map[string]bool{}
 	m := openTemp(t)
 	for i, w := range entries {
 		r := apply(m, w)[0]
 		c, err := journal.Decode(w.entry.Data)
-		if err != nil || job.LevelOf(c) < 2 {
+		if err != nil || job.LevelOf(c) < job.NextLevel {
 			continue
 		}
 		if i < n {
-			t.Errorf("entry %d is of level 2, which entry %d raises: the normal build would stop at another place than it is tested for", i, n)
+			t.Errorf("entry %d is of the next level, which entry %d raises: the normal build would stop at another place than it is tested for", i, n)
 		}
 		used[c.Name()] = used[c.Name()] || r.Refusal == nil
 	}
 	if len(used) != 2 || !used["ANNOTATE"] || !used["TERM_START"] {
-		t.Errorf("applied at level 2: %v", used)
+		t.Errorf("applied at the next level: %v", used)
 	}
 }
 
-// TestRefusedLevelLeavesNothing: a command of level 2 in a journal of level 1 leaves the
+// TestRefusedLevelLeavesNothing: a command of the next level in a journal of level 1 leaves the
 // state as it would be without it.
 func TestRefusedLevelLeavesNothing(t *testing.T) {
 	entries := readJournal(t, levelOneJournal)
