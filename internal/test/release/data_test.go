@@ -1,0 +1,143 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/state/fsm"
+	"github.com/lancemaster/lancemaster/internal/state/journal"
+	"github.com/lancemaster/lancemaster/internal/test/oracle"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, path ...string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(path...))
+	check(t, err)
+	return string(data)
+}
+
+// eachRelease runs a test with the absolute path of each release's folder.
+func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
+	t.Helper()
+	releases, err := os.ReadDir("testdata")
+	check(t, err)
+	for _, r := range releases {
+		pinned, err := filepath.Abs(filepath.Join("testdata", r.Name()))
+		check(t, err)
+		t.Run(r.Name(), func(t *testing.T) { test(t, pinned) })
+	}
+}
+
+// unpack makes a copy of a release's files the working directory.
+func unpack(t *testing.T, pinned string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	if out, err := exec.CommandContext(t.Context(), "tar", "xzf", filepath.Join(pinned, "files.tar.gz")).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// serve starts a master with the release's configuration and returns its address. Its clock goes on where the release
+// stopped, so that no deadline or retention has passed.
+func serve(t *testing.T, dataDir string) string {
+	t.Helper()
+	stopped, err := time.Parse(time.RFC3339, strings.TrimSpace(read(t, "stopped_at")))
+	check(t, err)
+	offset := time.Until(stopped)
+	cfg, err := config.Load("config.yaml", nil, map[string]string{
+		"data_dir": dataDir, "http.listen": app.AnyPort, "raft.listen": app.AnyPort, "report.listen": app.AnyPort,
+	})
+	check(t, err)
+	master, err := app.New(cfg, app.Options{
+		Logger:     slog.New(slog.NewTextHandler(t.Output(), nil)),
+		WallOffset: func() time.Duration { return offset },
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			return nil, errors.New("the recorded backends are gone")
+		},
+	})
+	check(t, err)
+	t.Cleanup(func() { check(t, master.Stop(context.Background())) })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check(t, master.Start(ctx))
+	check(t, master.WaitReady(ctx))
+	return master.Addrs().HTTP
+}
+
+func TestDataFolder(t *testing.T) {
+	eachRelease(t, func(t *testing.T, pinned string) {
+		unpack(t, pinned)
+		address := serve(t, "data")
+		risen := map[string]any{"node": map[string]any{"feature_level": float64(journal.MaxLevel)}}
+		answer{Command: "cluster status", Output: risen}.want(t, address, values)
+		for _, a := range answers(t, pinned, "state.jsonl") {
+			a.want(t, address, values)
+		}
+		for _, a := range answers(t, pinned, "calls.jsonl") {
+			a.want(t, address, types)
+		}
+	})
+}
+
+// The Raft log alone must lead to exactly the release's state, or masters would diverge in a rolling upgrade.
+func TestReplay(t *testing.T) {
+	eachRelease(t, func(t *testing.T, pinned string) {
+		unpack(t, pinned)
+		want, err := oracle.OpenState("master", "data/state.db")
+		check(t, err)
+		log, err := raftboltdb.NewBoltStore("data/raft/raft.db")
+		check(t, err)
+		defer log.Close()
+		entries := make([]*raft.Log, want.Applied)
+		for i := range entries {
+			entries[i] = new(raft.Log)
+			check(t, log.GetLog(uint64(i+1), entries[i]))
+		}
+		machine, err := fsm.Open(fsm.Config{Path: "replayed.db"})
+		check(t, err)
+		defer machine.Close()
+		machine.ApplyBatch(entries)
+		got, err := oracle.StateOf("master", machine)
+		check(t, err)
+		if got != want || got.Fault != "" {
+			t.Errorf("the replay leads to %+v, the release had %+v; gate the changed transition on a feature level", got, want)
+		}
+		compaction, err := machine.Job(6)
+		check(t, err)
+		if care, err := machine.Care(compaction.Target.TableKey()); err != nil || care == nil || care.Days[0].Fragments != 2 {
+			t.Errorf("the maintenance record is %+v, %v", care, err)
+		}
+	})
+}
+
+func TestSnapshot(t *testing.T) {
+	eachRelease(t, func(t *testing.T, pinned string) {
+		unpack(t, pinned)
+		find(t, answers(t, pinned, "calls.jsonl"), "snapshot restore").want(t, "", types)
+		address, state := serve(t, "restored"), answers(t, pinned, "state.jsonl")
+		// A restore ends open jobs and closes admission. It leaves these as they were.
+		for _, command := range []string{"job show 4", "job history 4", "catalog show", "rule list", "rule history", "token list"} {
+			find(t, state, command).want(t, address, values)
+		}
+	})
+}

@@ -1,0 +1,9 @@
+// Package release tests that the data and the interfaces of earlier releases still work. Additions pass.
+//
+// Each folder in testdata is one release. record.sh writes it with that release's programs, and it never changes after:
+//
+//   - files.tar.gz: a data folder, a snapshot, a configuration, a rules file and tables
+//   - state.jsonl: commands that read that state, with their JSON; the values must stay
+//   - calls.jsonl: more commands; their exit status, JSON fields and types must stay
+//   - interfaces.txt: commands, flags, metrics, Thrift fields, OpenAPI operations and schemas
+package release

@@ -1,0 +1,168 @@
+#!/bin/bash
+# Pins a release: record.sh NAME PROGRAMS SOURCE
+#
+# PROGRAMS is the folder with the release's lancemaster and lanceworker-stub, SOURCE its source tree.
+# LANCEMASTER_PYTHON is a Python with pylance. The result is testdata/NAME.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+name=$1 programs=$(realpath "$2") source=$(realpath "$3") python=$LANCEMASTER_PYTHON
+out=$here/testdata/$name
+unset "${!LANCEMASTER_@}"
+export PATH=$programs:$PATH AWS_EC2_METADATA_DISABLED=true
+
+# The state holds this path, so it is the same on every machine.
+scratch=/tmp/lancemaster-release
+mkdir "$scratch"
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -r "$scratch"' EXIT
+mkdir -p "$out"
+cd "$scratch"
+umask 077
+
+retry() {
+  for _ in $(seq 240); do
+    "$@" >/dev/null 2>&1 && return
+    sleep 0.5
+  done
+  "$@"
+}
+shows() { lancemaster "${@:2}" | grep "$1"; }
+
+# answers runs the command lines on its input, and prints each with its exit status and its JSON.
+answers() {
+  while read -r -a words; do
+    status=0
+    json=$(lancemaster "${words[@]}" -o json </dev/null) || status=$?
+    printf '{"command":"%s","status":%d,"output":%s}\n' "${words[*]}" "$status" "${json:?no JSON from ${words[*]}}"
+  done | "$python" -c '
+import json, sys
+rest = sys.stdin.read()
+while rest := rest.lstrip():
+    value, end = json.JSONDecoder().raw_decode(rest)
+    print(json.dumps(value, separators=(",", ":")))
+    rest = rest[end:]'
+}
+
+read -r http raft report port heartbeat < <("$python" -c '
+import socket
+sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(5)]
+print(*(s.getsockname()[1] for s in sockets))')
+"$python" -c '
+import lance, pyarrow as pa
+for folder in "tables", "more":
+    for name in "items", "orders":
+        for mode in "create", "append":
+            vectors = pa.array([[float(i)] * 8 for i in range(300)], pa.list_(pa.float32(), 8))
+            lance.write_dataset(pa.table({"id": range(300), "vec": vectors}), f"{folder}/{name}.lance", mode=mode)
+        lance.dataset(f"{folder}/{name}.lance").create_scalar_index("id", "BTREE", name="first")'
+printf 'rules:\n  - tables: more/orders\n    never: [cleanup, compact]\n' >rules.yaml
+
+lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
+  --report-listen "127.0.0.1:$report" --log-level error >config.yaml
+export LANCEMASTER_ADDR=127.0.0.1:$http
+serve() {
+  lancemaster serve --config config.yaml &
+  master=$!
+  retry lancemaster settings list
+}
+serve
+lancemaster settings set admission.enabled=true local_datasets.allowed=true admission.nullable_columns=allow
+lancemaster catalog create lake "$scratch/tables"
+lancemaster catalog create remote --option region=eu --option aws_secret_access_key=env:LAKE_KEY
+lancemaster catalog create lake && exit 1 # a refusal, which a replay must repeat
+lancemaster token create reader --role read >reader.token
+lancemaster token create w1 --role worker >w1.token
+lancemaster token create gone --role submit >/dev/null
+lancemaster token revoke gone
+
+# Jobs 1 to 3: NOT_COMMITTED, UNKNOWN and RUNNING.
+lanceworker-stub --listen "127.0.0.1:$port" --heartbeat-listen "127.0.0.1:$heartbeat" \
+  --simulate lost:report=NATIVE_IO --simulate slow:status=OK 2>/dev/null &
+lancemaster backend add 127.0.0.1 --be-port "$port" --heartbeat-port "$heartbeat" --label zone=a
+for index in refused lost slow; do
+  lancemaster index create lake/orders vec --name $index --type ivf_pq
+done
+retry shows RUNNING job show 3
+lancemaster backend drain 1
+
+# Jobs 4 to 7: COMMITTED by a worker, with maintenance records.
+lancemaster worker --python "$python" --token-file w1.token --port 0 --heartbeat-port 0 --log-level error &
+retry shows '^2 .* yes' backend list
+lancemaster index create lake/items id --type bitmap --wait
+lancemaster index drop lake/items first --wait
+lancemaster table compact lake/items --wait
+lancemaster table cleanup lake/items --wait || true
+lancemaster keep lake/items --index id:bitmap --lag 10m --rows 500 --keep-versions 30d --hours 22:00-06:00 --never cleanup
+
+# A cancelled and a PENDING one.
+lancemaster settings set dispatch.paused=true
+lancemaster index create lake/items vec --name cancelled
+lancemaster job cancel 8 --note "wrong column"
+lancemaster index create lake/items vec --name pending
+lancemaster snapshot save snapshot.lms
+
+# The test has neither the backends nor the tables at this path.
+kill "$master"
+wait "$master"
+jobs -pr | xargs kill
+wait
+rm -r tables
+date -u +%FT%TZ >stopped_at
+tar czf "$out/files.tar.gz" --owner=0 --group=0 --numeric-owner \
+  config.yaml data snapshot.lms rules.yaml reader.token more stopped_at
+serve
+
+answers >"$out/state.jsonl" <<EOF
+job list
+job list --open --token-file reader.token
+job show 2
+job show 4
+job history 4
+catalog list
+catalog show remote
+rule list
+rule history
+token list
+backend list
+settings list
+settings get dispatch.paused
+settings history dispatch.paused
+snapshot inspect snapshot.lms
+config show --config config.yaml
+EOF
+
+answers <<EOF | sed 's/"lm_[^"]*"/"TOKEN"/' >"$out/calls.jsonl"
+version
+health
+cluster status
+doctor
+scan ./more
+catalog create more ./more
+catalog update remote --option region=us
+catalog tables more
+table inspect more/items
+table show more/items
+index list more/items
+index create more/items vec
+index drop more/items first
+table compact more/orders
+job explain 9
+job cancel 9
+job wait 4
+job release-slot 2 --note gone --yes
+plan rules.yaml
+apply rules.yaml
+keep more/items --never cleanup,compact
+rule remove more/items
+catalog remove remote
+settings set dispatch.interval=20s
+settings reset dispatch.interval
+token create ci --role submit
+token revoke ci
+backend undrain 1
+backend drain 1
+snapshot save again.lms
+snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id $(lancemaster snapshot inspect snapshot.lms -o json | sed -n 's/.*"cluster_id": *\([0-9]*\).*/\1/p')
+EOF
+
+cd "$here"
+go test . -run "TestInterfaces/$name" -programs "$programs" -source "$source"
