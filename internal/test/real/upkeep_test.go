@@ -56,7 +56,7 @@ func checkUpkeep(t *testing.T, tb *table) {
 		}
 	}
 	after := tb.health()
-	if before.Fragments != 16 || after.Fragments != 2 {
+	if before.Fragments != 16 || after.Fragments != 5 { // the 4 large ones stay
 		t.Errorf("the table had %d fragments, and has %d", before.Fragments, after.Fragments)
 	}
 	// Only versions that are older than twice the longest job can go.

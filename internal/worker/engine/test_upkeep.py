@@ -13,6 +13,8 @@ from lance.fragment import write_fragments
 from lance.optimize import Compaction
 
 import engine
+import rewrite
+import tiers
 import upkeep
 from conftest import ROWS, rows
 from test_engine import append, coverage, request, run
@@ -57,11 +59,11 @@ def test_optimize_folds_new_rows_into_one_index_or_all(uri):
 
 def test_optimize_merges_many_segments(uri):
     build(uri)
-    for _ in range(upkeep.MANY):
+    for _ in range(tiers.MAX_SEGMENTS):
         append(uri)
         lance.dataset(uri).optimize.optimize_indices(num_indices_to_merge=0)
     ended = keep(uri, "OPTIMIZE", index_name="vectors")
-    assert ended["message"] == "rewrote vectors, which had 11 segments and has 1"
+    assert ended["message"] == "rewrote vectors, which had 11 segments and has 2"
 
 
 def test_optimize_goes_on_after_a_lost_commit(uri, monkeypatch):
@@ -77,6 +79,7 @@ def test_optimize_goes_on_after_a_lost_commit(uri, monkeypatch):
 
     monkeypatch.setattr(optimizer, "optimize_indices", loses_once)
     assert (keep(uri, "OPTIMIZE")["code"], coverage(uri)) == (engine.OK, [ROWS + 50])
+    append(uri)
     losses += [OSError("403 Forbidden")]
     assert keep(uri, "OPTIMIZE")["code"] == engine.ACCESS
 
@@ -91,8 +94,8 @@ def test_what_lance_says_after_a_lost_commit(uri):
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
     with pytest.raises(OSError, match="was not found") as gone:
         tasks[0].execute(lance.dataset(uri))
-    assert upkeep.lost(conflict.value)
-    assert upkeep.lost(gone.value)
+    assert rewrite.lost(conflict.value)
+    assert rewrite.lost(gone.value)
 
 
 def test_compact(uri):
@@ -100,7 +103,8 @@ def test_compact(uri):
     for _ in range(5):
         append(uri)
     # Fragments in different segments of an index are not joined.
-    assert keep(uri, "COMPACT") == {"code": engine.OK, "message": "rewrote 8 fragments into 2", "amount": 8}
+    assert keep(uri, "COMPACT") == {"code": engine.OK, "message": "rewrote 5 fragments into 1", "amount": 5}
+    assert keep(uri, "COMPACT")["message"] == "rewrote 3 fragments into 1"  # the next tier
     assert (coverage(uri), found(uri)) == ([ROWS], 6)
     assert keep(uri, "COMPACT")["code"] == engine.NOT_FOUND
 
@@ -122,9 +126,9 @@ def test_compact_beside_others(uri):
             lance.dataset(uri).delete(f"id = {gone[-1]}")
 
     ended = engine.run(request(uri, "COMPACT", index_name=""), Busy())
-    message = "rewrote 7 fragments into 3; left out 1 that others were changing"
-    assert ended.pop("wasted") > 0
-    assert ended == {"code": engine.OK, "message": message, "amount": 7}
+    message = "rewrote 4 fragments into 2; left out 1 that others were changing"
+    assert len(list(Path(uri, "data").iterdir())) == 3 + 5 + len(gone) + 2  # none is left of the task that lost
+    assert ended == {"code": engine.OK, "message": message, "amount": 4}
     assert sorted(ids(uri), key=str) == sorted([i for i in before if i not in gone] + new, key=str)
 
 
