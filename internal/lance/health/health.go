@@ -36,6 +36,8 @@ type Report struct {
 	Fragments      int `json:"fragments"`
 	SmallFragments int `json:"small_fragments"`
 	WornFragments  int `json:"worn_fragments"`
+	// Tiered says that there are many small fragments, but a compaction could merge few of them.
+	Tiered bool `json:"-"`
 	// LiveBytes are in the files of the newest version; -1: an old writer did not note their sizes.
 	LiveBytes int64 `json:"live_bytes"`
 	// Deferred says that a compaction left the indexes behind. What they cover is then not known, and no other compaction
@@ -82,11 +84,12 @@ func Of(d *lance.Dataset) Report {
 		if f.Rows < smallRows {
 			t.SmallFragments++
 		}
-		if float64(f.Deleted) > DeletedShare*float64(f.Rows) {
+		if worn(f) {
 			t.WornFragments++
 		}
 		t.LiveBytes = sum(t.LiveBytes, f.Bytes)
 	}
+	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d).Saves < crowd
 	segments := map[string][]lance.Index{}
 	for _, x := range d.Indexes {
 		t.LiveBytes = sum(t.LiveBytes, x.Bytes)

@@ -109,6 +109,7 @@ func TestProblems(t *testing.T) {
 			want: "what index x covers is unknown; create it again ()"},
 		{what: "49 small fragments", d: table(slices.Repeat([]int64{99_999}, 49))},
 		{what: "50 small fragments", d: table(slices.Repeat([]int64{99_999}, 50)), want: "50 small fragments (compact)"},
+		{what: "small fragments that cannot merge", d: table(slices.Repeat([]int64{million, 10}, 50))},
 		{what: "50 fragments", d: table(slices.Repeat([]int64{100_000}, 50))},
 		{what: "deleted rows", d: change(table([]int64{million, million}), func(d *lance.Dataset) { d.Fragments[0].Deleted++ }),
 			want: "over 10 % of the rows are deleted in 1 fragment (compact)"},

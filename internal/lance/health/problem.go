@@ -49,7 +49,9 @@ func (t Report) Problems(stored int64) []Problem {
 	if t.Rows == job.RowsUnknown {
 		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")
 	} else {
-		add(float64(t.SmallFragments)/SmallFragments, compact, "%d small fragments", t.SmallFragments)
+		if !t.Tiered {
+			add(float64(t.SmallFragments)/SmallFragments, compact, "%d small fragments", t.SmallFragments)
+		}
 		if t.WornFragments > 0 {
 			share := float64(t.WornFragments) / float64(t.Fragments)
 			add(max(share/DeletedShare, 1), compact, "over %.0f %% of the rows are deleted in %s", DeletedShare*100, fragments(t.WornFragments))

@@ -71,6 +71,15 @@ func (r *Reader) Written(ctx context.Context, table job.Target, version int64, s
 	return r.whole.Written(ctx, table.Locator, options, version, scheme)
 }
 
+// SegmentBytes returns the size of an index segment; see [lance.Reader.SegmentBytes].
+func (r *Reader) SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return 0, err
+	}
+	return r.whole.SegmentBytes(ctx, table.Locator, options, uuid)
+}
+
 // List finds the tables at and below a target's locator; see [lance.Reader.List].
 func (r *Reader) List(ctx context.Context, below job.Target, turn func() error) ([]string, error) {
 	_, options, err := r.options(ctx, below)

@@ -111,7 +111,7 @@ func (t *table) last(m job.Mutation) time.Time { return t.care.Last(m).Time() }
 
 // worseThan reports whether the fragments beyond these are worth a compaction.
 func (t *table) worseThan(c counts) bool {
-	return t.report.SmallFragments-c.small >= health.SmallFragments || t.report.WornFragments > c.worn
+	return !t.report.Tiered && t.report.SmallFragments-c.small >= health.SmallFragments || t.report.WornFragments > c.worn
 }
 
 func (t *table) compact(s job.Settings) []Chore {
@@ -120,7 +120,7 @@ func (t *table) compact(s job.Settings) []Chore {
 		return nil
 	}
 	c := Chore{Mutation: job.MutationCompact, Text: "compact " + fragments(small, "small")}
-	if small < health.SmallFragments {
+	if small < health.SmallFragments || t.report.Tiered {
 		c.Text = "compact " + fragments(worn, "worn") + ", with many deleted rows"
 	}
 	at := t.last(job.MutationCompact).Add(t.interval(s))
@@ -135,6 +135,9 @@ func (t *table) compact(s job.Settings) []Chore {
 	}
 	if wasted := t.care.Wasted(millis(t.looked.Add(-leftovers))); float64(wasted) > wastedShare*float64(t.report.LiveBytes) && t.report.LiveBytes > 0 && wasted > 0 {
 		at, c.Waits = later(at, t.looked.Add(24*time.Hour)), "compactions that lost have left many files, which go after 7 days"
+	}
+	if room := t.roomToCompact(); room.After(at) {
+		at, c.Waits = room, waitsForSpace
 	}
 	c.At = millis(at)
 	return []Chore{c}
@@ -192,6 +195,9 @@ func (t *table) fold(s job.Settings, now time.Time) (list []Chore) {
 		}
 		if pause := last.Add(t.interval(s)); pause.After(at) {
 			at, c.Waits = pause, fmt.Sprintf("the last optimize was %s ago", job.FormatDuration(now.Sub(last).Truncate(time.Second)))
+		}
+		if room := t.roomToOptimize(x); room.After(at) {
+			at, c.Waits = room, waitsForSpace
 		}
 		if back, hollow := t.hollow[x.Name]; hollow {
 			at, c.Waits, c.Wrong = later(at, back.until), back.why, back.times >= hopeless

@@ -244,7 +244,7 @@ func (r *run) look(t *table, s job.Settings) {
 	r.mu.Lock()
 	young := r.cfg.Now().Sub(t.read) < readEvery
 	whole, target, version, scheme := t.changed || t.looked.IsZero() || !young, t.target, t.version, t.scheme
-	ended := t.ended
+	ended, segments := t.ended, t.space.segments
 	t.changed, t.ended = false, nil
 	r.mu.Unlock()
 	var d *reading
@@ -260,6 +260,9 @@ func (r *run) look(t *table, s job.Settings) {
 	if err == nil && whole {
 		if err = r.spend(4); err == nil {
 			d, err = r.read(r.ctx, target)
+		}
+		if err == nil {
+			r.measure(target, d.Dataset, segments)
 		}
 	}
 	removed := false

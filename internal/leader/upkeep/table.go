@@ -48,6 +48,7 @@ type table struct {
 	extra    []string             // indexes that the rule does not ask for
 	behind   map[string]time.Time // indexes that miss rows, and since when
 	care     *job.Care
+	space    space
 
 	ended    []*job.Record      // jobs on the table since a look last began
 	left     counts             // what the last compaction left as it was
@@ -137,6 +138,7 @@ func (t *table) observe(d *reading, s job.Settings, now time.Time, ended []*job.
 		t.learn(r, s, now)
 	}
 	t.forget()
+	t.account(d.Dataset, now, ended, busy)
 }
 
 // quarter is the part of a rule's lag that a new leader takes for over.

@@ -25,6 +25,7 @@ type State interface {
 type Tables interface {
 	Examine(ctx context.Context, table job.Target) (*lance.Dataset, error)
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
+	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
 	List(ctx context.Context, below job.Target, turn func() error) ([]string, error)
 }
 

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -203,6 +204,11 @@ func (w *world) Written(_ context.Context, t job.Target, version int64, _ lance.
 	return at, nil
 }
 
+// SegmentBytes is the same for all segments whose size is in no manifest.
+func (w *world) SegmentBytes(context.Context, job.Target, string) (int64, error) {
+	return segmentBytes, nil
+}
+
 // List finds tables.
 func (w *world) List(_ context.Context, below job.Target, turn func() error) (found []string, err error) {
 	if err := turn(); err != nil {
@@ -277,7 +283,7 @@ func (w *world) work(id job.ID) {
 		code = job.CodeResourceRejected
 	}
 	if code == job.CodeNativeOK {
-		done.Amount = w.change(rec, before)
+		done.Amount = cmp.Or(w.change(rec, before), done.Amount)
 	}
 	w.must(job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: "told", Proof: job.ProofChildReaped, Work: done})
 	refreshed := true
@@ -345,7 +351,7 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 					}
 				}
 				folded = max(folded, rows)
-				d.Indexes[i].Covers, d.Indexes[i].CreatedAt = all, time.Now()
+				d.Indexes[i].Covers, d.Indexes[i].CreatedAt, d.Indexes[i].UUID = all, time.Now(), fmt.Sprint(x.Name, d.Version)
 				if x.Name == w.hollow {
 					d.Indexes[i].Covers = roaring.New()
 				}

@@ -1,0 +1,141 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// The worker's policy, which internal/worker/engine/tiers.py explains. testdata/tiers.json holds both to the same answers.
+const (
+	fullRows, fullBytes = 500_000, 1e9
+	leastGrowth         = 1.5
+	crowd               = SmallFragments / 2
+)
+
+// Compaction predicts what compacting a table does.
+type Compaction struct {
+	Saves int   // fragments, if all tiers were merged
+	Bytes int64 // that the next job writes, with the index segments that it remaps
+}
+
+type fragment struct {
+	lance.Fragment
+
+	size     float64
+	segments []int // positions in the dataset's indexes
+}
+
+// NextCompaction predicts the next compaction of a table.
+func NextCompaction(d *lance.Dataset) Compaction {
+	all := describe(d)
+	runs := runsOf(all, func(f fragment) bool { return f.Rows < fullRows && f.size < fullBytes })
+	groups := tier(runs, leastGrowth)
+	most := saved(groups)
+	for growth := 2 * leastGrowth; most > 0; growth *= 2 {
+		lower := tier(runs, growth)
+		if 2*saved(lower) < most {
+			break
+		}
+		groups = lower
+	}
+	merged, mergedSize := map[uint32]bool{}, 0.0
+	for _, f := range slices.Concat(groups...) {
+		merged[f.ID] = true
+		mergedSize += f.size
+	}
+	for _, f := range all {
+		waits := most >= crowd && f.size > mergedSize && 2*f.Deleted < f.Rows
+		if !merged[f.ID] && worn(f.Fragment) && !waits {
+			groups = append(groups, []fragment{f})
+		}
+	}
+	return Compaction{Saves: most, Bytes: written(d, groups)}
+}
+
+// LiveBytes estimates the size of a fragment without its deleted rows.
+func LiveBytes(f lance.Fragment) int64 {
+	return int64(float64(max(f.Bytes, 0)) * float64(f.Rows-f.Deleted) / float64(max(f.Rows, 1)))
+}
+
+func worn(f lance.Fragment) bool { return float64(f.Deleted) > DeletedShare*float64(f.Rows) }
+
+// describe lets rows stand in for bytes where an old writer noted no sizes.
+func describe(d *lance.Dataset) []fragment {
+	unsized := slices.ContainsFunc(d.Fragments, func(f lance.Fragment) bool { return f.Bytes == lance.BytesUnknown })
+	all := make([]fragment, len(d.Fragments))
+	for i, f := range d.Fragments {
+		all[i] = fragment{Fragment: f, size: float64(LiveBytes(f))}
+		if unsized {
+			all[i].size = float64(f.Rows - f.Deleted)
+		}
+		all[i].size = max(all[i].size, 1)
+		for n, x := range d.Indexes {
+			if x.Covers != nil && x.Covers.Contains(f.ID) {
+				all[i].segments = append(all[i].segments, n)
+			}
+		}
+	}
+	return all
+}
+
+// runsOf returns the runs of small neighbours that are in the same index segments.
+func runsOf(list []fragment, small func(fragment) bool) (runs [][]fragment) {
+	start := 0
+	for i, f := range list {
+		switch {
+		case !small(f):
+			start = i + 1
+		case i+1 == len(list) || !small(list[i+1]) || !slices.Equal(f.segments, list[i+1].segments):
+			runs, start = append(runs, list[start:i+1]), i+1
+		}
+	}
+	return runs
+}
+
+// tier cuts the large fragments out of the runs, until each rest is growth times the size of its largest fragment.
+func tier(runs [][]fragment, growth float64) (groups [][]fragment) {
+	for _, run := range runs {
+		limit := total(run) / growth
+		parts := runsOf(run, func(f fragment) bool { return f.size < limit })
+		if len(parts) != 1 || len(parts[0]) != len(run) {
+			parts = tier(parts, growth)
+		}
+		groups = append(groups, parts...)
+	}
+	return groups
+}
+
+func total(group []fragment) (bytes float64) {
+	for _, f := range group {
+		bytes += f.size
+	}
+	return bytes
+}
+
+func saved(groups [][]fragment) (fragments int) {
+	for _, group := range groups {
+		fragments += len(group) - 1
+	}
+	return fragments
+}
+
+// written adds up the commits. Each takes groups until their data outweighs the segments that it remaps.
+func written(d *lance.Dataset, groups [][]fragment) (bytes int64) {
+	var data, remapped int64
+	seen := map[int]bool{}
+	for _, group := range groups {
+		data += int64(total(group))
+		for _, n := range group[0].segments {
+			if !seen[n] {
+				seen[n] = true
+				remapped += max(d.Indexes[n].Bytes, 0)
+			}
+		}
+		if data >= remapped {
+			bytes, data, remapped = bytes+data+remapped, 0, 0
+			clear(seen)
+		}
+	}
+	return bytes + data + remapped
+}

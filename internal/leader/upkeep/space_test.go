@@ -1,0 +1,67 @@
+package upkeep
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+const tableBytes, segmentBytes = 15_000_000, 1_000_000
+
+func (w *world) waitsForSpace() bool {
+	return slices.ContainsFunc(w.worst().Next, func(c Chore) bool { return c.Waits == waitsForSpace })
+}
+
+// Each optimize writes a codebook, however few rows are new.
+func TestOptimizeKeepsToTheBudget(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		bytes, rows int64
+		least, most int
+	}{
+		{"sizes in the manifest", segmentBytes, 0, 10, tableBytes / segmentBytes},
+		{"an old writer", lance.BytesUnknown, 0, 10, tableBytes / segmentBytes},
+		{"the rule limits unindexed rows", segmentBytes, 1, 40, 40},
+	} {
+		play(t, func(w *world) {
+			w.write("t", tableBytes)
+			w.index(lance.Index{Name: "vec_idx", Covers: roaring.BitmapOf(0), Bytes: c.bytes})
+			w.keep(job.Rule{Tables: "lake/t", Rows: c.rows})
+			for range 40 {
+				w.write("t", 1)
+				w.wait(hour)
+			}
+			if jobs := w.jobs()["optimize t"]; jobs < c.least || jobs > c.most || w.waitsForSpace() != (c.rows == 0) {
+				t.Errorf("%s: %d jobs, and next is %+v", c.name, jobs, w.worst().Next)
+			}
+			w.wait(8 * 24 * hour)
+			if lag, _ := w.lag(); lag > 0 {
+				t.Errorf("%s: rows are unindexed after retention has passed", c.name)
+			}
+		})
+	}
+}
+
+func TestSteadyDeletesRewriteATableOncePerRetention(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", tableBytes)
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeOK, job.Work{Amount: 1} }
+		w.keep(job.Rule{Tables: "lake/t"})
+		for range 5 {
+			w.edit(func(d *lance.Dataset) { d.Fragments[0].Deleted = tableBytes / 9 })
+			w.wait(time.Hour)
+		}
+		if jobs := w.jobs(); jobs["compact t"] != 1 || !w.waitsForSpace() {
+			t.Errorf("the jobs were %v, and next is %+v", jobs, w.worst().Next)
+		}
+		w.wait(9 * 24 * hour)
+		if jobs := w.jobs(); jobs["compact t"] != 1 {
+			t.Errorf("after retention the jobs were %v", jobs)
+		}
+	})
+}
