@@ -26,10 +26,14 @@ const defaultAddress = "127.0.0.1:8030"
 // upStop bounds the stop of a master and its worker.
 const upStop = 10 * time.Second
 
+// upMemoryShare is the percentage of memory that a job may use. The application most likely runs on the same machine.
+const upMemoryShare = 50
+
 // up is what the command up is told.
 type up struct {
 	data, listen, python, level string
 	stub                        bool
+	memory                      int64 // MB
 }
 
 func (a *cli) upCmd() *cobra.Command {
@@ -70,6 +74,7 @@ Exit status: 0 stopped as told, 1 failed or could not start, 2 wrong usage.`,
 	f.StringVar(&o.data, "data", "", "folder of the journal and the state; default: DIR/.lancemaster")
 	f.StringVar(&o.listen, "listen", defaultAddress, "host:port of the API, which the other commands call")
 	f.StringVar(&o.python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
+	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: half of what there is")
 	f.BoolVar(&o.stub, "stub", false, "run a stub in place of the worker: it builds nothing, and every job ends NOT_COMMITTED")
 	a.logLevelFlag(cmd, &o.level, "warn")
 	cmd.MarkFlagsMutuallyExclusive("python", "stub")
@@ -92,6 +97,10 @@ func (a *cli) up(ctx context.Context, o up, folder string) error {
 	if err != nil {
 		return err
 	}
+	memory, err := jobMemory(o.memory)
+	if err != nil {
+		return err
+	}
 	if o.data == "" {
 		o.data = filepath.Join(folder, ".lancemaster")
 	}
@@ -111,7 +120,9 @@ func (a *cli) up(ctx context.Context, o up, folder string) error {
 			if o.stub {
 				options.Backend, err = stub.New(services)
 			} else {
-				options.Backend, err = a.localWorker(ctx, o, worker.Config{Endpoint: services, Python: o.python, LocalFiles: true})
+				options.Backend, err = a.localWorker(ctx, o, worker.Config{
+					Endpoint: services, Python: o.python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare,
+				})
 			}
 			if err != nil {
 				return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"strconv"
@@ -66,9 +67,9 @@ Exit status: 0 stopped as told, 1 failed or could not start, 2 wrong usage.`,
 	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
 	a.complete(cmd, "engine", enginePylance, engineRay)
 	f.StringVar(&o.Folder, "folder", "", "where temporary files go, which can be as large as an index; default: TMPDIR, else /tmp")
-	f.IntVar(&o.Slots, "slots", 1, "how many jobs run at once, if memory can be limited")
+	f.IntVar(&o.Slots, "slots", 1, "how many jobs run at once")
 	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: 80 % of what there is, divided by the slots")
-	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use; default: all")
+	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use, with cgroup v2; default: all")
 	f.DurationVar(&o.Grace, "grace", 10*time.Second, "time that jobs have to finish once the worker is told to stop")
 	f.BoolVar(&o.LocalFiles, "shares-files", false, "a path names the same file here as on the masters; default: whether the master is on this machine")
 	a.logLevelFlag(cmd, &o.level, "info")
@@ -91,6 +92,9 @@ func (a *cli) worker(ctx context.Context, o workerOptions) error {
 	case o.engine == engineRay && os.Getenv("RAY_ADDRESS") == "":
 		return usagef("--engine ray wants the cluster's address in RAY_ADDRESS, as 127.0.0.1:6379")
 	}
+	if o.JobMemory, err = jobMemory(o.memory); err != nil {
+		return err
+	}
 	o.Ray = o.engine == engineRay
 	own, near, err := a.place(ctx)
 	if err != nil {
@@ -107,7 +111,6 @@ func (a *cli) worker(ctx context.Context, o workerOptions) error {
 	if near {
 		host = own
 	}
-	o.JobMemory = o.memory << 20
 	o.Endpoint.Logger, o.Endpoint.Version = log, config.BuildInfo().Version
 	o.Endpoint.Listen = net.JoinHostPort(host, strconv.Itoa(int(o.port)))
 	o.Endpoint.HeartbeatListen = net.JoinHostPort(host, strconv.Itoa(int(o.heartbeatPort)))
@@ -126,6 +129,14 @@ func (a *cli) worker(ctx context.Context, o workerOptions) error {
 		return fmt.Errorf("%w; for another worker on this machine give: --port 0 --heartbeat-port 0", err)
 	}
 	return err
+}
+
+// jobMemory returns the bytes that --job-memory stands for.
+func jobMemory(mb int64) (int64, error) {
+	if mb < 0 || mb > math.MaxInt64>>20 {
+		return 0, usagef("--job-memory %d is out of range; give it in MB, as 4096", mb)
+	}
+	return mb << 20, nil
 }
 
 // place returns the address from which this machine calls the masters, and whether one is on this machine.

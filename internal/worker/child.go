@@ -15,6 +15,8 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -62,13 +64,14 @@ type child struct {
 	events chan event    // closed when it writes no more
 	gone   chan struct{} // closed when it, its descendants and its folder are gone
 	in     io.WriteCloser
-	group  *group // nil: no limits
+	group  *group // nil: no cgroup
+	limit  int64  // of memory
 	need   int64  // of memory, as the engine says
 
 	// How it ended; read after gone.
 	state   *os.ProcessState
 	stderr  tail
-	starved bool // of memory
+	starved atomic.Bool // of memory
 
 	mu     sync.Mutex
 	reaped bool // or about to be: then its id may become another's
@@ -80,7 +83,7 @@ func (w *Worker) start() (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &child{events: make(chan event), gone: make(chan struct{})}
+	c := &child{events: make(chan event), gone: make(chan struct{}), limit: w.memory}
 	if err := c.start(w, dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot start %s: %w", w.python, err), c.group.remove(), os.RemoveAll(dir)) //nolint:gosec // made above
 	}
@@ -133,6 +136,7 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 		started <- err
 		return
 	}
+	preferAsVictim(c.pid)
 	started <- nil
 	go c.killOrphans()
 	lines := bufio.NewScanner(out)
@@ -151,7 +155,10 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	c.reaped = true
 	c.mu.Unlock()
 	_ = cmd.Wait() // the state says it all
-	c.state, c.starved = cmd.ProcessState, c.group.outOfMemory()
+	c.state = cmd.ProcessState
+	if c.group.outOfMemory() {
+		c.starved.Store(true)
+	}
 	_ = c.group.remove()      // what is left goes with the worker's own group
 	_ = os.RemoveAll(cmd.Dir) //nolint:gosec // made for this child
 	close(c.gone)
@@ -165,14 +172,14 @@ func (c *child) killOrphans() {
 }
 
 // death says how the child ended.
-func (c *child) death(limits *limits) error {
+func (c *child) death() error {
 	need := ""
-	if c.need > 0 && (limits == nil || c.need > limits.memory) {
+	if c.need > 0 && (!c.starved.Load() || c.need > c.limit) {
 		need = fmt.Sprintf("; it needs about %d MB", c.need>>20)
 	}
 	switch {
-	case c.starved:
-		return fmt.Errorf("the build needed more memory than its limit of %d MB%s: raise --job-memory, or use a larger machine", limits.memory>>20, need)
+	case c.starved.Load():
+		return fmt.Errorf("the build needed more memory than its limit of %d MB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
 	case !c.state.Exited():
 		return fmt.Errorf("the build process was killed (%s); most often the machine has too little memory then%s", c.state, need)
 	}
@@ -184,7 +191,7 @@ func (c *child) kill() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.reaped {
-		killGroup(c.pid)
+		_ = syscall.Kill(-c.pid, syscall.SIGKILL) // the process group that it leads
 	}
 }
 
@@ -218,7 +225,7 @@ func (w *Worker) slot(ctx context.Context) {
 				c.end()
 				return
 			case <-c.gone:
-				err = c.death(w.limits)
+				err = c.death()
 			}
 		}
 		w.log.Error("a build process did not start", "error", err.Error(), "next_try", max(0, pause-time.Since(began)).Round(time.Second).String())
@@ -253,7 +260,7 @@ func (w *Worker) selftest(ctx context.Context) (event, error) {
 	if c.state.ExitCode() == noPylance {
 		return event{}, fmt.Errorf("%w: %s", ErrNoPylance, &c.stderr)
 	}
-	return event{}, fmt.Errorf("cannot build indexes with %s: %w", w.python, c.death(w.limits))
+	return event{}, fmt.Errorf("cannot build indexes with %s: %w", w.python, c.death())
 }
 
 // findPython returns the Python that runs the engine.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"golang.org/x/sys/unix"
 )
 
 const folderPrefix = "lancemaster-worker-"
@@ -59,4 +61,16 @@ func lockedFolder(in string) (path string, held *os.File, err error) {
 		_ = held.Close()
 	}
 	return "", nil, fmt.Errorf("cannot lock a folder in %s: %w", in, err)
+}
+
+// lock takes a folder for this process, until the file is closed or the process ends.
+func lock(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0) // a pipe would hang
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }

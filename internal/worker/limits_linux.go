@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // limits bound what each child uses, by cgroup v2.
@@ -20,7 +18,7 @@ type limits struct {
 }
 
 // newLimits takes over the cgroup of this process. It fails where the process may not do so, or is not alone in it.
-func newLimits(slots int, memory int64, cpus float64) (*limits, error) {
+func newLimits(memory int64, cpus float64) (*limits, error) {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil, err
@@ -33,9 +31,6 @@ func newLimits(slots int, memory int64, cpus float64) (*limits, error) {
 	controllers, _ := os.ReadFile(filepath.Join(l.path, "cgroup.controllers")) //nolint:gosec // of the kernel
 	if !strings.Contains(string(controllers), "memory") {
 		return nil, errors.New("this process's cgroup has no memory controller; under systemd, set Delegate=yes")
-	}
-	if l.memory <= 0 {
-		l.memory = available(l.path) / 10 * 8 / int64(slots)
 	}
 	if err := l.enable(); err != nil {
 		return nil, fmt.Errorf("this process may not manage its cgroup: %w", err)
@@ -57,20 +52,6 @@ func (l *limits) enable() error {
 		return errors.Join(err, write(l.path, "cgroup.procs", "0"), os.Remove(self))
 	}
 	return nil
-}
-
-// available returns how much memory there is for a group.
-func available(path string) int64 {
-	var machine unix.Sysinfo_t
-	if err := unix.Sysinfo(&machine); err != nil {
-		return 0
-	}
-	total := int64(machine.Totalram) * int64(machine.Unit)
-	text, _ := os.ReadFile(filepath.Join(path, "memory.max"))                                //nolint:gosec // of the kernel
-	if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max"
-		total = min(total, limit)
-	}
-	return total
 }
 
 // group is the cgroup of one child; nil where there are no limits.

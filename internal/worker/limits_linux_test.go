@@ -9,7 +9,7 @@ import (
 
 // A process that needs more memory than its limit is killed, and the reason is known.
 func TestMemoryIsLimited(t *testing.T) {
-	limits, err := newLimits(1, 20<<20, 0.5)
+	limits, err := newLimits(20<<20, 0.5)
 	if err != nil {
 		t.Skipf("memory cannot be limited here: %v", err)
 	}
@@ -17,7 +17,7 @@ func TestMemoryIsLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &Worker{python: python(t, "lance"), folder: folder, limits: limits}
+	w := &Worker{python: python(t, "lance"), folder: folder, limits: limits, memory: limits.memory}
 	c, err := w.start()
 	if err != nil {
 		t.Fatal(err)
@@ -25,7 +25,7 @@ func TestMemoryIsLimited(t *testing.T) {
 	for range c.events {
 	}
 	<-c.gone
-	if err := c.death(limits); !strings.Contains(err.Error(), "more memory than its limit of 20 MB") {
+	if err := c.death(); !strings.Contains(err.Error(), "more memory than its limit of 20 MB") {
 		t.Error(err)
 	}
 	if err := folder.remove(); err != nil {
@@ -35,12 +35,14 @@ func TestMemoryIsLimited(t *testing.T) {
 
 // Whoever must raise the limit learns how far.
 func TestWhatABuildNeedsIsSaid(t *testing.T) {
-	c := &child{starved: true, events: make(chan event, 1), in: nowhere{}}
+	c := &child{events: make(chan event, 1), in: nowhere{}}
+	c.starved.Store(true)
 	c.events <- event{Event: "memory", Need: 900 << 20}
 	close(c.events)
 	(&task{dispatch: &backend.TLanceIndexJobDispatch{}, life: t.Context()}).follow(c)
 	for limit, want := range map[int64]string{512: "its limit of 512 MB; it needs about 900 MB: raise --job-memory", 1000: "its limit of 1000 MB: raise --job-memory"} {
-		if err := c.death(&limits{memory: limit << 20}); !strings.Contains(err.Error(), want) {
+		c.limit = limit << 20
+		if err := c.death(); !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -116,6 +116,20 @@ func TestNothingOutlivesAKilledWorker(t *testing.T) {
 	}
 }
 
+func TestASecondWorkerSparesTheFolderOfTheFirst(t *testing.T) {
+	in := t.TempDir()
+	for range 2 {
+		f, err := newFolder(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.remove() })
+	}
+	if left, err := os.ReadDir(in); err != nil || len(left) != 2 {
+		t.Errorf("the folders are %v, %v", left, err)
+	}
+}
+
 // What a job's process has started ends with it, whether it is killed or ends by itself.
 func TestDescendantsEndWithTheirProcess(t *testing.T) {
 	for _, last := range []string{"wait", "exit 3"} {

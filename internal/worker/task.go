@@ -33,7 +33,8 @@ type task struct {
 	at         backend.TLanceIndexJobProgress
 	since      time.Time // when its stage began
 	pid        int
-	committing bool // or settling: it cannot be taken back, and only the table knows how it went
+	memory     int64 // of that process, when last measured
+	committing bool  // or settling: it cannot be taken back, and only the table knows how it went
 }
 
 // run runs a job and reports how it ended. Its context is the life of this process.
@@ -73,11 +74,11 @@ func (w *Worker) build(t *task) *report.TLanceIndexJobReport {
 		end := t.follow(c)
 		c.end()
 		if end.Event == "" {
-			end = t.died(c.death(w.limits))
+			end = t.died(c.death())
 		}
 		r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
-		if c.starved {
-			r.MemoryBytes = new(w.limits.memory) // what the child had, whatever a cluster has
+		if c.starved.Load() {
+			r.MemoryBytes = new(c.limit) // what the child had, whatever a cluster has
 		}
 		return r
 	case <-t.life.Done():
@@ -91,15 +92,16 @@ func (t *task) follow(c *child) event {
 	t.show(c.pid, event{Stage: "starting"})
 	request := *t.dispatch
 	request.InvocationSecret = nil // it is for the report alone
+	t.checkMemory(c)
 	c.send(&request)
-	for e := range c.events {
+	for e := range t.watch(c) {
 		switch e.Event {
 		case "progress":
 			t.show(c.pid, e)
 		case "memory":
 			c.need = e.Need
 		case "ready":
-			if t.mayCommit() {
+			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")
 			}
 		case "again":
@@ -160,8 +162,8 @@ func (t *task) progress() *backend.TLanceIndexJobProgress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := t.at
-	if used := memoryOf(t.pid); used > 0 {
-		at.MemoryBytes = &used
+	if t.pid != 0 && t.memory > 0 {
+		at.MemoryBytes = new(t.memory)
 	}
 	return &at
 }

@@ -19,14 +19,18 @@ type Config struct {
 	Endpoint  endpoint.Config // addresses, TLS and logger; the worker sets its behaviour
 	Python    string          // default: python3 beside this program, else in PATH
 	Folder    string          // for temporary files, which can get as large as an index; default: os.TempDir()
-	Slots     int             // jobs that run at once, where memory is limited; default 1
-	JobMemory int64           // bytes that a job may use; default: 80 % of what there is, divided by the slots
+	Slots     int             // jobs that run at once; default 1
+	JobMemory int64           // bytes that a job may use; default: MemoryShare, divided by the slots
 	JobCPUs   float64         // processors that a job may use; default: all
 	Grace     time.Duration   // that jobs have to finish once the worker is told to stop
 	Ray       bool            // spread large builds over the Ray cluster at RAY_ADDRESS
 	// LocalFiles says that a path names the same file here as on the masters.
 	LocalFiles bool
+	// MemoryShare is the percentage of this machine's or container's memory that is for jobs; default 80.
+	MemoryShare int64
 }
+
+func (c Config) slots() int32 { return int32(max(1, min(c.Slots, maxJobs))) }
 
 // maxJobs is how many jobs a worker takes, most of them to wait.
 const maxJobs = 64
@@ -38,7 +42,8 @@ type Worker struct {
 	endpoint *endpoint.Endpoint
 	python   string
 	folder   *folder
-	limits   *limits       // nil: none
+	limits   *limits       // nil: no cgroups
+	memory   int64         // bytes that a job may use
 	found    event         // by the self-test
 	ready    chan *child   // a slot's process, for the next job
 	calls    chan struct{} // from masters
@@ -74,19 +79,17 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 	if w.python, err = findPython(w.cfg.Python); err != nil {
 		return err
 	}
+	if err := w.setLimits(); err != nil {
+		return err
+	}
 	if w.folder, err = newFolder(w.cfg.Folder); err != nil {
 		return err
 	}
-	var unlimited error
-	w.limits, unlimited = newLimits(max(1, w.cfg.Slots), w.cfg.JobMemory, w.cfg.JobCPUs)
 	if w.found, err = w.selftest(ctx); err == nil {
 		err = w.endpoint.Start(ctx)
 	}
 	if err != nil {
 		return errors.Join(err, w.folder.remove())
-	}
-	if unlimited != nil {
-		w.log.Warn("memory is not limited, so one job runs at a time", "reason", unlimited.Error())
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	w.end = end
@@ -172,11 +175,7 @@ func (w *Worker) describe(info *backend.TBackendInfo) {
 	if w.cfg.Ray {
 		*info.Engine += ", ray"
 	}
-	info.Slots, info.LocalFiles = new(int32(1)), &w.cfg.LocalFiles
-	if w.limits != nil {
-		info.Slots = new(int32(max(1, min(w.cfg.Slots, maxJobs))))
-		info.JobMemoryBytes = new(w.jobMemory())
-	}
+	info.Slots, info.JobMemoryBytes, info.LocalFiles = new(w.cfg.slots()), new(w.jobMemory()), &w.cfg.LocalFiles
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopping.Err() != nil {
@@ -188,7 +187,7 @@ func (w *Worker) describe(info *backend.TBackendInfo) {
 }
 
 // jobMemory is what a job may use, here or spread over a cluster.
-func (w *Worker) jobMemory() int64 { return max(w.limits.memory, w.found.Memory) }
+func (w *Worker) jobMemory() int64 { return max(w.memory, w.found.Memory) }
 
 // heard takes in a heartbeat, and adds to the answer.
 func (w *Worker) heard(m *backend.TMasterInfo, answer *backend.TBackendInfo) {

@@ -423,7 +423,7 @@ func TestAWorkerWithRayOffersTheMemoryOfItsCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.limits = &limits{memory: 8}
+	w.memory = 8
 	for cluster, want := range map[int64]int64{0: 8, 64: 64} {
 		w.found.Memory = cluster
 		if got := w.Status().GetJobMemoryBytes(); got != want {
