@@ -51,6 +51,7 @@ type event struct {
 	Transaction string
 	Amount      int64 // see job.Work
 	Wasted      int64
+	Probed      bool // the store has just passed the probe
 
 	Pylance string // of the self-test's "result"
 	Types   []string
@@ -125,6 +126,7 @@ func (c *child) start(w *Worker, dir string) (err error) {
 func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	keepCapabilities()
 	if err := cmd.Start(); err != nil {
 		started <- err
 		return

@@ -12,6 +12,8 @@ func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: tr
 
 func awaitEnd(int) bool { return false }
 
+func keepCapabilities() {}
+
 func preferAsVictim(int) {}
 
 func memoryOf(pid int) int64 { return memoryByPS(pid) }

@@ -28,6 +28,7 @@ type task struct {
 	dispatch *backend.TLanceIndexJobDispatch
 	life     context.Context // its end kills the job's process
 	stop     context.CancelCauseFunc
+	probed   bool // its store has passed the probe lately
 
 	mu         sync.Mutex
 	at         backend.TLanceIndexJobProgress
@@ -71,7 +72,12 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 func (w *Worker) build(t *task) *report.TLanceIndexJobReport {
 	select {
 	case c := <-w.ready:
+		store := storeOf(t.dispatch)
+		t.probed = w.probes.passed(store)
 		end := t.follow(c)
+		if end.Probed {
+			w.probes.pass(store)
+		}
 		c.end()
 		if end.Event == "" {
 			end = t.died(c.death())
@@ -90,7 +96,10 @@ func (w *Worker) build(t *task) *report.TLanceIndexJobReport {
 func (t *task) follow(c *child) event {
 	defer context.AfterFunc(t.life, c.kill)()
 	t.show(c.pid, event{Stage: "starting"})
-	request := *t.dispatch
+	request := struct {
+		backend.TLanceIndexJobDispatch
+		Probed bool `json:"probed"`
+	}{*t.dispatch, t.probed}
 	request.InvocationSecret = nil // it is for the report alone
 	t.checkMemory(c)
 	c.send(&request)

@@ -47,6 +47,7 @@ type Worker struct {
 	found    event         // by the self-test
 	ready    chan *child   // a slot's process, for the next job
 	calls    chan struct{} // from masters
+	probes   probes
 	slots    sync.WaitGroup
 	end      context.CancelFunc // of the slots
 

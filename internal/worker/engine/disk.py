@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+import tempfile
 from pathlib import Path
+
+from lance import LanceDataset
 
 from outcome import REJECTED, Failure, size
 
 GB = 1000**3
+
+# The size of an index as a share of its column, by the last word of its type. The other types are small.
+SHARES = {"FLAT": 1, "SQ": 1 / 4, "RQ": 1 / 24, "PQ": 1 / 48, "BTREE": 1, "NGRAM": 1, "INVERTED": 1 / 2}
+GRAPH = 150  # bytes for each row of an HNSW index
+
+# What file systems and object stores say when they are full.
+FULL = "No space left on device|Dis[ck] quota exceeded|QuotaExceeded|StorageFull|507 Insufficient Storage"
 
 
 def local(uri: str) -> Path | None:
@@ -32,3 +43,33 @@ def require(uri: str, need: int) -> None:
             f"not enough disk space at {path}: the job needs about {size(need)}, {size(free)} are free, and "
             f"{size(reserve(total))} are reserved for the application; free some space or enlarge the disk",
         )
+
+
+def require_for_index(uri: str, ds: LanceDataset, column: str, kind: str) -> None:
+    """Require room for a new index. A vector index passes through the temporary folder first."""
+    need, table, temporary = index_size(ds, column, kind), local(uri), Path(tempfile.gettempdir())
+    if kind.startswith("IVF"):
+        require(str(temporary), need)
+        if table and table.stat().st_dev == temporary.stat().st_dev:
+            need *= 2
+    require(uri, need)
+
+
+def index_size(ds: LanceDataset, column: str, kind: str) -> int:
+    """Estimate the bytes of an index from a sample. diskwatch.py stops a build that needs more than there is."""
+    try:
+        some = ds.scanner(columns=[column], limit=100).to_table()
+    except ValueError:  # Lance builds on a name in another case, but does not read it
+        return 0
+    row = some.nbytes / max(1, some.num_rows) * SHARES.get(kind.rpartition("_")[2], 0)
+    return int(ds.count_rows() * (row + (GRAPH if "HNSW" in kind else 0)))
+
+
+def is_full(message: str) -> bool:
+    return re.search(FULL, message) is not None
+
+
+def full(uri: str) -> Failure:
+    """Describe a job that ran out of space. A retry would fill the disk again."""
+    where = f"{local(uri) or uri}, or in the worker's temporary folder (TMPDIR or --folder)"
+    return Failure(REJECTED, f"not enough disk space or quota at {where}; free some space or enlarge the disk")

@@ -38,6 +38,11 @@ try:
     from lance.commit import CommitConflictError
     from lance.file import LanceFileSession
 
+    import disk
+    import diskwatch
+    import owner
+    import store
+
     if int(lance.__version__.split(".")[0]) < OLDEST:
         raise ImportError(f"pylance {lance.__version__} is too old")
 except ImportError as error:
@@ -160,7 +165,8 @@ class Job:
     def __init__(self, request: dict, supervisor: Supervisor | Alone):
         self.request, self.supervisor, self.landed = request, supervisor, False
         self.work = {}  # what upkeep has done
-        self.uri, self.options = request["dataset_uri"].rstrip("/"), request.get("storage_options")
+        self.address = request["dataset_uri"].rstrip("/")  # to open and commit; uri is for the table's files
+        self.uri, self.options = store.plain(self.address), request.get("storage_options")
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
         self.admitted_id = request.get("admitted_transaction")
         # A master that gives the job no id has one attempt, and that has an id.
@@ -170,7 +176,7 @@ class Job:
 
     def open(self) -> LanceDataset:
         try:
-            return lance.dataset(self.uri, storage_options=self.options)
+            return lance.dataset(self.address, storage_options=self.options)
         except (OSError, ValueError) as error:
             # Without the folder around it, a disk may be missing.
             path = self.uri.removeprefix("file://")
@@ -178,6 +184,13 @@ class Job:
             if there and re.search("was not found|NoSuchBucket", str(error)):
                 raise Failure(STALE, f"the table is gone: {brief(error)}") from error
             raise
+
+    def check_store(self) -> None:
+        """Probe the store before the first write, unless the supervisor knows that it has passed."""
+        if store.needs_probe(self.address) and not (self.request.get("probed") or self.work.get("probed")):
+            self.open()  # nothing is written where no table is
+            store.probe(self.uri, self.options)
+            self.work["probed"] = True
 
     def gap(self, ds: LanceDataset) -> str:
         """Say what is missing of the history since admission; without it, nothing can be committed or proven."""
@@ -227,7 +240,7 @@ class Job:
         for pause in (*PAUSES, 0):
             conflict = False
             try:
-                LanceDataset.commit(self.uri, tx, storage_options=self.options)
+                LanceDataset.commit(self.address, tx, storage_options=self.options)
                 heard = "Lance reported success, but the table does not show it"
             except CommitConflictError:
                 conflict = True
@@ -242,6 +255,9 @@ class Job:
                     return 0
             except Exception as error:
                 heard = brief(error)
+            else:
+                if disk.is_full(heard) and disk.local(self.uri):  # no write to a disk is still on its way
+                    raise OSError(heard)
             time.sleep(pause)
         raise Failure(UNKNOWN, f"it is not known whether the commit succeeded: {heard}", retry=True)
 
@@ -336,6 +352,7 @@ def build(job: Job, ds: LanceDataset) -> Index:
         raise Failure(REJECTED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
     if rows < KINDS[name].rows:
         raise Failure(REJECTED, f"{name} needs at least {KINDS[name].rows} rows, the table has {rows}")
+    disk.require_for_index(job.uri, ds, column, name)
     job.supervisor.memory(memory(ds, name, column, rows))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
     settings = parameters(job, name, ds, rows)
@@ -443,6 +460,7 @@ def settle(job: Job) -> dict:
             return {"code": CONFLICT, "message": "not committed, and it never will be"}
         # Under the index's own name the seal would get in the way of a user who creates it.
         seal = LanceOperation.CreateIndex([], [stub(job.guard, f"guard-{job.guard}")])
+        job.check_store()
         job.commit(Transaction(ds.version, seal, uuid=job.seal))
     raise Failure(UNKNOWN, f"others won each of {ROUNDS} commits of the seal", retry=True)
 
@@ -504,6 +522,19 @@ def selftest() -> dict:
 OPERATIONS = {"CREATE": create, "REPLACE": create, "DROP": drop}  # upkeep.py adds its own
 
 
+def perform(job: Job) -> dict:
+    """Run the job's operation, with the precautions that keep the application's own writes working."""
+    mutation = job.request["mutation_type"]
+    with owner.adopted(job.uri, creates=mutation != "CLEANUP"):
+        if job.request.get("settle"):
+            return settle(job)
+        job.check_store()
+        if mutation in ("DROP", "CLEANUP"):  # they lead to free space, so they may use the reserve
+            return OPERATIONS[mutation](job)
+        with diskwatch.watched(job.uri, job.admitted):
+            return OPERATIONS[mutation](job)
+
+
 def run(request: dict, supervisor: Supervisor | Alone) -> dict:
     """Do what the request says, and say how it ended."""
     job = None
@@ -511,7 +542,7 @@ def run(request: dict, supervisor: Supervisor | Alone) -> dict:
         if "selftest" in request:
             return selftest()
         job = Job(request, supervisor)
-        end = settle(job) if request.get("settle") else OPERATIONS[request["mutation_type"]](job)
+        end = perform(job)
         return end | job.work
     except Failure as failure:
         code, message, retry = failure.code, str(failure), failure.retry
@@ -519,6 +550,8 @@ def run(request: dict, supervisor: Supervisor | Alone) -> dict:
         code, message, retry = REJECTED, brief(error), True
         if re.search(DENIED, message):
             code, retry = ACCESS, False
+        elif job and disk.is_full(message):
+            message, retry = str(disk.full(job.uri)), False
         elif re.search(HOPELESS, message):
             retry = False
             if "KMeans" in message:

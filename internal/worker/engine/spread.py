@@ -17,6 +17,7 @@ import lance
 from lance.file import LanceFileSession
 from lance.indices import IndicesBuilder
 
+import disk
 import engine
 
 try:
@@ -49,11 +50,20 @@ def build(job: engine.Job, ds: LanceDataset, column: str, name: str, settings: d
     tasks = min(len(fragments), int(ray.cluster_resources().get("CPU", 1)))
     if tasks <= 1:
         return None
+    if disk.local(job.uri) and ray.get(ray.remote(identity).remote()) != identity():
+        return None  # the table's owner might be unable to use what Ray's tasks write
     if partitions:
         job.supervisor.progress("train")
         settings = settings | trained(ds, column, settings)
     settings = settings | {"column": column, "index_type": name, "name": job.index, "replace": True}
     return in_parts(job, ds, [fragments[i::tasks] for i in range(tasks)], settings)
+
+
+def identity() -> tuple[int, int, int]:
+    """Return the user, group and umask with which this process creates files."""
+    umask = os.umask(0o077)
+    os.umask(umask)
+    return os.geteuid(), os.getegid(), umask
 
 
 def in_parts(job: engine.Job, ds: LanceDataset, groups: list[list[int]], settings: dict) -> Index:
