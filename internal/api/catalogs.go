@@ -77,10 +77,14 @@ func CatalogOf(c job.Catalog) CatalogBody {
 }
 
 func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, err error) {
-	slices.SortFunc(in.Body.Options, func(x, y job.Option) int { return strings.Compare(x.Key, y.Key) })
-	answer, err := s.cfg.Journal.Propose(ctx, job.PutCatalog{Header: s.header(ctx), Expected: in.Revision, Catalog: job.Catalog{
-		Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher,
-	}})
+	catalog := job.Catalog{Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher}
+	var level int32
+	s.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
+	if refusal := catalog.NormalizeDynamoDB(level); refusal != nil {
+		return out, refusal
+	}
+	slices.SortFunc(catalog.Options, func(x, y job.Option) int { return strings.Compare(x.Key, y.Key) })
+	answer, err := s.cfg.Journal.Propose(ctx, job.PutCatalog{Header: s.header(ctx), Expected: in.Revision, Catalog: catalog})
 	if err != nil {
 		return out, err
 	}

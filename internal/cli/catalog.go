@@ -27,6 +27,9 @@ func (a *cli) catalogCmd() *cobra.Command {
 const catalogHelp = `--option says how the store is reached. A secret is given as a reference, file:/absolute/path or env:NAME, which
 each master resolves when it needs it; secrets themselves are never stored.
 
+If your writers commit through DynamoDB (s3+ddb://), give --option ddbTableName=TABLE, or their address as the root.
+Such writers cannot be detected, and without the option maintenance corrupts their tables.
+
 --refresher says who is told of a changed table: nobody (none), --refresh-url (http: a POST), or the frontends of a
 Doris cluster (doris: REFRESH TABLE).`
 
@@ -53,7 +56,14 @@ table s3://lake/db/items.lance is called NAME/items.
 		if err := setOptions(&k, options); err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (api.Catalog, error) { return c.PutCatalog(ctx, k) }, catalogCard)
+		return show(a, func(c *client.Client) (api.Catalog, error) {
+			made, err := c.PutCatalog(ctx, k)
+			if err == nil && job.LocatorScheme(made.Root) == "s3" && !made.UsesDynamoDB() {
+				a.note("writers that commit through DynamoDB (s3+ddb://) cannot be detected, and maintenance would corrupt their tables;"+
+					" if you have any, first run: lancemaster catalog update %s --option %s=TABLE", made.Name, job.OptionDynamoDB)
+			}
+			return made, err
+		}, catalogCard)
 	})
 	a.catalogFlags(cmd, &k, &options)
 	return cmd

@@ -221,7 +221,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		IndexName:              rec.Target.IndexName,
 		ColumnName:             rec.Spec.Column,
 		IndexType:              string(rec.Spec.IndexType),
-		DatasetURI:             rec.Target.Locator,
+		DatasetURI:             job.CommitURI(rec.Target.Locator, inv.StorageOptions),
 		AdmittedDatasetVersion: rec.Snapshot.DatasetVersion,
 		SchemaContractJSON:     rec.Snapshot.SchemaContract,
 		StorageOptions:         inv.StorageOptions,
