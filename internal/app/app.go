@@ -100,6 +100,8 @@ type App struct {
 
 	// settingUp: a Single still journals what a first job needs.
 	settingUp atomic.Bool
+	// beforeServing, if set, runs at the start of a term, before the leader's services.
+	beforeServing func() error
 
 	watchEnds sync.WaitGroup // of the watches of files
 

@@ -1,12 +1,13 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
+	"sync"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/config"
@@ -52,6 +53,10 @@ const (
 	singleStart = 30 * time.Second
 )
 
+func singleHeader() job.Header {
+	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: singleActor}
+}
+
 // StartSingle starts a master and its backend. Admission is open, local datasets are allowed, the backend is
 // registered, and a catalog named local exists for a folder of tables.
 func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
@@ -72,6 +77,17 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 		}
 	}()
 	s.app.settingUp.Store(true)
+	starting, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	s.app.beforeServing = sync.OnceValue(func() error { // a later term must not remove this start's backend
+		bounded, cancel := context.WithTimeout(starting, singleStart)
+		defer cancel()
+		err := s.resume(bounded, o.Tables)
+		if err != nil {
+			fail(err)
+		}
+		return err
+	})
 	if err := s.app.Start(ctx); err != nil {
 		return nil, err
 	}
@@ -79,10 +95,10 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 		return nil, err
 	}
 	s.backend = o.Backend
-	wait, cancel := context.WithTimeout(ctx, singleStart)
+	wait, cancel := context.WithTimeout(starting, singleStart)
 	defer cancel()
 	if err := s.app.WaitReady(wait); err != nil {
-		return nil, fmt.Errorf("the master did not come to lead: %w", err)
+		return nil, fmt.Errorf("the master did not come to lead: %w", cmp.Or(context.Cause(starting), err))
 	}
 	if err := s.setUp(ctx, o); err != nil {
 		return nil, err
@@ -91,9 +107,9 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	return s, nil
 }
 
-// setUp journals what a first job needs, where it is not there yet. The backend of the last start is gone.
+// setUp journals what a first job needs, where it is not there yet.
 func (s *Single) setUp(ctx context.Context, o SingleOptions) error {
-	header := job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: singleActor}
+	header := singleHeader()
 	commands := []job.Command{job.ChangeSettings{Header: header, Values: []job.SettingValue{
 		{Name: "admission.enabled", Value: "true"},
 		{Name: "admission.nullable_columns", Value: "allow"}, // for the stub; a worker takes them anyway
@@ -113,19 +129,8 @@ func (s *Single) setUp(ctx context.Context, o SingleOptions) error {
 		if old := l.Catalog(singleCatalog); old != nil {
 			catalog = *old
 		}
-		if old := catalog.Root; old != "" && old != "file://"+o.Tables { // the rules were about other tables
-			if rules := job.RulesIn(l, singleCatalog); len(rules) > 0 {
-				commands = append(commands, job.ChangeRules{Header: header, Remove: rules})
-			}
-		}
 		catalog.Root = o.Tables
 		commands = append(commands, job.PutCatalog{Header: header, Expected: catalog.Revision, Catalog: catalog})
-		for _, b := range l.Backends() {
-			if slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == singleLabel }) {
-				commands = append(commands, endStub(l, b, header)...)
-				commands = append(commands, job.RemoveBackend{Header: header, Backend: b.ID})
-			}
-		}
 	})
 	commands = append(commands, job.AddBackend{
 		Header: header, Address: job.Address{Host: host, BePort: port, HeartbeatPort: heartbeat}, Worker: !o.Stub,
@@ -175,7 +180,7 @@ func (s *Single) Stop(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, backendStop)
 	defer cancel()
 	drain := job.SetBackendState{
-		Header: job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: singleActor}, Backend: s.id, State: job.BackendDraining,
+		Header: singleHeader(), Backend: s.id, State: job.BackendDraining,
 	}
 	if _, err := s.app.journal.Propose(wait, drain); err != nil {
 		s.app.log.Warn("the backend was not drained before the stop", "error", err.Error())

@@ -28,6 +28,11 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 	if err := a.members.RaiseLevelAlone(ctx); err != nil {
 		return fmt.Errorf("cannot raise the feature level: %w", err)
 	}
+	if a.beforeServing != nil {
+		if err := a.beforeServing(); err != nil {
+			return err
+		}
+	}
 	_, err := a.journal.Propose(ctx, a.later(job.TermStart{Header: a.header(), Term: term}))
 	if job.IsCode(err, job.CodeStaleTerm) {
 		// Nothing but this very start can have journaled this term: an earlier try

@@ -45,7 +45,8 @@ func (a *cli) upCmd() *cobra.Command {
 DIR/items.lance is the table local/items. Only this machine can call the master.
 
 The worker needs Python 3.10 or newer with pylance. If pylance is missing, it is installed into your cache folder, once.
-The journal is in DIR/.lancemaster. Ctrl-C stops both; the next start goes on where this one ended.
+The journal is in DIR/.lancemaster. Ctrl-C stops both; the next start goes on where this one ended,
+also after DIR was moved or copied.
 
 Exit status: 0 stopped as told, 1 failed or could not start, 2 wrong usage.`,
 		Example: `  lancemaster up

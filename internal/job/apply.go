@@ -68,7 +68,7 @@ func applyCluster(v View, p Position, c Command) (Change, *Refusal) {
 	case RemoveResolved:
 		return removeResolved(v, c)
 	case PutCatalog:
-		return putCatalog(v, c)
+		return putCatalog(v, p, c)
 	case RemoveCatalog:
 		return removeCatalog(v, c)
 	case AddBackend:

@@ -8,7 +8,7 @@ import (
 
 // putCatalog creates a catalog, or changes one at exactly the revision its caller
 // has seen.
-func putCatalog(v View, c PutCatalog) (Change, *Refusal) {
+func putCatalog(v View, p Position, c PutCatalog) (Change, *Refusal) {
 	next := cloneCatalog(c.Catalog)
 	if next.Root != "" {
 		root, refusal := normalizeLocator(next.Root)
@@ -24,6 +24,7 @@ func putCatalog(v View, c PutCatalog) (Change, *Refusal) {
 		return Change{}, refusal
 	}
 	old := v.Catalog(next.Name)
+	var moved []JobChange
 	if c.Expected == 0 {
 		if old != nil {
 			return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("there is a catalog %q already", next.Name),
@@ -34,7 +35,13 @@ func putCatalog(v View, c PutCatalog) (Change, *Refusal) {
 		if refusal := catalogAt(old, next.Name, c.Expected); refusal != nil {
 			return Change{}, refusal
 		}
-		if refusal := checkMove(v, old, next); refusal != nil {
+		var refusal *Refusal
+		if c.Moved {
+			moved, refusal = moveJobs(v, p, c.Header, old, next)
+		} else {
+			refusal = checkMove(v, old, next)
+		}
+		if refusal != nil {
 			return Change{}, refusal
 		}
 		if sameCatalog(old, next) {
@@ -47,6 +54,7 @@ func putCatalog(v View, c PutCatalog) (Change, *Refusal) {
 	}
 	next.UpdatedAt, next.UpdatedBy = c.At, c.Actor
 	return Change{
+		Jobs:    moved,
 		Catalog: &CatalogChange{Name: next.Name, Old: old, New: next},
 		Answer:  Answer{Catalog: next},
 	}, nil

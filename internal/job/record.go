@@ -274,6 +274,7 @@ const (
 	EventLateResult     EventKind = "LATE_RESULT"
 	EventQuarantined    EventKind = "QUARANTINED"
 	EventLeaderChanged  EventKind = "LEADER_CHANGED"
+	EventMoved          EventKind = "MOVED"
 )
 
 // Event is one applied transition of one job. Index and Term are the position of

@@ -1,0 +1,84 @@
+package app
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// resume fits the state of the last start to this one. It runs before any heartbeat or job is sent: the data may be a
+// copy, whose original still runs with the same worker and the same tables.
+func (s *Single) resume(ctx context.Context, tables string) error {
+	from, to, err := s.roots(tables)
+	if err != nil {
+		return err
+	}
+	moved := from != to
+	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, moved) }); err != nil || !moved {
+		return err
+	}
+	if err := s.propose(ctx, func(l *job.Live) []job.Command { return moveFolder(l, from, to) }); err != nil {
+		return err
+	}
+	s.app.log.Warn("the folder has another path than at the last start; its rules and index jobs now apply there", "from", from, "to", to)
+	return nil
+}
+
+// roots returns the root of the catalog local as it was and as it will be; nothing at the first start.
+func (s *Single) roots(tables string) (from, to string, err error) {
+	s.app.machine.Read(func(l *job.Live) {
+		if c := l.Catalog(singleCatalog); c != nil && job.LocatorScheme(c.Root) == "file" {
+			from = c.Root
+			to, err = job.NormalizeLocator(tables)
+		}
+	})
+	return from, to, err
+}
+
+// propose journals the commands that follow from the present state.
+func (s *Single) propose(ctx context.Context, plan func(*job.Live) []job.Command) error {
+	var commands []job.Command
+	s.app.machine.Read(func(l *job.Live) { commands = plan(l) })
+	for _, c := range commands {
+		if _, err := s.app.journal.Propose(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeBackends removes the backend of the last start, and after a move all workers. Ours register again.
+func removeBackends(l *job.Live, moved bool) (commands []job.Command) {
+	header := singleHeader()
+	for _, b := range l.Backends() {
+		if moved && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == singleLabel }) {
+			commands = append(commands, endStub(l, b, header)...)
+			commands = append(commands, job.RemoveBackend{Header: header, Backend: b.ID})
+		}
+	}
+	return commands
+}
+
+// moveFolder moves the catalogs in a folder. Maintenance jobs do not check that a table is the one they were planned for,
+// so they are cancelled. The catalog local goes last: until then, a start after a crash sees the move and finishes it.
+func moveFolder(l *job.Live, from, to string) (commands []job.Command) {
+	header := singleHeader()
+	for _, r := range l.Jobs() {
+		if _, inside := job.Rebase(r.Target.Locator, from, to); inside && r.Spec.Mutation.Upkeep() && r.Waiting() {
+			commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the table's folder was moved"})
+		}
+	}
+	move := func(c job.Catalog, root string) {
+		c.Root = root
+		commands = append(commands, job.PutCatalog{Header: header, Expected: c.Revision, Catalog: c, Moved: true})
+	}
+	for _, c := range l.Catalogs() {
+		root, inside := job.Rebase(c.Root, from, to)
+		if _, arrived := job.Rebase(c.Root, to, to); inside && !arrived && c.Name != singleCatalog {
+			move(*c, root)
+		}
+	}
+	move(*l.Catalog(singleCatalog), to)
+	return commands
+}
