@@ -1,4 +1,4 @@
-# lancemaster needs Go and make, nothing else, to build, test and run the demo. docs/contributing.md says which of these
+# lancemaster needs Go and make to build, and Python to test and run the demo. docs/contributing.md says which of these
 # targets to use when; in brackets stands what a target wants besides.
 
 SHELL := bash
@@ -46,8 +46,8 @@ demo-outcomes: build ## See how jobs end and what each end holds, with a simulat
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
 .PHONY: test
-test: ## Run the unit tests: no network, no root
-	$(GO) test -p 4 -parallel 8 -timeout 4m ./...
+test: pylance ## Run the unit tests; installs pylance the first time (Python 3.10 or newer)
+	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 4m ./...
 
 # The race detector has nothing to find in packages that start no goroutine. It crashes when two processors fire timers
 # of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one processor. It finds the
@@ -58,7 +58,7 @@ LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|le
 .PHONY: race
 race: export CGO_ENABLED := 1
 race: export GOGC := 400
-race: ## Run the unit tests under the race detector (gcc)
+race: pylance ## Run the unit tests under the race detector (gcc)
 	packages=$$($(GO) list ./internal/... | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
 	$(GO) test -race -p 4 -parallel 8 -timeout 10m $$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages"); \
 	$(GO) test -race -p 4 -parallel 8 -timeout 10m -exec 'env GOMAXPROCS=1' $$(grep -E '/($(LONG_BUBBLES))$$' <<<"$$packages")
@@ -109,6 +109,18 @@ $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE):
 	python3 -m venv '$(BIN)/lancedb'
 	'$(BIN)/lancedb/bin/pip' install -q lancedb==$(LANCEDB_PYTHON) pylance
 	npm install --silent --no-audit --no-fund --prefix '$(BIN)/lancedb' @lancedb/lancedb@$(LANCEDB_NODE)
+	touch '$@'
+
+# The versions of LanceDB that the applications of the twins use.
+TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG),0.33.0 0.25.3 0.21.2))
+
+.PHONY: twins
+twins: build pylance $(TWINS:=/done) ## Compare maintained tables with untouched twins under LanceDB; SEED=n, EPOCHS=n, ONLY=regexp, LONG=1
+	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
+		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
+$(BIN)/twins/lancedb-%/done:
+	python3 -m venv --clear '$(@D)'
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy
 	touch '$@'
 
 AZURITE := 3.37.0
@@ -182,11 +194,14 @@ nextlevel: ## Test the journal's next feature level
 contracts: $(BIN)/tools/golangci-lint ## Test against the types of Kubernetes, and a listener of the MySQL protocol for Doris
 	for module in .ci/k8stest .ci/doristest; do (cd $$module && '$<' run && $(GO) test -count=1 ./...); done
 
+PYTHON_TOOLS := pytest==9.2.0 ruff==0.17.8 mypy==2.5.0
+
 .PHONY: engine-test
-engine-test: ## Lint and test the worker's engine (wants pylance, pytest and ruff for LANCEMASTER_PYTHON)
-	'$(LANCEMASTER_PYTHON)' -m ruff check internal/worker/engine
-	'$(LANCEMASTER_PYTHON)' -m ruff check --config internal/worker/engine/ruff.toml internal/test/real deploy/demo
-	'$(LANCEMASTER_PYTHON)' -m ruff format --check --config internal/worker/engine/ruff.toml internal/worker/engine internal/test/real deploy/demo
+engine-test: pylance ## Lint all Python and test the worker's engine; installs pytest, ruff and mypy for LANCEMASTER_PYTHON
+	'$(LANCEMASTER_PYTHON)' -m pip install --quiet --disable-pip-version-check $(PYTHON_TOOLS)
+	'$(LANCEMASTER_PYTHON)' -m ruff check
+	'$(LANCEMASTER_PYTHON)' -m ruff format --check
+	'$(LANCEMASTER_PYTHON)' -m mypy
 	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine
 
 RAY := 2.61.0

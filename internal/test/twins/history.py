@@ -1,0 +1,216 @@
+"""One random history on two copies of a table: one under a rule, and its twin, which lancemaster never sees."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import lance
+
+from processes import Failed, wait
+from scenarios import MAINTAINED, Scenario, Version
+
+ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
+SPACE_BOUND = 2
+RECALL_SLACK = 0.1
+
+
+@dataclass
+class History:
+    scenario: Scenario
+    version: Version
+    dice: Random
+    kept: Path
+    twin: Path
+    master: Callable[..., str]
+    app: Callable[..., Any]
+
+    def __post_init__(self) -> None:
+        self.name = f"local/{self.kept.stem}"
+        self.next_id = self.revision = 0
+        self.references: list[dict[str, str]] = []
+        self.peak = 0.0
+
+    def run(self, epochs: int) -> str:
+        """Play the history, and return a line of what was measured."""
+        self.create()
+        for _ in range(epochs):
+            before = self.work()
+            events = {event: self.dice.randrange(1, ROUNDS) for event in self.scenario.events}
+            for turn in range(ROUNDS):
+                for _ in range(WRITES):
+                    self.write()
+                self.compare()  # while jobs run
+                wait(self.pending)
+                for event, when in events.items():
+                    if when == turn:
+                        self.happen(event)
+            rest = self.expire()
+            self.compare()
+            self.check_work(before)
+            self.write()
+            wait(self.pending)  # Lance does not retry an optimize that loses against a job
+            self.both("optimize")
+            self.compare()
+        return f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention; {self.work()}"
+
+    def create(self) -> None:
+        self.app("create", self.twin, **self.new_rows(self.scenario.rows))
+        for column, options in self.scenario.indexes.items():
+            self.app("index", self.twin, column=column, **options)
+        shutil.copytree(self.twin, self.kept)
+        self.parameters = parameters(self.twin)
+        asked = dict(index.split(":") for index in self.scenario.asked)
+        for column in sorted(asked.keys() - self.scenario.indexes.keys()):
+            options = {} if column == "text" else {"index_type": asked[column].upper()}
+            self.app("index", self.twin, column=column, **options)
+        self.indexed = {*asked, *self.scenario.indexes}
+        self.master("keep", self.name, "--lag=10s", *(f"--index={index}" for index in self.scenario.asked))
+        wait(self.pending)
+
+    def new_rows(self, count: int) -> dict[str, Any]:
+        self.next_id += count
+        self.revision += 1
+        ids = list(range(self.next_id - count, self.next_id))
+        return {"ids": ids, "revision": self.revision, "dimension": self.scenario.dimension}
+
+    def both(self, method: str, **arguments: Any) -> tuple[Any, Any]:
+        return self.app(method, self.twin, **arguments), self.app(method, self.kept, **arguments)
+
+    def write(self) -> None:
+        method, count = self.dice.choice(self.scenario.writes)
+        # Half are recent rows, which are in the newest fragments and index segments.
+        start = self.dice.randrange(self.dice.choice([0, self.next_id - 200]), self.next_id - count)
+        if method == "delete":
+            self.both(method, where=f"id >= {start} AND id < {start + count}")
+        else:
+            new = self.new_rows(count)
+            if method == "upsert":
+                new["ids"] += range(start, start + count)
+            self.both(method, **new)
+
+    def happen(self, event: str) -> None:
+        if event == "replace":
+            for column, options in self.scenario.indexes.items():
+                self.app("index", self.twin, column=column, **options)
+                self.master("index", "create", self.name, column, "--replace", "--wait")
+        else:
+            name = f"{self.kept.stem}-{event}{len(self.references)}"
+            self.both(event, name=name)
+            self.references.append({event: name})
+
+    def show(self) -> dict[str, Any]:
+        return json.loads(self.master("table", "show", self.name))
+
+    def pending(self, space_excuses: bool = True) -> str:
+        """Name the maintenance that is still to come, apart from cleanup."""
+        self.space()
+        for task in self.show()["next"] or []:
+            if task.get("wrong") and self.version >= MAINTAINED:
+                raise Failed(f"the table needs attention: {task}")
+            held = task.get("stuck") or (space_excuses and "unmaintained size" in task.get("waits", ""))
+            if task["mutation"] != "CLEANUP" and not held:
+                return str(task)
+        return self.unfinished()
+
+    def unfinished(self) -> str:
+        jobs = json.loads(self.master("job", "list", "--table", self.name, "--state", "pending,running"))["jobs"]
+        return str(jobs or "")
+
+    def expire(self) -> float:
+        """Let retention pass. The application pauses, as its calls might outlast so short a retention."""
+
+        def old_versions() -> str:
+            count = len(list(self.kept.glob("_versions/*.manifest"))) - 1
+            return f"{count} old versions remain" if count > len(self.references) else ""
+
+        self.master("keep", self.name, "--keep-versions=3s")
+        wait(lambda: self.pending(space_excuses=False) or old_versions())
+        self.master("keep", self.name, "--keep-versions=")
+        wait(self.unfinished)
+        if self.version >= MAINTAINED and (problems := self.show()["problems"]):
+            raise Failed(f"nothing is left to do, but the table has problems: {problems}")
+        if (share := self.space()) >= 1 and not self.references:  # each of which keeps a version
+            raise Failed(f"after retention the table takes {share:.2f} times its twin's space")
+        return share
+
+    def space(self) -> float:
+        share = stored(self.kept) / stored(self.twin)
+        self.peak = max(self.peak, share)
+        if share > SPACE_BOUND:
+            raise Failed(f"the table takes {share:.2f} times its twin's space")
+        return share
+
+    def work(self) -> dict[str, int]:
+        days = self.show().get("done", {}).get("days") or []
+        return {key: sum(day[key] for day in days) for key in ("rows_indexed", "fragments_rewritten", "bytes_freed")}
+
+    def check_work(self, before: dict[str, int]) -> None:
+        maintained = self.version >= MAINTAINED
+        due = {"rows_indexed": maintained and self.indexed, "fragments_rewritten": maintained, "bytes_freed": True}
+        if idle := [key for key, amount in self.work().items() if due[key] and amount == before[key]]:
+            raise Failed(f"the epoch proves nothing: no {', '.join(idle)}")
+
+    def compare(self) -> None:
+        for reference in [{}, *self.references]:
+            self.same("digest", **reference)
+        for where in (f"id >= {self.next_id - 300}", f"id = {self.dice.randrange(self.next_id)}", "kind = 3"):
+            self.same("filter", where=where)
+        if "text" in self.indexed:
+            self.compare_hits()
+        if "vector" in self.indexed:
+            ids = [*self.dice.sample(range(self.next_id), 10), *range(self.next_id - 10, self.next_id)]
+            twin, kept = self.both("recall", ids=ids, dimension=self.scenario.dimension)
+            if kept < twin - RECALL_SLACK:
+                raise Failed(f"recall is {kept:.2f}, and {twin:.2f} on the twin")
+        now = parameters(self.kept)
+        if now.keys() != self.indexed or any(now[column] != was for column, was in self.parameters.items()):
+            raise Failed(f"the indexes were {self.parameters}, and are {now}")
+
+    def same(self, method: str, **arguments: Any) -> None:
+        twin, kept = self.both(method, **arguments)
+        if twin != kept:
+            raise Failed(f"{method} {arguments} gives {kept!s:.200}, and {twin!s:.200} on the twin")
+
+    def compare_hits(self) -> None:
+        """Some versions miss phrases in unindexed rows. So more hits than on the twin are fine, if they are right."""
+        options = self.scenario.indexes.get("text", {})
+        queries = ["owl"] + ['"red fox"'] * ("with_position" in options) + ["北京"] * ("icu" in options.values())
+        for query in queries:
+            twin, kept = self.both("hits", query=query)
+            truth = set(self.app("filter", self.twin, where="text LIKE '%{}%'".format(query.strip('"'))))
+            if not twin or len(kept) != len(set(kept)) or not truth & set(twin) <= set(kept) <= truth | set(twin):
+                raise Failed(f"{query} has {len(kept)} hits, {len(twin)} on the twin, and is in {len(truth)} rows")
+
+
+def stored(table: Path) -> int:
+    total = 0
+    for folder, _, names in os.walk(table):
+        for name in names:
+            with suppress(FileNotFoundError):  # a job has just removed it
+                total += Path(folder, name).stat().st_size
+    return total
+
+
+def parameters(table: Path) -> dict[str, list]:
+    """Return the distinct parameters of the segments on each column. They come from the index files."""
+    ds = lance.dataset(table)
+    found: dict[str, list] = {}
+    for index in ds.describe_indices():
+        distinct = found.setdefault(index.field_names[0], [])
+        statistics = ds.stats.index_stats(index.name)
+        for segment in statistics["indices"]:
+            inner = segment.get("sub_index", {})
+            values = {"type": statistics["index_type"], "metric": segment.get("metric_type")}
+            values |= segment.get("params", {}) | inner.get("params", {})
+            values |= {key: inner.get(key) for key in ("nbits", "num_bits", "num_sub_vectors")}
+            if values not in distinct:
+                distinct.append(values)
+    return found

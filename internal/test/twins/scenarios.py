@@ -1,0 +1,66 @@
+"""The tables, and what happens to each."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from random import Random
+from typing import Any
+
+Version = tuple[int, ...]  # of lancedb
+
+MAINTAINED = (0, 25, 3)  # the tables of older applications only get cleanup
+CURRENT = (0, 42)  # has branches and the icu tokenizer
+
+
+@dataclass
+class Scenario:
+    name: str
+    rows: int
+    dimension: int  # 0: no vectors
+    writes: list[tuple[str, int]]  # methods of the application and numbers of rows, drawn at random
+    indexes: dict[str, dict[str, Any]] = field(default_factory=dict)  # that the application builds, by column
+    asked: list[str] = field(default_factory=list)  # indexes in the rule
+    events: list[str] = field(default_factory=list)  # each happens once in an epoch
+
+
+def scenarios(version: Version, dice: Random) -> list[Scenario]:
+    maintained, current = version >= MAINTAINED, version >= CURRENT
+    mixed = [("append", 1), ("append", 1), ("append", 20), ("upsert", 4), ("delete", 10)]
+    vector = dice.choice(["IVF_PQ", "IVF_PQ", "IVF_FLAT", *["IVF_SQ", "IVF_RQ"] * current])
+    return [
+        Scenario(
+            "wide",
+            dice.randrange(2000, 10_000),
+            384,
+            [("append", 1)],
+            indexes={"vector": {"index_type": vector, "num_sub_vectors": 24}},
+            asked=[f"vector:{vector.lower()}"] * maintained,
+        ),
+        Scenario(
+            "narrow",
+            dice.randrange(30_000, 60_000),
+            0,
+            [("append", 100), ("append", dice.choice([1, 100])), ("upsert", 4)],
+            indexes={"id": {}},
+            asked=["text:inverted", "kind:bitmap"] * maintained,
+        ),
+        Scenario(
+            "tuned",
+            2000,
+            128,
+            mixed,
+            indexes={
+                "vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400},
+                "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": True},
+                "id": {},
+            },
+            events=["replace"] * maintained,
+        ),
+        Scenario(
+            "shared",
+            dice.randrange(1000, 3000),
+            256,
+            [*mixed, ("append", 100)],
+            events=["clone", "tag"] * maintained + ["branch"] * current,
+        ),
+    ]
