@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -52,6 +53,9 @@ type tokenName struct {
 
 func (s *Server) revokeToken(ctx context.Context, in *tokenName) (job.Token, error) {
 	answer, err := s.cfg.Journal.Propose(ctx, job.RemoveToken{Header: s.header(ctx), Token: in.Name})
+	if job.IsCode(err, job.CodeNotFound) && strings.HasPrefix(in.Name, auth.TokenPrefix) { // the refusal would repeat it
+		return job.Token{}, problem(job.CodeNotFound, "this looks like a token, not like its name", "find the name with: lancemaster token list")
+	}
 	if err != nil {
 		return job.Token{}, err
 	}

@@ -176,6 +176,7 @@ func (a *App) open() (err error) {
 	a.onStop("raft", a.node.Shutdown)
 	a.journal = newJournalWriter(a.node, a.log, a.registry, a.applied)
 	a.journal.level = func() int32 { return a.formed().Level }
+	a.journal.validate = validator{a.machine.DryRun, a.readBarrier}.validate
 	if err := a.knowMembers(); err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ type proposer interface {
 type journalWriter struct {
 	node     proposer
 	level    func() int32 // the feature level in force
+	validate func(context.Context, job.Command) error
 	log      *slog.Logger
 	observe  func(*fsm.Result) // told of each applied command; must not block
 	duration *prometheus.HistogramVec
@@ -45,6 +46,7 @@ func newJournalWriter(node proposer, log *slog.Logger, r prometheus.Registerer, 
 	for _, result := range []string{"applied", "refused", "not_appended", "unknown"} {
 		j.duration.WithLabelValues(result)
 	}
+	j.validate = func(context.Context, job.Command) error { return nil }
 	r.MustRegister(j.duration)
 	j.jobs = metrics.NewJobs(r)
 	return j
@@ -61,16 +63,19 @@ func (j *journalWriter) Propose(ctx context.Context, c job.Command) (job.Answer,
 }
 
 func (j *journalWriter) propose(ctx context.Context, c job.Command) (string, job.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
 	// At the level in force: what comes with a higher one would stop the older builds among the masters.
 	data, err := journal.EncodeAt(j.level(), c)
+	if err == nil {
+		err = j.validate(ctx, c)
+	}
 	if refusal, ok := errors.AsType[*job.Refusal](err); ok {
 		return "refused", job.Answer{}, refusal
 	}
 	if err != nil {
 		return "not_appended", job.Answer{}, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-	defer cancel()
 	response, _, err := j.node.Propose(ctx, data)
 	switch {
 	case errors.Is(err, raftnode.ErrNotAppended):

@@ -26,11 +26,12 @@ type Result struct {
 	Err error
 }
 
-// view is the state before a command: memory, and the transaction for what memory
-// does not hold. A View cannot return errors; the transaction keeps them.
+// view is the state before a command: memory, and the file for what memory
+// does not hold. A View cannot return errors; fail keeps them.
 type view struct {
 	*job.Live
-	tx *store.Tx
+	file *store.Reader
+	fail func(error)
 }
 
 // Job returns a job, open or not, or nil.
@@ -38,29 +39,29 @@ func (v view) Job(id job.ID) *job.Record {
 	if rec := v.Live.Job(id); rec != nil {
 		return rec
 	}
-	rec, err := v.tx.Job(id)
-	v.tx.Fail(err)
+	rec, err := v.file.Job(id)
+	v.fail(err)
 	return rec
 }
 
 // Request returns the job that this creator admitted under this request id.
 func (v view) Request(creator, requestID string) (job.ID, bool) {
-	id, found, err := v.tx.Request(creator, requestID)
-	v.tx.Fail(err)
+	id, found, err := v.file.Request(creator, requestID)
+	v.fail(err)
 	return id, found
 }
 
 // Care returns what upkeep has done for a table, or nil.
 func (v view) Care(t job.TableKey) *job.Care {
-	care, err := v.tx.Care(t)
-	v.tx.Fail(err)
+	care, err := v.file.Care(t)
+	v.fail(err)
 	return care
 }
 
 // Closed lists jobs that are not open and were closed before a time.
 func (v view) Closed(before job.Millis, limit int) []job.ID {
-	ids, err := v.tx.Closed(before, limit)
-	v.tx.Fail(err)
+	ids, err := v.file.Closed(before, limit)
+	v.fail(err)
 	return ids
 }
 
@@ -156,7 +157,7 @@ func (b *batch) entries(entries []*raft.Log) error {
 }
 
 func (b *batch) command(pos job.Position, c job.Command) *Result {
-	change, refusal := job.Apply(view{Live: b.m.ahead, tx: b.tx}, pos, c)
+	change, refusal := job.Apply(view{Live: b.m.ahead, file: &b.tx.Reader, fail: b.tx.Fail}, pos, c)
 	if refusal != nil {
 		return &Result{Position: pos, Refusal: refusal}
 	}

@@ -27,10 +27,10 @@ var rewrite = flag.Bool("rewrite", false, "write the journals and states in test
 //	go test ./internal/state/fsm -run TestBuilds -rewrite
 //	go test -tags nextlevel ./internal/state/fsm -run TestBuilds -rewrite
 const (
-	levelOneJournal  = "testdata/level1/journal.gz"
-	levelOneSum      = "testdata/level1/sum"
-	snapshotOfOld    = "testdata/level1/snapshot-old.gz"
-	snapshotOfNew    = "testdata/level1/snapshot-new.gz"
+	levelOneJournal   = "testdata/level1/journal.gz"
+	levelOneSum       = "testdata/level1/sum"
+	snapshotOfOld     = "testdata/level1/snapshot-old.gz"
+	snapshotOfNew     = "testdata/level1/snapshot-new.gz"
 	nextLevelJournal  = "testdata/nextlevel/journal.gz"
 	nextLevelSum      = "testdata/nextlevel/sum"
 	nextLevelSnapshot = "testdata/nextlevel/snapshot.gz"

@@ -37,7 +37,7 @@ type Machine struct {
 	applying sync.Mutex
 	ahead    *job.Live
 
-	// mu guards what readers see, below. It is never held across disk work.
+	// mu guards what readers see, below. It is never held across a write to disk.
 	mu      sync.RWMutex
 	live    *job.Live
 	applied job.Position
