@@ -85,25 +85,6 @@ func (s *Server) addBackend(ctx context.Context, in *struct{ Body NewBackend }) 
 	return s.onBackend(ctx, c)
 }
 
-// registerWorker answers a worker that is known already with its entry. One that has moved one of its ports gets a new one.
-func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
-	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true}
-	out, err := s.onBackend(ctx, add)
-	var old *job.Backend
-	s.cfg.State.Read(func(l *job.Live) {
-		if id, taken := l.BackendAt(in.Body); taken {
-			old = l.Backend(id)
-		}
-	})
-	if !job.IsCode(err, job.CodeAlreadyExists) || old == nil || !old.Worker {
-		return out, err
-	}
-	if _, err := s.onBackend(ctx, job.RemoveBackend{Header: s.header(ctx), Backend: old.ID}); err != nil {
-		return Backend{}, err
-	}
-	return s.onBackend(ctx, add)
-}
-
 func (s *Server) removeBackend(ctx context.Context, in *backendID) (Backend, error) {
 	return s.onBackend(ctx, job.RemoveBackend{Header: s.header(ctx), Backend: in.ID})
 }

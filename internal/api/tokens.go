@@ -59,5 +59,6 @@ func (s *Server) revokeToken(ctx context.Context, in *tokenName) (job.Token, err
 	if err != nil {
 		return job.Token{}, err
 	}
+	s.removeWorkersOf(ctx, answer.Token)
 	return *answer.Token, nil
 }

@@ -218,7 +218,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return err
 	}
 	a.monitor, err = backends.NewMonitor(backends.Config{
-		Pinger: client, Reader: a.machine, ReportHost: host, ReportPort: port, Token: token,
+		Pinger: client, Reader: a.machine, ReportHost: host, ReportPort: port, Token: token, Unauthorized: a.unauthorized,
 		Changed: func() { a.dispatcher.Wake() }, Forget: a.forgetWorker, Logger: a.log.With("part", "backend"), Registerer: a.registry,
 	})
 	if err != nil {
@@ -231,7 +231,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	})
 	a.dispatcher, err = dispatch.New(dispatch.Config{
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
-		Membership: a.members, ClockAgreement: a.members, Resolver: references,
+		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
 		Clock: a.bootClock(), WallOffset: a.wallOffset,
 	})
@@ -304,15 +304,20 @@ func (a *App) startLeading(context.Context) error {
 	return nil
 }
 
-// forgetWorker removes a worker that is gone for good.
-func (a *App) forgetWorker(ctx context.Context, id job.BackendID) {
+// unauthorized says why a worker must get no job. The state machine cannot tell: it does not see the tokens file.
+func (a *App) unauthorized(b *job.Backend) string {
+	return b.Unauthorized(a.auth.Tokens(), a.header().At)
+}
+
+// forgetWorker removes a worker that is unauthorized or gone for good.
+func (a *App) forgetWorker(ctx context.Context, id job.BackendID, why string) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	if _, err := a.journal.Propose(ctx, job.RemoveBackend{Header: a.header(), Backend: id}); err != nil {
-		a.log.Warn("a worker that is gone was not removed; it is tried again", "backend", id, "error", err.Error())
+	if _, err := a.journal.Propose(ctx, job.RemoveBackend{Header: a.header(), Backend: id}); err != nil && !job.IsCode(err, job.CodeNotFound) {
+		a.log.Warn("a worker was not removed; it is tried again", "backend", id, "reason", why, "error", err.Error())
 		return
 	}
-	a.log.Info("removed a worker that was silent for long", "backend", id, "after", backends.ForgetAfter.String())
+	a.log.Info("removed a worker", "backend", id, "reason", why)
 }
 
 // applied is told of each command this leader has journaled.

@@ -71,7 +71,9 @@ func (a *cli) tokenRevokeCmd() *cobra.Command {
 		SuggestFor: []string{"remove", "delete"},
 		Short:      "Make an access token worthless",
 		Long: `Make an access token worthless, at once and for good. Before one of the role admin you are asked, and a script gives
---yes: it may be the one that you call with. A token in a master's http.tokens_file is not listed; take it out there.`,
+--yes: it may be the one that you call with. A token in a master's http.tokens_file is not listed; take it out there.
+
+Workers that registered with the token are removed, and their jobs go to other workers.`,
 		Example: `  lancemaster token revoke ci`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return a.withClient(func(c *client.Client) error {

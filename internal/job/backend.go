@@ -25,7 +25,7 @@ func addBackend(v View, c AddBackend) (Change, *Refusal) {
 	}
 	if id, taken := v.BackendAt(c.Address); taken {
 		if old := v.Backend(id); c.Worker && old.Worker && old.Address == c.Address {
-			return Change{Answer: Answer{Backend: old, Existing: true}}, nil // it registers itself again and again
+			return registerAgain(old, c)
 		}
 		return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("backend %d is registered at this host with one of these ports already", id),
 			"use that one, or remove it first")
@@ -33,7 +33,7 @@ func addBackend(v View, c AddBackend) (Change, *Refusal) {
 	cluster := v.Cluster()
 	b := &Backend{
 		ID: cluster.NextBackend, Address: c.Address, State: BackendActive, Labels: slices.Clone(c.Labels), Worker: c.Worker,
-		CreatedAt: c.At, UpdatedAt: c.At, UpdatedBy: c.Actor,
+		CreatedAt: c.At, UpdatedAt: c.At, UpdatedBy: c.Actor, Credential: c.Credential,
 	}
 	cluster.NextBackend++
 	return Change{
@@ -57,6 +57,9 @@ func setBackendState(v View, c SetBackendState) (Change, *Refusal) {
 		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
 	}
 	b := *old
+	if b.Worker && v.Cluster().Level >= CredentialLevel {
+		b.Credential = old.Owner() // an older entry has it only in UpdatedBy
+	}
 	b.State, b.UpdatedAt, b.UpdatedBy = c.State, c.At, c.Actor
 	return Change{
 		Backend: &BackendChange{ID: b.ID, Old: old, New: &b},

@@ -215,9 +215,10 @@ type RemoveCatalog struct {
 // AddBackend registers a backend process's address.
 type AddBackend struct {
 	Header
-	Address Address `cbor:"3,keyasint"`
-	Labels  []Label `cbor:"4,keyasint,omitzero"`
-	Worker  bool    `cbor:"5,keyasint,omitzero"` // see Backend
+	Address    Address    `cbor:"3,keyasint"`
+	Labels     []Label    `cbor:"4,keyasint,omitzero"`
+	Worker     bool       `cbor:"5,keyasint,omitzero"` // see Backend
+	Credential Credential `cbor:"6,keyasint,omitzero" level:"2"`
 }
 
 // SetBackendState drains or undrains a backend.

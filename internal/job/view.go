@@ -241,4 +241,6 @@ type Backend struct {
 	// Worker is one of our own. It registers itself, and is forgotten when it is silent for long. It can prove how a job
 	// ended; see attempt.go.
 	Worker bool `cbor:"8,keyasint,omitzero" json:"worker"`
+	// Credential is what a worker registered with. Read it through Owner.
+	Credential Credential `cbor:"9,keyasint,omitzero" json:"credential,omitzero" level:"2"`
 }

@@ -2,7 +2,11 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // silence is how long a worker waits for a heartbeat before it registers again. Masters forget workers that they cannot reach.
@@ -13,6 +17,9 @@ func (w *Worker) KeepRegistered(ctx context.Context, register func(context.Conte
 	known := false
 	for {
 		err := register(ctx)
+		if err == nil || denied(err) { // any other error says nothing of the credential
+			w.endpoint.Deny(err != nil)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -29,6 +36,11 @@ func (w *Worker) KeepRegistered(ctx context.Context, register func(context.Conte
 			w.log.Warn("no master has called; check that masters reach this worker where it advertises itself", "for", silence.String())
 		}
 	}
+}
+
+func denied(err error) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && (p.Code == job.CodeUnauthenticated || p.Code == job.CodePermission)
 }
 
 // called waits for a heartbeat, for as long as the worker is patient.

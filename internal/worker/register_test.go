@@ -11,12 +11,14 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+
+	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
 // A worker registers once while heartbeats come, and again when they stay away.
 func TestKeepRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &Worker{log: slog.New(slog.DiscardHandler), calls: make(chan struct{}, 1), stopping: t.Context()}
+		w := &Worker{endpoint: new(endpoint.Endpoint), log: slog.New(slog.DiscardHandler), calls: make(chan struct{}, 1), stopping: t.Context()}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var asked atomic.Int32

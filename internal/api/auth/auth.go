@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,12 +17,26 @@ import (
 type Principal struct {
 	Name string   `json:"name"` // empty where nothing vouches for it
 	Role job.Role `json:"role"`
+	// TokenHash is never forwarded: the leader checks tokens itself.
+	TokenHash job.Hash   `json:"-"`
+	ExpiresAt job.Millis `json:"expires_at,omitzero"` // of a certificate
+}
+
+// Credential is what the caller has shown.
+func (p Principal) Credential() job.Credential {
+	switch {
+	case p.TokenHash != job.Hash{}:
+		return job.Credential{Kind: job.CredentialToken, Name: p.Name, Hash: p.TokenHash}
+	case p.Name != "":
+		return job.Credential{Kind: job.CredentialCertificate, Name: p.Name, ExpiresAt: p.ExpiresAt}
+	}
+	return job.Credential{Kind: job.CredentialNone}
 }
 
 // Actor names the caller in the history.
 func (p Principal) Actor() string {
 	if p.Name == "" {
-		return "anonymous"
+		return job.ActorAnonymous
 	}
 	return p.Name
 }
@@ -103,6 +118,14 @@ func (a *Authenticator) refuse(reason, message, next string) (Principal, error) 
 	return Principal{}, &job.Refusal{Code: job.CodeUnauthenticated, Message: message, Next: next}
 }
 
+// Tokens returns the tokens that are valid here: the cluster's, then those of this node's file.
+func (a *Authenticator) Tokens() []*job.Token {
+	if a.cfg.Registry == nil {
+		return a.cfg.File.Tokens()
+	}
+	return slices.Concat(a.cfg.Registry(), a.cfg.File.Tokens())
+}
+
 func (a *Authenticator) byToken(header string) (Principal, error) {
 	text, ok := strings.CutPrefix(header, "Bearer ")
 	if !ok {
@@ -112,14 +135,8 @@ func (a *Authenticator) byToken(header string) (Principal, error) {
 	if err != nil {
 		return a.refuse(badToken, err.Error(), "check that the whole token was given and nothing else")
 	}
-	var registered []*job.Token
-	if a.cfg.Registry != nil {
-		registered = a.cfg.Registry()
-	}
-	for _, t := range []*job.Token{find(given, registered), find(given, a.cfg.File.Tokens())} {
-		if t != nil {
-			return Principal{Name: t.Name, Role: t.Role}, nil
-		}
+	if t := find(given, a.Tokens()); t != nil {
+		return Principal{Name: t.Name, Role: t.Role, TokenHash: t.Hash}, nil
 	}
 	return a.refuse(badToken, "this access token is not known", "it may have been revoked; ask an admin for one: lancemaster token create")
 }
@@ -138,5 +155,5 @@ func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	if err := job.CheckCaller(peer.Name); err != nil {
 		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), "have it issued for another name")
 	}
-	return Principal{Name: peer.Name, Role: role}, nil
+	return Principal{Name: peer.Name, Role: role, ExpiresAt: job.Millis(peer.NotAfter.UnixMilli())}, nil
 }

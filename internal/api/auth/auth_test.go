@@ -30,7 +30,7 @@ func TestTokens(t *testing.T) {
 	registered := []*job.Token{{Name: "ann", Role: job.RoleOperate, Hash: hash}}
 	registry := prometheus.NewRegistry()
 	a := auth.New(auth.Config{Registry: func() []*job.Token { return registered }, Anonymous: job.RoleAdmin, Registerer: registry})
-	if got, err := a.Authenticate(bearer(good)); err != nil || got != (auth.Principal{Name: "ann", Role: job.RoleOperate}) {
+	if got, err := a.Authenticate(bearer(good)); err != nil || got != (auth.Principal{Name: "ann", Role: job.RoleOperate, TokenHash: hash}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, text := range map[string]string{"revoked": gone, "cut short": good[:20], "another secret": "hunter2", "mistyped": good[:len(good)-1] + "B", "none": ""} {

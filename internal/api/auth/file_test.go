@@ -60,6 +60,7 @@ func TestTokensOfAFile(t *testing.T) {
 	f := openFile(t, "# the first tokens", "", "  "+tokenLine("root", "admin", first), "ci\tsubmit\t"+strings.ToUpper(hashHex(second)), "")
 	a := auth.New(auth.Config{File: f})
 	for text, want := range map[string]auth.Principal{first: {Name: "root", Role: job.RoleAdmin}, second: {Name: "ci", Role: job.RoleSubmit}} {
+		want.TokenHash = sha256.Sum256([]byte(text))
 		if got, err := a.Authenticate(bearer(text)); err != nil || got != want {
 			t.Errorf("got %+v, %v, want %+v", got, err, want)
 		}

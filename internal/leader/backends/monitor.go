@@ -53,8 +53,10 @@ type Config struct {
 	// Changed is called when a backend came alive or another process or address
 	// answered. It must not block.
 	Changed func()
-	// Forget removes a worker that was silent for ForgetAfter.
-	Forget     func(ctx context.Context, id job.BackendID)
+	// Unauthorized says why a worker's credential is no longer valid, or nothing; nil: all are valid.
+	Unauthorized func(*job.Backend) string
+	// Forget removes a worker that is unauthorized, or was silent for ForgetAfter.
+	Forget     func(ctx context.Context, id job.BackendID, why string)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil: the metrics are not exported
 }
@@ -81,7 +83,10 @@ func NewMonitor(cfg Config) (*Monitor, error) {
 		cfg.Changed = func() {}
 	}
 	if cfg.Forget == nil {
-		cfg.Forget = func(context.Context, job.BackendID) {}
+		cfg.Forget = func(context.Context, job.BackendID, string) {}
+	}
+	if cfg.Unauthorized == nil {
+		cfg.Unauthorized = func(*job.Backend) string { return "" }
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

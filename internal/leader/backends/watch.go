@@ -76,8 +76,9 @@ func (w *watch) supervise() {
 		}
 		w.reconcile(backends, pacing)
 		for _, id := range w.silent() {
-			w.monitor.cfg.Forget(w.ctx, id)
+			w.monitor.cfg.Forget(w.ctx, id, "was silent for "+job.FormatDuration(ForgetAfter))
 		}
+		w.evict(backends)
 		timer := time.NewTimer(pacing.interval)
 		select {
 		case <-w.wake:
@@ -148,6 +149,23 @@ func (w *watch) reconcile(backends []*job.Backend, pacing pace) {
 			p.cancel()
 		}
 		delete(w.probes, id)
+	}
+}
+
+// evict removes unauthorized workers. One that has a valid credential by now misses its heartbeats and registers again.
+func (w *watch) evict(backends []*job.Backend) {
+	cfg := w.monitor.cfg
+	for _, b := range backends {
+		why := cfg.Unauthorized(b)
+		if why == "" {
+			continue
+		}
+		inUse := b.State == job.BackendDraining
+		cfg.Reader.Read(func(live *job.Live) { inUse = inUse || live.SlotsHeld(b.ID) > 0 })
+		// Only a token's hash proves a revocation. Without that proof, jobs may finish and a drain is not lost.
+		if !inUse || b.Credential.Hash != (job.Hash{}) {
+			cfg.Forget(w.ctx, b.ID, why)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ func (f *fleet) addWorker(host string) job.BackendID {
 func TestSilentWorkersAreForgotten(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fleet) {
 		var forgotten []job.BackendID
-		f.monitor.cfg.Forget = func(_ context.Context, id job.BackendID) {
+		f.monitor.cfg.Forget = func(_ context.Context, id job.BackendID, _ string) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			forgotten = append(forgotten, id)

@@ -265,6 +265,9 @@ func (a *attempt) recheck(e *send) string {
 	if !r.leads() {
 		return "the leader's term ended before anything was written"
 	}
+	if why := r.d.cfg.Unauthorized(a.backend); why != "" {
+		return fmt.Sprintf("worker %d %s", a.backend.ID, why)
+	}
 	rec, err := r.d.cfg.Reader.Job(a.rec.ID)
 	switch {
 	case err != nil:

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -145,7 +146,8 @@ func (r *run) capacity(s *state, now time.Time) *capacity {
 		status, known := r.d.cfg.Liveness.Status(b.ID)
 		c.backends = append(c.backends, candidate{
 			backend: b, status: status, load: s.slots[b.ID] + reserved[b.ID],
-			unfit: unfit(b, status, known && status.Term == r.term), doubt: inDoubt(status, r.unreached[b.ID]),
+			unfit: cmp.Or(s.unauthorized[b.ID], unfit(b, status, known && status.Term == r.term)),
+			doubt: inDoubt(status, r.unreached[b.ID]),
 		})
 	}
 	return c

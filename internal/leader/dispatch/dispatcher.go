@@ -94,6 +94,9 @@ type Config struct {
 	Refreshers     *refresh.Registry
 	Sends          *Sends // the process's one table
 
+	// Unauthorized says why a worker's credential is no longer valid, or nothing; nil: all are valid.
+	Unauthorized func(*job.Backend) string
+
 	Clock Clock // nil: BootClock
 	// WallOffset is how far the cluster's time is ahead of the system's clock; nil: not at all.
 	WallOffset func() time.Duration
@@ -140,6 +143,9 @@ func New(cfg Config) (*Dispatcher, error) {
 	}
 	if cfg.Random == nil {
 		cfg.Random = rand.Reader
+	}
+	if cfg.Unauthorized == nil {
+		cfg.Unauthorized = func(*job.Backend) string { return "" }
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -201,6 +201,8 @@ type state struct {
 	backends   []*job.Backend
 	slots      map[job.BackendID]int
 	catalogs   map[string]*job.Catalog // of the waiting and refreshing
+
+	unauthorized map[job.BackendID]string // why a worker gets no job
 }
 
 // look reads the open jobs, and no history. It forgets what the run remembers of closed jobs and of removed backends.
@@ -218,6 +220,10 @@ func (r *run) look() *state {
 			s.sort(rec, live)
 		}
 	})
+	s.unauthorized = make(map[job.BackendID]string, len(s.backends))
+	for _, b := range s.backends {
+		s.unauthorized[b.ID] = r.d.cfg.Unauthorized(b)
+	}
 	// The master's own jobs, which are upkeep, come after those of people.
 	slices.SortStableFunc(s.waiting, func(a, b *job.Record) int { return own(a) - own(b) })
 	r.forget(open)

@@ -72,8 +72,9 @@ type Endpoint struct {
 	end       context.CancelFunc
 	running   sync.WaitGroup
 
-	mu    sync.Mutex
-	state process
+	mu     sync.Mutex
+	state  process
+	denied bool // see Deny
 }
 
 // New makes an endpoint. It does nothing until Start.

@@ -61,6 +61,10 @@ func TestWhatIsRefused(t *testing.T) {
 	workertest.WantStatus(t, e, dispatch(e), shared.TStatusCode_CANCELLED) // no heartbeat yet
 	workertest.WantBeat(t, e, workertest.Info("127.0.0.1:9020"), shared.TStatusCode_OK)
 	workertest.WantStatus(t, e, dispatch(e), shared.TStatusCode_OK)
+	e.Deny(true)
+	workertest.WantBeat(t, e, workertest.Info("127.0.0.1:9020"), shared.TStatusCode_NOT_AUTHORIZED)
+	workertest.WantStatus(t, e, dispatch(e), shared.TStatusCode_NOT_AUTHORIZED)
+	e.Deny(false)
 	foreign := dispatch(e)
 	foreign.BeProcessEpoch++
 	workertest.WantStatus(t, e, foreign, shared.TStatusCode_ABORTED)

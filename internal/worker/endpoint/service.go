@@ -48,6 +48,18 @@ func status(code shared.TStatusCode, texts ...string) *shared.TStatus {
 	return &shared.TStatus{StatusCode: code, ErrorMsgs: texts}
 }
 
+// Deny has heartbeats and jobs refused while the masters deny this process its registration. They are then meant for
+// an earlier worker at the same address.
+func (e *Endpoint) Deny(denied bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.denied = denied
+}
+
+func denial() *shared.TStatus {
+	return status(shared.TStatusCode_NOT_AUTHORIZED, "the masters refused the credential of the worker at this address; see its log")
+}
+
 var errNoArgument = errors.New("the call has no argument")
 
 // Heartbeat answers a master's heartbeat.
@@ -58,6 +70,9 @@ func (v service) Heartbeat(_ context.Context, m *backend.TMasterInfo) (*backend.
 	e := v.endpoint
 	e.mu.Lock()
 	epoch, answer := e.state.epoch, e.state.master.hear(m)
+	if e.denied {
+		answer = denial()
+	}
 	e.mu.Unlock()
 	info := &backend.TBackendInfo{BePort: portOf(e.Addr()), BeStartTime: &epoch}
 	if e.cfg.Version != "" {
@@ -124,6 +139,8 @@ func (e *Endpoint) check(d *backend.TLanceIndexJobDispatch) (context.Context, *s
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch now := e.cfg.Now().UnixMilli(); {
+	case e.denied:
+		return nil, denial()
 	case !e.state.master.known:
 		return nil, status(shared.TStatusCode_CANCELLED, "no master has sent a heartbeat to this backend yet; nothing was run")
 	case d.BeProcessEpoch != e.state.epoch:

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+
+	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
+// entry's credential is no longer valid.
+func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
+	who, _ := ctx.Value(callerKey{}).(auth.Principal)
+	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true}
+	if err := s.barrier(ctx); err != nil {
+		return Backend{}, err
+	}
+	var old *job.Backend
+	s.cfg.State.Read(func(l *job.Live) {
+		if l.Cluster().Level >= job.CredentialLevel {
+			add.Credential = who.Credential()
+		}
+		if id, taken := l.BackendAt(in.Body); taken {
+			old = l.Backend(id)
+		}
+	})
+	if old == nil || !old.Worker {
+		return s.onBackend(ctx, add)
+	}
+	// An entry of unknown owner is claimed in place, with its jobs and its drain.
+	if old.Unauthorized(s.cfg.Auth.Tokens(), add.At) == "" || old.Owner().Kind == job.CredentialUnknown {
+		if refusal := old.CheckOwner(who.Credential()); refusal != nil {
+			return Backend{}, refusal
+		}
+		if out, err := s.onBackend(ctx, add); !job.IsCode(err, job.CodeAlreadyExists) {
+			return out, err
+		}
+	}
+	if err := s.removeWorker(ctx, old.ID); err != nil {
+		return Backend{}, err
+	}
+	return s.onBackend(ctx, add)
+}
+
+// removeWorkersOf removes the workers of a revoked token before the revocation is answered. A failure is only logged: they
+// get no jobs anyway, and the heartbeat monitor removes them.
+func (s *Server) removeWorkersOf(ctx context.Context, t *job.Token) {
+	var all []*job.Backend
+	s.cfg.State.Read(func(l *job.Live) { all = l.Backends() })
+	for _, b := range all {
+		if !b.RegisteredWith(t) {
+			continue
+		}
+		if err := s.removeWorker(ctx, b.ID); err != nil {
+			s.cfg.Logger.Warn("a worker of a revoked token is not removed yet", "backend", b.ID, "error", err.Error())
+			return
+		}
+	}
+}
+
+func (s *Server) removeWorker(ctx context.Context, id job.BackendID) error {
+	if _, err := s.cfg.Journal.Propose(ctx, job.RemoveBackend{Header: s.header(ctx), Backend: id}); !job.IsCode(err, job.CodeNotFound) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package api_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
+	for name, level := range map[string]struct{ first, then int32 }{"level 1": {1, 1}, "upgraded": {1, 2}, "level 2": {2, 2}} {
+		t.Run(name, func(t *testing.T) {
+			m := apitest.NewAt(t, level.first)
+			ctx, addresses := t.Context(), []string{m.Serve(t)}
+			admin := apitest.Client(t, client.Config{Addresses: addresses})
+			holder := func(name string) *client.Client {
+				token, err := admin.CreateToken(ctx, api.NewToken{Name: name, Role: job.RoleWorker})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return apitest.Client(t, client.Config{Addresses: addresses, Token: token.Text})
+			}
+			const refused = 0
+			register := func(c *client.Client, port int32, want job.BackendID) {
+				t.Helper()
+				b, err := c.RegisterWorker(ctx, job.Address{Host: "w", BePort: port, HeartbeatPort: 9})
+				if p, ok := errors.AsType[*api.Problem](err); b.ID != want || err != nil && (!ok || p.Code != job.CodePermission) {
+					t.Fatalf("got entry %d, %v; want %d", b.ID, err, want)
+				}
+			}
+			first, second := holder("first"), holder("second")
+			register(first, 1, 1)
+			m.Must(t, job.RaiseLevel{Header: head(m, "system"), Level: level.then, Defaults: job.LevelDefaults(level.first, level.then)})
+			if level.then >= job.CredentialLevel {
+				m.Must(t, job.SetBackendState{Header: head(m, "second"), Backend: 1, State: job.BackendDraining})
+			}
+			register(second, 1, refused)
+			register(second, 2, refused)
+			register(admin, 1, refused)
+			register(first, 1, 1)
+			register(first, 2, 2)
+			if _, err := admin.RevokeToken(ctx, "first"); err != nil {
+				t.Fatal(err)
+			}
+			if list, err := admin.Backends(ctx); err != nil || len(list.Backends) > 0 {
+				t.Fatalf("after the revocation: %+v, %v", list, err)
+			}
+			register(second, 2, 3)
+
+			// The leader failed before it removed the entry. A new token of the same name does not inherit it.
+			m.Must(t, job.RemoveToken{Header: head(m, "root"), Token: "second"})
+			register(holder("second"), 2, 4)
+		})
+	}
+}
