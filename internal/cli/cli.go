@@ -215,6 +215,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command) error {
 	if name, meant := config.Mistyped(a.env, variables); name != "" {
 		return usagef("the variable %s is not known; did you mean %s? Rename or unset it", name, meant).of(cmd)
 	}
+	a.warnOfIgnoredVariables(cmd)
 	return nil
 }
 

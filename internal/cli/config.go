@@ -41,7 +41,9 @@ func (a *cli) configuration(cmd *cobra.Command) func() (config.Config, error) {
 				overrides[flag.Key] = *values[flag.Name]
 			}
 		}
-		return config.Load(file, a.env, overrides)
+		cfg, err := config.Load(file, a.env, overrides)
+		a.warnOfVariables(cfg)
+		return cfg, err
 	}
 }
 

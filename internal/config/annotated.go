@@ -72,6 +72,9 @@ systemctl reload lancemaster                                           # reads t
 After a reload, the keys marked "reload" count at once, and so do new certificates. The others count from the next start. A
 file with a fault changes nothing.
 
+A misspelt variable is an error. Other unknown variables with our prefix get a warning, and so do
+[deprecated ones](upgrade.md#deprecated-variables).
+
 Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NAME`" + `. Durations are written like ` + "`10s`" + `, ` + "`1m`" + ` or ` + "`6h`" + `.
 
 | key | default | reload | meaning |

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"sort"
@@ -38,6 +39,7 @@ func Load(path string, env []string, overrides map[string]string) (Config, error
 	for _, name := range sorted(overrides) {
 		l.put(name, overrides[name], SourceFlag, "--"+flagName(name))
 	}
+	l.deprecated(env)
 	for _, k := range keys() {
 		err := checkNoSecret(k.name, l.c.Values[k.name])
 		if err == nil {
@@ -120,12 +122,15 @@ func (l *loader) put(name, value string, from Source, as string) {
 }
 
 func (l *loader) environment(env []string) {
-	byEnv := map[string]string{}
+	byEnv := maps.Clone(renamed)
 	for name := range l.known {
 		byEnv[envName(name)] = name
 	}
 	for _, kv := range env {
 		name, value, _ := strings.Cut(kv, "=")
+		if renamed[name] != "" {
+			continue // see deprecated
+		}
 		if k, ok := byEnv[name]; ok {
 			l.put(k, value, SourceEnvironment, name)
 		} else if near := nearVariable(name, byEnv); near != "" {
