@@ -11,7 +11,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/internal/test/await"
-
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 

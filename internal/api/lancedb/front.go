@@ -54,8 +54,13 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // call is a request of theirs that is being served.
 type call struct {
 	*front
-	ctx context.Context
-	r   *http.Request
+	ctx      context.Context
+	r        *http.Request
+	database string // that the request names; may be empty
+}
+
+func (f *front) newCall(ctx context.Context, r *http.Request) *call {
+	return &call{front: f, ctx: ctx, r: r, database: r.Header.Get("X-Lancedb-Database")}
 }
 
 // ask makes a call of our own API in the client's name.
@@ -77,17 +82,18 @@ func (c *call) token() string {
 }
 
 // handle adds a route, with and without the slash at its end.
-func (f *front) handle(method, path string, serve func(c *call, body []byte) (any, error)) {
+func (f *front) handle(method, path string, serve func(c *call, body []byte) (any, error), takes fields) {
 	served := func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + time.Minute)) // each of our servers' connections can
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+		c := f.newCall(ctx, r)
 		var answer any
 		if err != nil {
 			err = &api.Problem{Status: http.StatusBadRequest, Code: job.CodeInvalid, Detail: "the request did not arrive whole: " + err.Error()}
-		} else {
-			answer, err = serve(&call{f, ctx, r}, body)
+		} else if err = c.checkFields(takes, body); err == nil {
+			answer, err = serve(c, body)
 		}
 		if err != nil {
 			refuse(w, r, err)

@@ -1,6 +1,7 @@
 package lancedb
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -126,11 +127,11 @@ func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
 			if text == "false" {
 				s.Mutation = job.MutationCreate
 			}
-		case "id", "identity", "context": // of the Namespace protocol; the path has the table
+		case "identity", "context": // of the Namespace protocol
 		default:
 			ours, known := properties[name]
 			switch {
-			case text == "null", defaults[name] == text:
+			case text == "null", defaults[name] == text, slices.Contains(targetFields, name): // see checkFields
 			case !known:
 				return invalid("%.64s cannot be chosen here; leave it out", name)
 			default:
@@ -276,25 +277,41 @@ var statesOf = map[string]string{"in_progress": "PENDING,RUNNING", "succeeded": 
 // shown are the states in a list of jobs, which has other words.
 var shown = map[string]string{inProgress: "in_progress", done: "succeeded", failed: "failed", cancelled: "canceled"}
 
+// jobFilter is a request for a list of jobs.
+type jobFilter struct {
+	Database string `json:"database"` // see checkFields
+	Table    *struct {
+		Database string `json:"db_name"`
+		ID       struct {
+			Path []string `json:"namespace_path"`
+			Name string   `json:"table_name"`
+		} `json:"table_id"`
+	} `json:"table_ref"`
+	State string   `json:"state"`
+	Types []string `json:"job_types"`
+	Since int64    `json:"created_at_gte_millis"`
+	Until int64    `json:"created_at_lt_millis"`
+	Limit int      `json:"limit"`
+	Token string   `json:"page_token"`
+}
+
+func (c *call) jobFilter(body []byte) (jobFilter, error) {
+	asked := jobFilter{Limit: job.DefaultPageLimit}
+	strict := json.NewDecoder(bytes.NewReader(body))
+	strict.DisallowUnknownFields()
+	if err := strict.Decode(&asked); err != nil && !errors.Is(err, io.EOF) {
+		return asked, invalid("the request cannot be read: %v", err)
+	}
+	if asked.Table != nil {
+		return asked, c.useDatabase(asked.Table.Database)
+	}
+	return asked, nil
+}
+
 func (c *call) listJobs(body []byte) (any, error) {
-	asked := struct {
-		Table *struct {
-			ID struct {
-				Path []string `json:"namespace_path"`
-				Name string   `json:"table_name"`
-			} `json:"table_id"`
-		} `json:"table_ref"`
-		State string   `json:"state"`
-		Types []string `json:"job_types"`
-		Since int64    `json:"created_at_gte_millis"`
-		Until int64    `json:"created_at_lt_millis"`
-		Limit int      `json:"limit"`
-		Token string   `json:"page_token"`
-	}{Limit: job.DefaultPageLimit}
-	if len(body) > 0 {
-		if err := json.Unmarshal(body, &asked); err != nil {
-			return nil, invalid("the request is no JSON: %v", err)
-		}
+	asked, err := c.jobFilter(body)
+	if err != nil {
+		return nil, err
 	}
 	catalog, _, err := c.place()
 	if err != nil {
@@ -390,7 +407,7 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 		r.SetPathValue("id", id)
 		ctx, cancel := context.WithTimeout(r.Context(), lookTime)
 		defer cancel()
-		t, err := (&call{f, ctx, r}).inspect()
+		t, err := f.newCall(ctx, r).inspect()
 		if p, refused := errors.AsType[*api.Problem](err); refused && (p.Code == job.CodeUnauthenticated || p.Code == job.CodePermission) {
 			refuse(w, r, p)
 			return

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -26,6 +27,7 @@ type caller struct {
 	address string
 	key     string
 	request int
+	header  http.Header // sent with every request
 }
 
 // serve serves a master that asks nobody for a token.
@@ -72,6 +74,7 @@ func (c *caller) repeat(path, body string) (int, string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	maps.Copy(r.Header, c.header)
 	r.Header.Set("X-Request-Id", fmt.Sprint("request-", c.request))
 	if strings.HasSuffix(path, "/") || strings.HasPrefix(path, "/v1/jobs") {
 		r.Header.Set("X-Api-Key", c.key)

@@ -1,8 +1,6 @@
 package lancedb
 
 import (
-	"cmp"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -17,20 +15,24 @@ import (
 )
 
 func (f *front) routes() {
-	f.handle(http.MethodGet, "/v1/table", (*call).listTables)
-	f.handle(http.MethodGet, "/v1/namespace/{id}/table/list", (*call).listTables)
-	f.handle(http.MethodGet, "/v1/namespace/{id}/list", (*call).listNamespaces)
-	f.handle(http.MethodPost, "/v1/table/{id}/describe", (*call).describe)
-	f.handle(http.MethodPost, "/v1/table/{id}/exists", (*call).exists)
-	f.handle(http.MethodPost, "/v1/table/{id}/create_index", (*call).createIndex)
-	f.handle(http.MethodPost, "/v1/table/{id}/create_scalar_index", (*call).createIndex)
-	f.handle(http.MethodPost, "/v1/table/{id}/index/list", (*call).listIndexes)
-	f.handle(http.MethodPost, "/v1/table/{id}/index/{name}/stats", (*call).indexStats)
-	f.handle(http.MethodPost, "/v1/table/{id}/index/{name}/drop", (*call).dropIndex)
-	f.handle(http.MethodPost, "/v1/jobs/describe", (*call).describeJob)
-	f.handle(http.MethodPost, "/v1/jobs/list", (*call).listJobs)
-	f.handle(http.MethodPost, "/v1/jobs/cancel", (*call).cancelJob)
-	f.handle(http.MethodPost, "/v1/transaction/{id}/describe", (*call).describeTransaction)
+	paging := []string{"limit", "page_token"}
+	detail := []string{"with_table_uri", "load_detailed_metadata", "check_declared", "vend_credentials"}
+	tables := fields{query: append([]string{"include_declared"}, paging...)}
+	create := fields{query: []string{"exist_ok"}, ownBody: true}
+	f.handle(http.MethodGet, "/v1/table", (*call).listTables, tables)
+	f.handle(http.MethodGet, "/v1/namespace/{id}/table/list", (*call).listTables, tables)
+	f.handle(http.MethodGet, "/v1/namespace/{id}/list", (*call).listNamespaces, fields{query: paging})
+	f.handle(http.MethodPost, "/v1/table/{id}/describe", (*call).describe, fields{query: detail, body: detail, version: true})
+	f.handle(http.MethodPost, "/v1/table/{id}/exists", (*call).exists, fields{version: true})
+	f.handle(http.MethodPost, "/v1/table/{id}/create_index", (*call).createIndex, create)
+	f.handle(http.MethodPost, "/v1/table/{id}/create_scalar_index", (*call).createIndex, create)
+	f.handle(http.MethodPost, "/v1/table/{id}/index/list", (*call).listIndexes, fields{query: paging, body: paging, version: true})
+	f.handle(http.MethodPost, "/v1/table/{id}/index/{name}/stats", (*call).indexStats, fields{version: true})
+	f.handle(http.MethodPost, "/v1/table/{id}/index/{name}/drop", (*call).dropIndex, fields{})
+	f.handle(http.MethodPost, "/v1/jobs/describe", (*call).describeJob, fields{body: []string{"job_id"}})
+	f.handle(http.MethodPost, "/v1/jobs/list", (*call).listJobs, fields{ownBody: true})
+	f.handle(http.MethodPost, "/v1/jobs/cancel", (*call).cancelJob, fields{body: []string{"job_id"}})
+	f.handle(http.MethodPost, "/v1/transaction/{id}/describe", (*call).describeTransaction, fields{})
 	f.mux.HandleFunc("/v1/", f.elsewhere)
 }
 
@@ -48,13 +50,12 @@ func (c *call) catalogs() (names []string, err error) {
 // place returns the catalog and the name below it that the path is about. The catalog is the database that the client has
 // opened, else the first part of the name. If there is only one catalog, it may be left out.
 func (c *call) place() (catalog, name string, err error) {
-	delimiter := cmp.Or(c.r.URL.Query().Get("delimiter"), "$")
-	name = strings.Trim(strings.ReplaceAll(c.r.PathValue("id"), delimiter, "/"), "/")
+	name = strings.Trim(strings.ReplaceAll(c.r.PathValue("id"), c.delimiter(), "/"), "/")
 	all, err := c.catalogs()
 	if err != nil {
 		return "", "", err
 	}
-	catalog = c.r.Header.Get("X-Lancedb-Database")
+	catalog = c.database
 	if catalog == "" {
 		first, rest, _ := strings.Cut(name, "/")
 		switch {
@@ -79,7 +80,7 @@ func (c *call) table() (string, error) {
 // listNamespaces lists the catalogs. Folders are not listed.
 func (c *call) listNamespaces(_ []byte) (any, error) {
 	names := []string{}
-	if strings.Trim(c.r.PathValue("id"), "$") == "" && c.r.Header.Get("X-Lancedb-Database") == "" {
+	if strings.Trim(c.r.PathValue("id"), "$"+c.delimiter()) == "" && c.database == "" {
 		all, err := c.catalogs()
 		if err != nil {
 			return nil, err
@@ -111,7 +112,7 @@ func (c *call) listTables(_ []byte) (any, error) {
 	if page.Next != "" {
 		next = page.Next
 	}
-	if c.r.Header.Get("X-Lancedb-Database") != "" {
+	if c.database != "" {
 		page.Tables = slices.DeleteFunc(page.Tables, func(name string) bool { return !nameable.MatchString(name) })
 	}
 	return map[string]any{"tables": page.Tables, "page_token": next}, nil
@@ -139,21 +140,10 @@ func (c *call) inspect() (api.Table, error) {
 	return ask[api.Table](c, http.MethodGet, "/tables/inspect", url.Values{"table": {name}}, nil)
 }
 
-func (c *call) describe(body []byte) (any, error) {
-	var asked struct {
-		Version *int64 `json:"version"`
-	}
-	if len(body) > 0 {
-		if err := json.Unmarshal(body, &asked); err != nil {
-			return nil, invalid("the request is no JSON: %v", err)
-		}
-	}
+func (c *call) describe(_ []byte) (any, error) {
 	t, err := c.inspect()
 	if err != nil {
 		return nil, err
-	}
-	if asked.Version != nil && *asked.Version != t.Version {
-		return nil, invalid("only the newest version, %d, can be described here; open the table at %s for others", t.Version, location(t))
 	}
 	catalog, _, _ := c.place() // it was found a moment ago
 	return map[string]any{
