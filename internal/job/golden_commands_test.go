@@ -323,6 +323,9 @@ func (s *scenario) backend(a args) job.Command {
 	c := job.AddBackend{Header: s.head(), Worker: a.has("announced"), Address: job.Address{
 		Host: a.text("host", ""), BePort: int32(a.number("port", 9060)), HeartbeatPort: int32(a.number("heartbeat", 9050)),
 	}}
+	if name := a.text("token", ""); name != "" {
+		c.Credential = job.Credential{Kind: job.CredentialToken, Name: name, Hash: job.Hash{byte(a.number("hash", 1))}}
+	}
 	if len(a.words) > 1 {
 		c.Address.Host = a.word(1)
 	}
