@@ -38,6 +38,7 @@ try:
     from lance.commit import CommitConflictError
     from lance.file import LanceFileSession
 
+    import definition
     import disk
     import diskwatch
     import owner
@@ -343,11 +344,8 @@ build_in_parts = None  # spread.py sets it
 
 def build(job: Job, ds: LanceDataset) -> Index:
     """Write the files of an index over all rows. Nobody sees them before the commit."""
-    name, column, rows = (
-        job.request["index_type"].upper().replace("FTS", "INVERTED"),
-        job.request["column_name"],
-        ds.count_rows(),
-    )
+    column, rows, old = job.request["column_name"], ds.count_rows(), definition.replaced(job, ds)
+    name = definition.index_type(job.request, old)
     if name not in KINDS:
         raise Failure(REJECTED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
     if rows < KINDS[name].rows:
@@ -355,18 +353,17 @@ def build(job: Job, ds: LanceDataset) -> Index:
     disk.require_for_index(job.uri, ds, column, name)
     job.supervisor.memory(memory(ds, name, column, rows))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
-    settings = parameters(job, name, ds, rows)
+    settings = parameters(job, name, ds, rows, old)
     try:
         segment = build_in_parts and build_in_parts(job, ds, column, name, settings)
         if not segment:
             segment = ds.create_index_uncommitted(
                 column,
-                name,
                 name=job.index,
                 replace=True,
                 fragment_ids=fragments,
                 progress_callback=lambda p: job.supervisor.progress(p.stage, p.completed or 0, p.total or 0, p.unit),
-                **settings,
+                **definition.arguments(name, settings),
             )
             if name == "INVERTED":  # without this it has no files
                 segment = ds.merge_existing_index_segments([segment])
@@ -374,6 +371,7 @@ def build(job: Job, ds: LanceDataset) -> Index:
         raise Failure(SCHEMA, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
     if not set(segment.fragment_ids).issuperset(fragments):
         raise Failure(REJECTED, f"{name} needs at least {KINDS[name].rows} rows where {column!r} is not null")
+    definition.verify(job, segment, name, settings)
     return segment
 
 
@@ -387,8 +385,8 @@ def memory(ds: LanceDataset, name: str, column: str, rows: int) -> int:
     return (least << 20) + times * rows * (some.nbytes // max(1, some.num_rows) + 8)
 
 
-def parameters(job: Job, name: str, ds: LanceDataset, rows: int) -> dict:
-    """Read the properties, and choose what a vector index needs and nobody gave."""
+def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: definition.Definition | None) -> dict:
+    """Read the properties. What they leave out comes from the old index, or else follows from the table."""
     found, kind = {}, KINDS[name]
     for key, text in json.loads(job.request.get("properties_json") or "{}").items():
         if key.lower() == "index_type":
@@ -397,10 +395,12 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int) -> dict:
             found[key.lower()] = kind.properties[key.lower()](str(text))
         except (KeyError, ValueError) as error:
             raise Failure(REJECTED, f"{name} does not take the property {key}={text}") from error
-    if kind.partition:
-        found.setdefault(
-            "num_partitions", max(1, min(rows // kind.partition, job.request.get("max_num_partitions", 4096)))
-        )
+    if old:
+        found = old.inherited(name, found) | found
+    if name == "INVERTED" and "text_format_version" in job.request:
+        found["format_version"] = job.request["text_format_version"]
+    if kind.partition and "num_partitions" not in found:
+        found |= definition.partitioning(old, name, rows, kind.partition, job.request.get("max_num_partitions", 4096))
     if "num_sub_vectors" in kind.properties:
         vector = ds.lance_schema.field_case_insensitive(job.request["column_name"]).to_arrow().type
         dimension = getattr(vector, "list_size", 1)

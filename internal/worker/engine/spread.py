@@ -17,6 +17,7 @@ import lance
 from lance.file import LanceFileSession
 from lance.indices import IndicesBuilder
 
+import definition
 import disk
 import engine
 
@@ -42,7 +43,13 @@ def build(job: engine.Job, ds: LanceDataset, column: str, name: str, settings: d
     """Build the parts and join them. Without an answer, the table is better built in one piece."""
     fragments = [f.fragment_id for f in ds.get_fragments()]
     partitions = settings.get("num_partitions", 0)
-    if name in WHOLE or len(fragments) == 1 or ds.count_rows() < max(ROWS, SAMPLES * partitions):
+    if not definition.divisible(name, settings):
+        return None
+    if (
+        name in WHOLE
+        or len(fragments) == 1
+        or ds.count_rows() < max(ROWS, settings.get("sample_rate", SAMPLES) * partitions)
+    ):
         return None
     if partitions and "." in column:  # Lance trains on no nested column
         return None
@@ -142,10 +149,11 @@ def trained(ds: LanceDataset, column: str, settings: dict) -> dict:
     """Learn once what all parts share. Only so can they be joined."""
     builder = IndicesBuilder(ds, column)
     metric = settings.get("metric", "l2")
-    ivf = builder.train_ivf(num_partitions=settings["num_partitions"], distance_type=metric)
+    effort = {key: settings[key] for key in ("sample_rate", "max_iters") if key in settings}
+    ivf = builder.train_ivf(num_partitions=settings["num_partitions"], distance_type=metric, **effort)
     shared = {"ivf_centroids": ivf.centroids}
     if "num_sub_vectors" in settings:
-        shared["pq_codebook"] = builder.train_pq(ivf, settings["num_sub_vectors"]).codebook
+        shared["pq_codebook"] = builder.train_pq(ivf, settings["num_sub_vectors"], **effort).codebook
     return shared
 
 

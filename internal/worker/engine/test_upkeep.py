@@ -13,10 +13,12 @@ from lance.fragment import write_fragments
 from lance.optimize import Compaction
 
 import engine
+import retention
 import rewrite
 import tiers
-import upkeep
+import upkeep  # noqa: F401 - it registers the operations
 from conftest import ROWS, rows
+from outcome import size
 from test_engine import append, coverage, request, run
 
 WEEK = 7 * 24 * 3600
@@ -153,7 +155,7 @@ def test_cleanup_keeps_what_jobs_need(uri):
     week = {"older_than_ms": WEEK * 1000}
     assert keep(uri, "CLEANUP", **week)["code"] == engine.NOT_FOUND
     ended = keep(uri, "CLEANUP", admitted_dataset_version=4)
-    assert (ended["code"], ended["message"].endswith(" in 2 versions")) == (engine.OK, True), ended
+    assert (ended["code"], " in 2 versions; spared 3 " in ended["message"]) == (engine.OK, True), ended
     assert versions(uri) == [1, 4, 5, 6]
     assert set(Path(uri, "data").iterdir()) == written
     for file in written:
@@ -167,12 +169,12 @@ def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
         append(uri)
     ds = lance.dataset(uri)
     written = [v["timestamp"].astimezone() for v in ds.versions()]
-    assert upkeep.newest_at(ds, written[2]) == 3
-    assert upkeep.newest_at(ds, written[2] - timedelta(microseconds=1)) == 2
-    assert upkeep.newest_at(ds, written[0] - timedelta(days=1)) == 0
-    monkeypatch.setattr(upkeep, "newest_at", lambda ds, moment: 2)
+    assert retention.newest_at(ds, written[2]) == 3
+    assert retention.newest_at(ds, written[2] - timedelta(microseconds=1)) == 2
+    assert retention.newest_at(ds, written[0] - timedelta(days=1)) == 0
+    monkeypatch.setattr(retention, "newest_at", lambda ds, moment: 2)
     assert keep(uri, "CLEANUP")["code"] == engine.OK
-    assert versions(uri) == [2, 4]
+    assert versions(uri) == [2, 3, 4]
 
 
 def test_an_index_without_its_files_is_reported(uri):
@@ -187,4 +189,4 @@ def test_an_index_without_its_files_is_reported(uri):
     ("count", "text"), [(0, "0 bytes"), (1234, "1.23 kB"), (3.1e9, "3.1 GB"), (2.5e15, "2,500 TB")]
 )
 def test_size(count, text):
-    assert upkeep.size(count) == text
+    assert size(count) == text

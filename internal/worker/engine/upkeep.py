@@ -6,15 +6,14 @@ and what it has done stays.
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
-
-from lance import LanceDataset
 from lance.file import LanceFileSession
 
 import compaction
+import definition
 import engine
+import retention
 from engine import Job
-from outcome import NOT_FOUND, OK, REJECTED, STALE, Failure, size
+from outcome import NOT_FOUND, OK, REJECTED, STALE, Failure
 from segments import update
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
@@ -26,6 +25,9 @@ def optimize(job: Job) -> dict:
     if job.index and job.index not in there:
         raise Failure(STALE, f"the table has no index {job.index!r}")
     names, done = [job.index] if job.index else sorted(there - broken(job)), []
+    unsafe = definition.unreadable(job.request, job.open())
+    skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
+    names = [name for name in names if name not in unsafe]
     for i, name in enumerate(names):
         job.supervisor.progress(f"optimizing {name}", i, len(names), "indexes")
         rows, segments = look(job, name)
@@ -36,7 +38,9 @@ def optimize(job: Job) -> dict:
             done.append(f"folded {rows_now - rows:,} rows into {name}")
         elif segments_now != segments:
             done.append(f"rewrote {name}, which had {len(segments)} segments and has {len(segments_now)}")
-    return finish(job, done, "no index misses rows")
+    if skipped and not done:
+        raise Failure(REJECTED, "; ".join(skipped))
+    return finish(job, done + skipped, "no index misses rows")
 
 
 def look(job: Job, name: str) -> tuple[int, set[str]]:
@@ -46,33 +50,14 @@ def look(job: Job, name: str) -> tuple[int, set[str]]:
 
 
 def compact(job: Job) -> dict:
+    for name, why in definition.unreadable(job.request, job.open()).items():
+        raise Failure(REJECTED, f"a compaction would rewrite {name}: {why}")
     idle = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
     return finish(job, compaction.compact(job), idle)
 
 
 def cleanup(job: Job) -> dict:
-    """Remove old versions, and old files that no version has.
-
-    Unfinished jobs need all from the admitted version on. Readers may have opened what was the newest version within
-    the given time, however old it is.
-    """
-    ds = job.open()
-    job.supervisor.progress("cleaning up")
-    age = timedelta(milliseconds=job.request["older_than_ms"])
-    newest = newest_at(ds, datetime.now().astimezone() - age)
-    old = [ref["version"] for ref in ds.version_refs() if ref["version"] < job.admitted and ref["version"] != newest]
-    stats = ds.cleanup_old_versions(
-        age,
-        versions=[0, *old],  # which must not be empty; no version has the number 0
-        error_if_tagged_old_versions=False,
-    )
-    job.work["amount"] = stats.bytes_removed
-    done = f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"
-    return finish(job, [done] if stats.bytes_removed else [], "nothing is old enough")
-
-
-def newest_at(ds: LanceDataset, moment: datetime) -> int:
-    return max((v["version"] for v in ds.versions() if v["timestamp"].astimezone() <= moment), default=0)
+    return finish(job, *retention.clean(job))
 
 
 def broken(job: Job) -> set[str]:

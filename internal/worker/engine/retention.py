@@ -1,0 +1,77 @@
+"""Removes old versions of a table, and old files that no version has."""
+
+from __future__ import annotations
+
+import tempfile
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+import lance
+import pyarrow as pa
+from lance import LanceDataset
+
+from outcome import ACCESS, REJECTED, Failure, size
+
+if TYPE_CHECKING:
+    from lance.lance import CleanupStats
+
+    from engine import Job
+
+
+def clean(job: Job) -> tuple[list[str], str]:
+    """Clean up. Return what was done, and what to say if that is nothing.
+
+    The master names the versions that jobs and clones need. Readers may have opened what was the newest version within
+    the retention, however old it is.
+    """
+    ds = job.open()
+    job.supervisor.progress("cleaning up")
+    if ds.branches.list() and not spares_branches():
+        raise Failure(
+            REJECTED,
+            f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
+            "no version was removed; install pylance 15.0.0 on this worker",
+        )
+    age = timedelta(milliseconds=job.request["older_than_ms"])
+    end = newest_at(ds, datetime.now().astimezone() - age)
+    expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
+    keep_from, keep = job.request.get("keep_from_version", job.admitted), job.request.get("keep_versions", [])
+    stats = remove(ds, age, {version for version in expired if version < keep_from}.difference(keep))
+    job.work["amount"] = stats.bytes_removed
+    done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
+    if stats.failed_deletes:
+        failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.uri}"
+        raise Failure(ACCESS, "; ".join([*done, failed]))
+    if left := len(expired) - stats.old_versions:
+        spared = f"spared {left:,} old versions for tags, branches, clones or jobs"
+        return [*done, spared] if done else [], spared
+    return done, "nothing is old enough"
+
+
+def newest_at(ds: LanceDataset, moment: datetime) -> int:
+    return max((v["version"] for v in ds.versions() if v["timestamp"].astimezone() <= moment), default=0)
+
+
+def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
+    """Remove versions, but none that a branch starts from.
+
+    Before 15, pylance overlooks a branch whose writer spelled the table's address in another way.
+    """
+    forks = {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
+    chosen = [0, *versions - forks]  # the list must not be empty; no version has the number 0
+    return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)
+
+
+def spares_branches() -> bool:
+    """Try on a small table whether a branch survives a compaction and a cleanup with this pylance."""
+    rows = pa.table({"id": range(4)})
+    with tempfile.TemporaryDirectory() as folder:
+        branch = lance.write_dataset(rows, folder, max_rows_per_file=1).create_branch("tried")
+        lance.write_dataset(rows, branch, mode="append")
+        ds = lance.dataset(f"file://{folder}")
+        ds.optimize.compact_files()
+        remove(ds, timedelta(0), set(range(ds.version)))
+        try:
+            return bool(lance.dataset(folder).checkout_version(("tried", None)).to_table().num_rows == 2 * len(rows))
+        except (OSError, ValueError):
+            return False
