@@ -51,6 +51,19 @@ struct TLanceIndexJobDispatch {
   20004: optional bool settle
   /** CLEANUP: remove only versions that are older than this. */
   20005: optional i64 older_than_ms
+  /**
+   * CLEANUP: keep this version and all later ones, and those in keep_versions.
+   * admitted_dataset_version is the least of all these, so a worker that knows
+   * neither field keeps them, too.
+   */
+  20006: optional i64 keep_from_version
+  20007: optional list<i64> keep_versions
+  /** The oldest Lance that uses the table, as "3.0.0". Absent: a current one. */
+  20008: optional string oldest_reader
+  /** Types of indexes that this job must not write, each with the newer Lance that it needs. */
+  20009: optional map<string, string> unreadable_index_types
+  /** The format of a new full-text index. Absent: that of the old index, or the default. */
+  20010: optional i32 text_format_version
 }
 
 /**
@@ -112,6 +125,11 @@ struct TBackendInfo {
   20007: optional bool local_files
   /** What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP. */
   20008: optional list<string> mutations
+  /**
+   * 2: it heeds the dispatch's fields up to 20010, and a REPLACE takes from the
+   * old index what properties_json leaves out.
+   */
+  20009: optional i32 protocol
 }
 
 struct THeartbeatResult {

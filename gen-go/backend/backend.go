@@ -53,6 +53,14 @@ var _ = shared.GoUnusedProtection__
 // NATIVE_NOT_FOUND: the history that would tell is gone. After any other code the
 // master asks again.
 //   - OlderThanMs: CLEANUP: remove only versions that are older than this.
+//   - KeepFromVersion: CLEANUP: keep this version and all later ones, and those in keep_versions.
+//
+// admitted_dataset_version is the least of all these, so a worker that knows
+// neither field keeps them, too.
+//   - KeepVersions
+//   - OldestReader: The oldest Lance that uses the table, as "3.0.0". Absent: a current one.
+//   - UnreadableIndexTypes: Types of indexes that this job must not write, each with the newer Lance that it needs.
+//   - TextFormatVersion: The format of a new full-text index. Absent: that of the old index, or the default.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -74,11 +82,16 @@ type TLanceIndexJobDispatch struct {
 	MaxNumPartitions       *int32                         `thrift:"max_num_partitions,18" db:"max_num_partitions" json:"max_num_partitions,omitempty"`
 	MaxNumSubVectors       *int32                         `thrift:"max_num_sub_vectors,19" db:"max_num_sub_vectors" json:"max_num_sub_vectors,omitempty"`
 	// unused fields # 20 to 20000
-	JobUUID             *string `thrift:"job_uuid,20001" db:"job_uuid" json:"job_uuid,omitempty"`
-	Attempt             *int32  `thrift:"attempt,20002" db:"attempt" json:"attempt,omitempty"`
-	AdmittedTransaction *string `thrift:"admitted_transaction,20003" db:"admitted_transaction" json:"admitted_transaction,omitempty"`
-	Settle              *bool   `thrift:"settle,20004" db:"settle" json:"settle,omitempty"`
-	OlderThanMs         *int64  `thrift:"older_than_ms,20005" db:"older_than_ms" json:"older_than_ms,omitempty"`
+	JobUUID              *string           `thrift:"job_uuid,20001" db:"job_uuid" json:"job_uuid,omitempty"`
+	Attempt              *int32            `thrift:"attempt,20002" db:"attempt" json:"attempt,omitempty"`
+	AdmittedTransaction  *string           `thrift:"admitted_transaction,20003" db:"admitted_transaction" json:"admitted_transaction,omitempty"`
+	Settle               *bool             `thrift:"settle,20004" db:"settle" json:"settle,omitempty"`
+	OlderThanMs          *int64            `thrift:"older_than_ms,20005" db:"older_than_ms" json:"older_than_ms,omitempty"`
+	KeepFromVersion      *int64            `thrift:"keep_from_version,20006" db:"keep_from_version" json:"keep_from_version,omitempty"`
+	KeepVersions         []int64           `thrift:"keep_versions,20007" db:"keep_versions" json:"keep_versions,omitempty"`
+	OldestReader         *string           `thrift:"oldest_reader,20008" db:"oldest_reader" json:"oldest_reader,omitempty"`
+	UnreadableIndexTypes map[string]string `thrift:"unreadable_index_types,20009" db:"unreadable_index_types" json:"unreadable_index_types,omitempty"`
+	TextFormatVersion    *int32            `thrift:"text_format_version,20010" db:"text_format_version" json:"text_format_version,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -237,6 +250,45 @@ func (p *TLanceIndexJobDispatch) GetOlderThanMs() int64 {
 	}
 	return *p.OlderThanMs
 }
+
+var TLanceIndexJobDispatch_KeepFromVersion_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetKeepFromVersion() int64 {
+	if !p.IsSetKeepFromVersion() {
+		return TLanceIndexJobDispatch_KeepFromVersion_DEFAULT
+	}
+	return *p.KeepFromVersion
+}
+
+var TLanceIndexJobDispatch_KeepVersions_DEFAULT []int64
+
+func (p *TLanceIndexJobDispatch) GetKeepVersions() []int64 {
+	return p.KeepVersions
+}
+
+var TLanceIndexJobDispatch_OldestReader_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetOldestReader() string {
+	if !p.IsSetOldestReader() {
+		return TLanceIndexJobDispatch_OldestReader_DEFAULT
+	}
+	return *p.OldestReader
+}
+
+var TLanceIndexJobDispatch_UnreadableIndexTypes_DEFAULT map[string]string
+
+func (p *TLanceIndexJobDispatch) GetUnreadableIndexTypes() map[string]string {
+	return p.UnreadableIndexTypes
+}
+
+var TLanceIndexJobDispatch_TextFormatVersion_DEFAULT int32
+
+func (p *TLanceIndexJobDispatch) GetTextFormatVersion() int32 {
+	if !p.IsSetTextFormatVersion() {
+		return TLanceIndexJobDispatch_TextFormatVersion_DEFAULT
+	}
+	return *p.TextFormatVersion
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -283,6 +335,26 @@ func (p *TLanceIndexJobDispatch) IsSetSettle() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetOlderThanMs() bool {
 	return p.OlderThanMs != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetKeepFromVersion() bool {
+	return p.KeepFromVersion != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetKeepVersions() bool {
+	return p.KeepVersions != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetOldestReader() bool {
+	return p.OldestReader != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetUnreadableIndexTypes() bool {
+	return p.UnreadableIndexTypes != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetTextFormatVersion() bool {
+	return p.TextFormatVersion != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -557,6 +629,56 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20005:
 			if fieldTypeId == thrift.I64 {
 				if err := p.ReadField20005(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20006:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20006(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20007:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20007(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20008:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20008(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20009:
+			if fieldTypeId == thrift.MAP {
+				if err := p.ReadField20009(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20010:
+			if fieldTypeId == thrift.I32 {
+				if err := p.ReadField20010(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -851,6 +973,83 @@ func (p *TLanceIndexJobDispatch) ReadField20005(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20006(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20006: ", err)
+	} else {
+		p.KeepFromVersion = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20007(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]int64, 0, size)
+	p.KeepVersions = tSlice
+	for i := 0; i < size; i++ {
+		var _elem2 int64
+		if v, err := iprot.ReadI64(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem2 = v
+		}
+		p.KeepVersions = append(p.KeepVersions, _elem2)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20008(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20008: ", err)
+	} else {
+		p.OldestReader = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20009(ctx context.Context, iprot thrift.TProtocol) error {
+	_, _, size, err := iprot.ReadMapBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading map begin: ", err)
+	}
+	tMap := make(map[string]string, size)
+	p.UnreadableIndexTypes = tMap
+	for i := 0; i < size; i++ {
+		var _key3 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_key3 = v
+		}
+		var _val4 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_val4 = v
+		}
+		p.UnreadableIndexTypes[_key3] = _val4
+	}
+	if err := iprot.ReadMapEnd(ctx); err != nil {
+		return thrift.PrependError("error reading map end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20010(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI32(ctx); err != nil {
+		return thrift.PrependError("error reading field 20010: ", err)
+	} else {
+		p.TextFormatVersion = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -926,6 +1125,21 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20005(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20006(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20007(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20008(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20009(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20010(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1285,6 +1499,100 @@ func (p *TLanceIndexJobDispatch) writeField20005(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20006(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetKeepFromVersion() {
+		if err := oprot.WriteFieldBegin(ctx, "keep_from_version", thrift.I64, 20006); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20006:keep_from_version: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.KeepFromVersion)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.keep_from_version (20006) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20006:keep_from_version: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20007(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetKeepVersions() {
+		if err := oprot.WriteFieldBegin(ctx, "keep_versions", thrift.LIST, 20007); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20007:keep_versions: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.I64, len(p.KeepVersions)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.KeepVersions {
+			if err := oprot.WriteI64(ctx, int64(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20007:keep_versions: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20008(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetOldestReader() {
+		if err := oprot.WriteFieldBegin(ctx, "oldest_reader", thrift.STRING, 20008); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20008:oldest_reader: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.OldestReader)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.oldest_reader (20008) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20008:oldest_reader: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20009(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetUnreadableIndexTypes() {
+		if err := oprot.WriteFieldBegin(ctx, "unreadable_index_types", thrift.MAP, 20009); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20009:unreadable_index_types: ", p), err)
+		}
+		if err := oprot.WriteMapBegin(ctx, thrift.STRING, thrift.STRING, len(p.UnreadableIndexTypes)); err != nil {
+			return thrift.PrependError("error writing map begin: ", err)
+		}
+		for k, v := range p.UnreadableIndexTypes {
+			if err := oprot.WriteString(ctx, string(k)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+			if err := oprot.WriteString(ctx, string(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteMapEnd(ctx); err != nil {
+			return thrift.PrependError("error writing map end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20009:unreadable_index_types: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20010(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetTextFormatVersion() {
+		if err := oprot.WriteFieldBegin(ctx, "text_format_version", thrift.I32, 20010); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20010:text_format_version: ", p), err)
+		}
+		if err := oprot.WriteI32(ctx, int32(*p.TextFormatVersion)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.text_format_version (20010) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20010:text_format_version: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -1355,8 +1663,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.StorageOptions {
-		_src2 := other.StorageOptions[k]
-		if _tgt != _src2 {
+		_src5 := other.StorageOptions[k]
+		if _tgt != _src5 {
 			return false
 		}
 	}
@@ -1421,6 +1729,48 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.OlderThanMs) != (*other.OlderThanMs) {
+			return false
+		}
+	}
+	if p.KeepFromVersion != other.KeepFromVersion {
+		if p.KeepFromVersion == nil || other.KeepFromVersion == nil {
+			return false
+		}
+		if (*p.KeepFromVersion) != (*other.KeepFromVersion) {
+			return false
+		}
+	}
+	if len(p.KeepVersions) != len(other.KeepVersions) {
+		return false
+	}
+	for i, _tgt := range p.KeepVersions {
+		_src6 := other.KeepVersions[i]
+		if _tgt != _src6 {
+			return false
+		}
+	}
+	if p.OldestReader != other.OldestReader {
+		if p.OldestReader == nil || other.OldestReader == nil {
+			return false
+		}
+		if (*p.OldestReader) != (*other.OldestReader) {
+			return false
+		}
+	}
+	if len(p.UnreadableIndexTypes) != len(other.UnreadableIndexTypes) {
+		return false
+	}
+	for k, _tgt := range p.UnreadableIndexTypes {
+		_src7 := other.UnreadableIndexTypes[k]
+		if _tgt != _src7 {
+			return false
+		}
+	}
+	if p.TextFormatVersion != other.TextFormatVersion {
+		if p.TextFormatVersion == nil || other.TextFormatVersion == nil {
+			return false
+		}
+		if (*p.TextFormatVersion) != (*other.TextFormatVersion) {
 			return false
 		}
 	}
@@ -1770,13 +2120,13 @@ func (p *TMasterInfo) ReadField20001(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.CancelledInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem3 string
+		var _elem8 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem3 = v
+			_elem8 = v
 		}
-		p.CancelledInvocations = append(p.CancelledInvocations, _elem3)
+		p.CancelledInvocations = append(p.CancelledInvocations, _elem8)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -2022,8 +2372,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.CancelledInvocations {
-		_src4 := other.CancelledInvocations[i]
-		if _tgt != _src4 {
+		_src9 := other.CancelledInvocations[i]
+		if _tgt != _src9 {
 			return false
 		}
 	}
@@ -2519,6 +2869,9 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Jobs
 //   - LocalFiles: Whether a path names the same file here as on the masters.
 //   - Mutations: What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP.
+//   - Protocol: 2: it heeds the dispatch's fields up to 20010, and a REPLACE takes from the
+//
+// old index what properties_json leaves out.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`
 	HTTPPort    int32   `thrift:"http_port,2,required" db:"http_port" json:"http_port"`
@@ -2535,6 +2888,7 @@ type TBackendInfo struct {
 	Jobs           []*TLanceIndexJobProgress `thrift:"jobs,20006" db:"jobs" json:"jobs,omitempty"`
 	LocalFiles     *bool                     `thrift:"local_files,20007" db:"local_files" json:"local_files,omitempty"`
 	Mutations      []string                  `thrift:"mutations,20008" db:"mutations" json:"mutations,omitempty"`
+	Protocol       *int32                    `thrift:"protocol,20009" db:"protocol" json:"protocol,omitempty"`
 }
 
 func NewTBackendInfo() *TBackendInfo {
@@ -2638,6 +2992,15 @@ var TBackendInfo_Mutations_DEFAULT []string
 func (p *TBackendInfo) GetMutations() []string {
 	return p.Mutations
 }
+
+var TBackendInfo_Protocol_DEFAULT int32
+
+func (p *TBackendInfo) GetProtocol() int32 {
+	if !p.IsSetProtocol() {
+		return TBackendInfo_Protocol_DEFAULT
+	}
+	return *p.Protocol
+}
 func (p *TBackendInfo) IsSetBeRPCPort() bool {
 	return p.BeRPCPort != nil
 }
@@ -2680,6 +3043,10 @@ func (p *TBackendInfo) IsSetLocalFiles() bool {
 
 func (p *TBackendInfo) IsSetMutations() bool {
 	return p.Mutations != nil
+}
+
+func (p *TBackendInfo) IsSetProtocol() bool {
+	return p.Protocol != nil
 }
 
 func (p *TBackendInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -2831,6 +3198,16 @@ func (p *TBackendInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
 					return err
 				}
 			}
+		case 20009:
+			if fieldTypeId == thrift.I32 {
+				if err := p.ReadField20009(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
 		default:
 			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
 				return err
@@ -2914,13 +3291,13 @@ func (p *TBackendInfo) ReadField20001(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.IndexTypes = tSlice
 	for i := 0; i < size; i++ {
-		var _elem5 string
+		var _elem10 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem5 = v
+			_elem10 = v
 		}
-		p.IndexTypes = append(p.IndexTypes, _elem5)
+		p.IndexTypes = append(p.IndexTypes, _elem10)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -2963,11 +3340,11 @@ func (p *TBackendInfo) ReadField20006(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]*TLanceIndexJobProgress, 0, size)
 	p.Jobs = tSlice
 	for i := 0; i < size; i++ {
-		_elem6 := &TLanceIndexJobProgress{}
-		if err := _elem6.Read(ctx, iprot); err != nil {
-			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem6), err)
+		_elem11 := &TLanceIndexJobProgress{}
+		if err := _elem11.Read(ctx, iprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem11), err)
 		}
-		p.Jobs = append(p.Jobs, _elem6)
+		p.Jobs = append(p.Jobs, _elem11)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -2992,16 +3369,25 @@ func (p *TBackendInfo) ReadField20008(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.Mutations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem7 string
+		var _elem12 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem7 = v
+			_elem12 = v
 		}
-		p.Mutations = append(p.Mutations, _elem7)
+		p.Mutations = append(p.Mutations, _elem12)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
+func (p *TBackendInfo) ReadField20009(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI32(ctx); err != nil {
+		return thrift.PrependError("error reading field 20009: ", err)
+	} else {
+		p.Protocol = &v
 	}
 	return nil
 }
@@ -3048,6 +3434,9 @@ func (p *TBackendInfo) Write(ctx context.Context, oprot thrift.TProtocol) error 
 			return err
 		}
 		if err := p.writeField20008(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20009(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3275,6 +3664,21 @@ func (p *TBackendInfo) writeField20008(ctx context.Context, oprot thrift.TProtoc
 	return err
 }
 
+func (p *TBackendInfo) writeField20009(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetProtocol() {
+		if err := oprot.WriteFieldBegin(ctx, "protocol", thrift.I32, 20009); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20009:protocol: ", p), err)
+		}
+		if err := oprot.WriteI32(ctx, int32(*p.Protocol)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.protocol (20009) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20009:protocol: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 	if p == other {
 		return true
@@ -3323,8 +3727,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.IndexTypes {
-		_src8 := other.IndexTypes[i]
-		if _tgt != _src8 {
+		_src13 := other.IndexTypes[i]
+		if _tgt != _src13 {
 			return false
 		}
 	}
@@ -3356,8 +3760,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Jobs {
-		_src9 := other.Jobs[i]
-		if !_tgt.Equals(_src9) {
+		_src14 := other.Jobs[i]
+		if !_tgt.Equals(_src14) {
 			return false
 		}
 	}
@@ -3373,8 +3777,16 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Mutations {
-		_src10 := other.Mutations[i]
-		if _tgt != _src10 {
+		_src15 := other.Mutations[i]
+		if _tgt != _src15 {
+			return false
+		}
+	}
+	if p.Protocol != other.Protocol {
+		if p.Protocol == nil || other.Protocol == nil {
+			return false
+		}
+		if (*p.Protocol) != (*other.Protocol) {
 			return false
 		}
 	}
@@ -3618,17 +4030,17 @@ func (p *BackendServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Dispatch
 func (p *BackendServiceClient) SubmitLanceIndexJob(ctx context.Context, dispatch *TLanceIndexJobDispatch) (_r *shared.TStatus, _err error) {
-	var _args11 BackendServiceSubmitLanceIndexJobArgs
-	_args11.Dispatch = dispatch
-	var _result13 BackendServiceSubmitLanceIndexJobResult
-	var _meta12 thrift.ResponseMeta
-	_meta12, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args11, &_result13)
-	p.SetLastResponseMeta_(_meta12)
+	var _args16 BackendServiceSubmitLanceIndexJobArgs
+	_args16.Dispatch = dispatch
+	var _result18 BackendServiceSubmitLanceIndexJobResult
+	var _meta17 thrift.ResponseMeta
+	_meta17, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args16, &_result18)
+	p.SetLastResponseMeta_(_meta17)
 	if _err != nil {
 		return
 	}
-	if _ret14 := _result13.GetSuccess(); _ret14 != nil {
-		return _ret14, nil
+	if _ret19 := _result18.GetSuccess(); _ret19 != nil {
+		return _ret19, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "submit_lance_index_job failed: unknown result")
 }
@@ -3653,9 +4065,9 @@ func (p *BackendServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFun
 
 func NewBackendServiceProcessor(handler BackendService) *BackendServiceProcessor {
 
-	self15 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self15.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
-	return self15
+	self20 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self20.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
+	return self20
 }
 
 func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -3668,12 +4080,12 @@ func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thri
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x16 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x21 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x16.Write(ctx, oprot)
+	x21.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x16
+	return false, x21
 
 }
 
@@ -3682,7 +4094,7 @@ type backendServiceProcessorSubmitLanceIndexJob struct {
 }
 
 func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err17 error
+	var _write_err22 error
 	args := BackendServiceSubmitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -3728,21 +4140,21 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc18 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
+		_exc23 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+			_write_err22 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc18.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := _exc23.Write(ctx, oprot); _write_err22 == nil && err2 != nil {
+			_write_err22 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err22 == nil && err2 != nil {
+			_write_err22 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
-			_write_err17 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err22 == nil && err2 != nil {
+			_write_err22 = thrift.WrapTException(err2)
 		}
-		if _write_err17 != nil {
-			return false, thrift.WrapTException(_write_err17)
+		if _write_err22 != nil {
+			return false, thrift.WrapTException(_write_err22)
 		}
 		return true, err
 	} else {
@@ -3750,19 +4162,19 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.REPLY, seqId); err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+		_write_err22 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err22 == nil && err2 != nil {
+		_write_err22 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err22 == nil && err2 != nil {
+		_write_err22 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
-		_write_err17 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err22 == nil && err2 != nil {
+		_write_err22 = thrift.WrapTException(err2)
 	}
-	if _write_err17 != nil {
-		return false, thrift.WrapTException(_write_err17)
+	if _write_err22 != nil {
+		return false, thrift.WrapTException(_write_err22)
 	}
 	return true, err
 }
@@ -4029,17 +4441,17 @@ func (p *HeartbeatServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) 
 // Parameters:
 //   - MasterInfo
 func (p *HeartbeatServiceClient) Heartbeat(ctx context.Context, master_info *TMasterInfo) (_r *THeartbeatResult_, _err error) {
-	var _args19 HeartbeatServiceHeartbeatArgs
-	_args19.MasterInfo = master_info
-	var _result21 HeartbeatServiceHeartbeatResult
-	var _meta20 thrift.ResponseMeta
-	_meta20, _err = p.Client_().Call(ctx, "heartbeat", &_args19, &_result21)
-	p.SetLastResponseMeta_(_meta20)
+	var _args24 HeartbeatServiceHeartbeatArgs
+	_args24.MasterInfo = master_info
+	var _result26 HeartbeatServiceHeartbeatResult
+	var _meta25 thrift.ResponseMeta
+	_meta25, _err = p.Client_().Call(ctx, "heartbeat", &_args24, &_result26)
+	p.SetLastResponseMeta_(_meta25)
 	if _err != nil {
 		return
 	}
-	if _ret22 := _result21.GetSuccess(); _ret22 != nil {
-		return _ret22, nil
+	if _ret27 := _result26.GetSuccess(); _ret27 != nil {
+		return _ret27, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "heartbeat failed: unknown result")
 }
@@ -4064,9 +4476,9 @@ func (p *HeartbeatServiceProcessor) ProcessorMap() map[string]thrift.TProcessorF
 
 func NewHeartbeatServiceProcessor(handler HeartbeatService) *HeartbeatServiceProcessor {
 
-	self23 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self23.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
-	return self23
+	self28 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self28.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
+	return self28
 }
 
 func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -4079,12 +4491,12 @@ func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot th
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x24 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x29 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x24.Write(ctx, oprot)
+	x29.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x24
+	return false, x29
 
 }
 
@@ -4093,7 +4505,7 @@ type heartbeatServiceProcessorHeartbeat struct {
 }
 
 func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err25 error
+	var _write_err30 error
 	args := HeartbeatServiceHeartbeatArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -4139,21 +4551,21 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc26 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
+		_exc31 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc26.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := _exc31.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
-			_write_err25 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
+			_write_err30 = thrift.WrapTException(err2)
 		}
-		if _write_err25 != nil {
-			return false, thrift.WrapTException(_write_err25)
+		if _write_err30 != nil {
+			return false, thrift.WrapTException(_write_err30)
 		}
 		return true, err
 	} else {
@@ -4161,19 +4573,19 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.REPLY, seqId); err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err25 == nil && err2 != nil {
-		_write_err25 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
+		_write_err30 = thrift.WrapTException(err2)
 	}
-	if _write_err25 != nil {
-		return false, thrift.WrapTException(_write_err25)
+	if _write_err30 != nil {
+		return false, thrift.WrapTException(_write_err30)
 	}
 	return true, err
 }

@@ -77,6 +77,13 @@ func (s *Server) submit(ctx context.Context, in *struct{ Body job.Submission }) 
 		if j.Spec.Mutation == job.MutationDrop {
 			s.cfg.State.Read(func(l *job.Live) { out.Detail = comesBack(l, j.Target) })
 		}
+		if j.Spec.Mutation == job.MutationCleanup && outcome.Kind == job.SubmissionDryRun {
+			if removes, err := s.cfg.Upkeep.Expiring(ctx, outcome.Job); err == nil {
+				out.Removes = &removes
+			} else {
+				out.Detail = err.Error()
+			}
+		}
 	}
 	return out, nil
 }

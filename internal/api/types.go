@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
@@ -31,6 +32,7 @@ type Submitted struct {
 	Detail  string             `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
 	Job     *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Advice  []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
+	Removes *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
 }
 
 // History is what happened to a job, oldest first.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -33,6 +34,20 @@ func (s *Server) registerUpkeep() {
 // Rules are all rules, by pattern. A file for lancemaster apply has the same form.
 type Rules struct {
 	Rules []job.Rule `json:"rules"`
+}
+
+// ToChange returns the rule with a pattern, for a client to change. If there is none, it is a new one with the protections
+// of those that it overrides. plan finds those whose patterns only overlap with it.
+func (all Rules) ToChange(tables string, plan func(PlanBody) (upkeep.Plan, error)) (job.Rule, error) {
+	if i := slices.IndexFunc(all.Rules, func(r job.Rule) bool { return r.Tables == tables }); i >= 0 {
+		return all.Rules[i], nil
+	}
+	rule := job.NewRule(tables, all.Rules, nil)
+	if !rule.Pattern() || !slices.ContainsFunc(all.Rules, func(r job.Rule) bool { return r.Pattern() && len(rule.Lacks(&r)) > 0 }) {
+		return rule, nil
+	}
+	p, err := plan(PlanBody{Rules: []job.Rule{rule}})
+	return job.NewRule(tables, all.Rules, p.Overridden()), err
 }
 
 func (s *Server) listRules(context.Context, *struct{}) (Rules, error) {

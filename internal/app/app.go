@@ -32,6 +32,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
 	"github.com/lancemaster/lancemaster/internal/leader/retention"
+	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
@@ -209,6 +210,7 @@ func (a *App) Start(ctx context.Context) error {
 func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends *dispatch.Sends) error {
 	references := dispatch.NewReferences()
 	a.tables = tables.New(a.machine, references)
+	guard := spare.New(a.machine, a.tables, a.now)
 	token, err := backendToken(ctx, references, a.cfg)
 	if err != nil {
 		return err
@@ -233,7 +235,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
-		Clock: a.bootClock(), WallOffset: a.wallOffset,
+		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: guard.Spare,
 	})
 	if err != nil {
 		return err
@@ -245,10 +247,11 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	if err != nil {
 		return err
 	}
-	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables.Open, a.now, a.members.Members, a.readBarrier)
+	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables, a.now, a.members.Members, a.readBarrier)
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
+		Propose: a.journal.Propose, Forecaster: guard.Forecaster,
 		Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
 	})
 	if err != nil {

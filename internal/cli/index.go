@@ -51,8 +51,8 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		Use:        "create TABLE COLUMN",
 		SuggestFor: []string{"add", "build"},
 		Short:      "Create or replace an index",
-		Long: `Create an index on a column, or with --replace build an existing one anew. The new one keeps the type, the
-metric, the bits and the sub-vectors of the old one, unless you give others. Other parameters get their defaults.
+		Long: `Create an index on a column, or with --replace rebuild an existing one. The new one keeps the type and all
+parameters of the old one, unless you give others. Only the number of partitions follows the size of the table.
 
 ` + tableHelp + `.
 The type follows from the column, the name is COLUMN_idx, and the parameters follow from the number of rows and
@@ -84,6 +84,7 @@ the vectors' dimension. What was chosen is shown, and flags change it; --dry-run
 	f.StringArrayVar(&set, "set", nil, "KEY=VALUE, a parameter of the index; may be repeated")
 	f.StringVar(&s.Engine, "engine", "", "ray: only on a worker that spreads builds over a Ray cluster; default: any worker")
 	a.complete(cmd, "engine", job.EngineRay)
+	s.readerFlag(cmd)
 	f.BoolVar(&replace, "replace", false, "replace the index if it exists")
 	f.BoolVar(&s.IfNotExists, "if-not-exists", false, "do nothing if the index exists")
 	a.submissionFlags(cmd, &s)
@@ -198,6 +199,11 @@ func submitted(out *page, s api.Submitted) {
 		fmt.Fprintf(out, "next: lancemaster job wait %d\n", s.Job.ID)
 	default:
 		fmt.Fprintf(out, "%s\n", text.Change(*s.Job))
+		if s.Removes != nil {
+			fmt.Fprintf(out, "It would delete %s.\n", text.Expiry(*s.Removes))
+		} else if s.Job.Spec.Mutation == job.MutationCleanup && s.Detail != "" {
+			fmt.Fprintf(out, "Nothing was counted: %s\n", clean(s.Detail))
+		}
 		for _, x := range s.Advice {
 			fmt.Fprintf(out, "It would be refused now: %s: %s\n", x.Code, x.Message)
 		}

@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
@@ -30,7 +25,7 @@ const (
 the catalog lake. Put it in quotes, so that the shell leaves it alone. If several rules fit a table, the most specific
 one counts.`
 
-	ruleFileHelp = `FILE is YAML or JSON, or - for standard input. Only tables is required:
+	ruleFileHelp = `FILE is YAML or JSON, or - for standard input. All its documents count. Only tables is required:
 
   rules:
     - tables: lake/**
@@ -41,17 +36,16 @@ one counts.`
       keep_versions: 14d
       hours: 22:00-06:00
       never: [compact, cleanup]
+      oldest_reader: lancedb-0.30.0
 
 lancemaster rule list -o json prints the rules in this form. Rules that the file does not have stay as they are.`
 )
-
-// maxRuleFile bounds a file of rules, in bytes.
-const maxRuleFile = 1 << 20
 
 func (a *cli) keepCmd() *cobra.Command {
 	var given job.Rule
 	var indexes []string
 	var lag, versions string
+	var dryRun bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "keep TABLES",
 		Short: "Have tables kept fresh and clean from now on",
@@ -61,7 +55,9 @@ and old versions go. New tables are found by themselves. What follows is shown.
 ` + patternHelp + `
 
 This makes a rule, or changes the one for the same TABLES: what you do not give stays as it is, and an empty value, as
---never '', brings back the default. The defaults are good. End it with: lancemaster rule remove TABLES`,
+--never '', brings back the default. A new rule starts with the protections of those that it overrides: --never,
+--keep-versions, --hours and --oldest-reader. Without --keep-versions, a table's first cleanup waits a day.
+End it with: lancemaster rule remove TABLES`,
 		Example: `  lancemaster keep 'lake/**'
   lancemaster keep lake/items --index vector --index title:inverted --lag 10m`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
@@ -82,14 +78,15 @@ This makes a rule, or changes the one for the same TABLES: what you do not give 
 				"rows":          func() { r.Rows = given.Rows },
 				"keep-versions": func() { r.KeepVersions = given.KeepVersions },
 				"hours":         func() { r.Hours = given.Hours },
-				"never":         func() { r.Never = given.Never },
+				"never":         func() { forbid(r, given.Never) },
+				"oldest-reader": func() { r.OldestReader = given.OldestReader },
 			} {
 				if cmd.Flags().Changed(flag) {
 					take()
 				}
 			}
 		}
-		return a.changeRule(ctx, strings.TrimSuffix(given.Tables, lance.Suffix), change)
+		return a.changeRule(ctx, strings.TrimSuffix(given.Tables, lance.Suffix), change, dryRun)
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&indexes, "index", nil, "COLUMN or COLUMN:TYPE, an index that each table gets; may be repeated, and replaces all that the rule has")
@@ -98,20 +95,28 @@ This makes a rule, or changes the one for the same TABLES: what you do not give 
 	f.StringVar(&versions, "keep-versions", "", "how long old versions are kept; default: 7d")
 	f.StringVar(&given.Hours, "hours", "", "when work may begin, in UTC, as 22:00-06:00; default: always")
 	f.StringSliceVar(&given.Never, "never", nil, "what is not done by itself: optimize, replace, compact, cleanup")
+	f.Var(readerFlag{&given.OldestReader}, "oldest-reader", "the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too")
+	f.BoolVar(&dryRun, "dry-run", false, "show what would follow, but change nothing")
 	a.complete(cmd, "never", "optimize", "replace", "compact", "cleanup")
 	return cmd
 }
 
+// forbid sets what a rule never does. To what a new rule has inherited it only adds, unless the list is empty.
+func forbid(r *job.Rule, never []string) {
+	inherited := job.Rule{Never: r.Never, KeepVersions: r.KeepVersions}
+	if r.Never = never; r.UpdatedAt == 0 && len(never) > 0 {
+		r.Protect(&inherited)
+	}
+}
+
 // changeRule changes the rule with a pattern, or makes it. If somebody else changes it meanwhile, both changes count.
-func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Rule)) error {
+func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Rule), dryRun bool) error {
 	for tries := 5; ; tries-- {
-		rule := job.Rule{Tables: tables}
+		var rule job.Rule
 		err := a.withClient(func(c *client.Client) error {
 			all, err := c.Rules(ctx)
-			for _, r := range all.Rules {
-				if r.Tables == tables {
-					rule = r
-				}
+			if err == nil {
+				rule, err = all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) { return c.Plan(ctx, b) })
 			}
 			return err
 		})
@@ -120,6 +125,9 @@ func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Ru
 		}
 		seen := rule.UpdatedAt
 		change(&rule)
+		if dryRun {
+			return a.planRules(ctx, []job.Rule{rule}, false)
+		}
 		err = a.applyRules(ctx, api.RulesBody{Rules: []job.Rule{rule}, Expected: &seen}, false)
 		if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != job.CodeRevisionMismatch || tries == 1 {
 			return err
@@ -234,9 +242,7 @@ changed.
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (upkeep.Plan, error) {
-			return c.Plan(ctx, api.PlanBody{Rules: rules, Prune: prune})
-		}, func(out *page, p upkeep.Plan) { planText(out, p, "would follow", "would follow") })
+		return a.planRules(ctx, rules, prune)
 	})
 	cmd.Flags().BoolVar(&prune, "prune", false, "also say which indexes apply --prune would drop")
 	return cmd
@@ -263,90 +269,14 @@ what will happen with: lancemaster plan FILE
 	return cmd
 }
 
-// readRules reads a file of rules. A word that means nothing is an error.
-func (a *cli) readRules(path string) ([]job.Rule, error) {
-	var data []byte
-	var err error
-	if path == "-" {
-		data, err = io.ReadAll(io.LimitReader(a.In, maxRuleFile))
-	} else {
-		data, err = readFile("FILE", path, maxRuleFile)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var loose any
-	if err := yaml.Unmarshal(data, &loose); err != nil {
-		return nil, usagef("%s: %v", path, err)
-	}
-	if top, isMap := loose.(map[string]any); !isMap || top["rules"] == nil {
-		return nil, usagef("%s is no file of rules: it has to begin with rules:", path)
-	}
-	text, err := json.Marshal(loose)
-	if err != nil {
-		return nil, usagef("%s: %v", path, err)
-	}
-	var rules api.Rules
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&rules); err != nil {
-		return nil, usagef("%s: %s", path, fileError(err, data))
-	}
-	if len(rules.Rules) == 0 {
-		return nil, usagef("%s has no rules", path)
-	}
-	return rules.Rules, nil
-}
-
-// examples are what people write otherwise than the file has it.
-var examples = map[string]string{
-	"rules":   "rules: [{tables: lake/**}]",
-	"indexes": "indexes: [{column: vector}]",
-	"set":     "set: [metric=cosine]",
-	"never":   "never: [compact]",
-}
-
-// fileError says what does not fit into a file, in the file's words, and in which line.
-func fileError(err error, file []byte) string {
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if !ok {
-		text := strings.TrimPrefix(err.Error(), "json: ")
-		word := strings.Trim(strings.TrimPrefix(text, "unknown field "), `"`)
-		return lineOf(file, word) + text + didYouMean(word)
-	}
-	word := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]
-	line := lineOf(file, word)
-	if example := examples[word]; example != "" {
-		return line + "write it as " + example
-	}
-	switch {
-	case wrong.Type == reflect.TypeFor[job.Duration]():
-		return line + word + " takes a time with its unit, as 30m"
-	case wrong.Type.Kind() == reflect.Int64:
-		return line + word + " takes a number"
-	}
-	return line + word + " takes a text"
-}
-
-// lineOf names the first line of a file with a word and a colon.
-func lineOf(file []byte, word string) string {
-	if i := bytes.Index(file, []byte(word+":")); i >= 0 && word != "" {
-		return fmt.Sprintf("line %d: ", 1+bytes.Count(file[:i], []byte("\n")))
-	}
-	return ""
-}
-
-// didYouMean names the word of a rule that is like another.
-func didYouMean(word string) string {
-	for _, of := range []reflect.Type{reflect.TypeFor[job.Rule](), reflect.TypeFor[job.RuleIndex]()} {
-		for field := range of.Fields() {
-			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			if d := job.EditDistance(word, name); d > 0 && d <= 2 {
-				return "; did you mean " + name + "?"
-			}
-		}
-	}
-	return ""
+// planRules shows what rules would lead to.
+func (a *cli) planRules(ctx context.Context, rules []job.Rule, prune bool) error {
+	return show(a, func(c *client.Client) (upkeep.Plan, error) {
+		return c.Plan(ctx, api.PlanBody{Rules: rules, Prune: prune})
+	}, func(out *page, p upkeep.Plan) {
+		planText(out, p, "would follow", "would follow")
+		fmt.Fprintln(out, "\nThis is a preview: nothing was changed.")
+	})
 }
 
 // applyRules puts rules in force, and shows what follows. With prune it also drops what no rule names.
@@ -379,6 +309,7 @@ func planText(out *page, p upkeep.Plan, follows, follow string) {
 	if len(p.Rules) == 0 {
 		fmt.Fprintln(out, "the rules are as they were")
 	}
+	lostText(out, p.Lost)
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
 		if w.Stuck {
@@ -419,6 +350,7 @@ func planText(out *page, p upkeep.Plan, follows, follow string) {
 	for _, f := range p.Failed[:min(len(p.Failed), worstShown)] {
 		fmt.Fprintf(out, "not read: %s: %s\n", f.Table, f.Error)
 	}
+	cleanupText(out, p)
 }
 
 func (a *cli) tableListCmd() *cobra.Command {
@@ -509,6 +441,9 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 			c.addf("index "+x.Name, "misses %d rows, for %s", x.Coverage.UncoveredRows, out.age(v.Behind[x.Name]))
 		}
 	}
+	if v.OldestReader != 0 {
+		c.add("oldest reader", v.OldestReader.String())
+	}
 	for _, p := range v.Problems {
 		c.add("problem", p)
 	}
@@ -525,6 +460,8 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	switch {
 	case v.Rule == "":
 		c.addf("next", "nothing, as no rule is about it; make one with: lancemaster keep %s", text.Quoted(v.Name))
+	case slices.Contains(v.Problems, v.Blocked):
+		c.add("next", "nothing: the table needs attention")
 	case v.Blocked != "":
 		c.add("next", "nothing: "+v.Blocked)
 	case len(v.Next) == 0:

@@ -49,7 +49,7 @@ func (a *cli) cleanupCmd() *cobra.Command {
 		Use:   "cleanup TABLE",
 		Short: "Remove old versions of a table, and files that no version needs",
 		Long: `Remove old versions of a table, and files that no version needs. Readers of a removed version fail. Versions with a
-tag stay, and so do those that an unfinished job needs.`,
+tag stay, and so do those that a branch, a clone in any catalog, or a job needs. --dry-run counts what would go.`,
 		Example: `  lancemaster table cleanup lake/items --older-than 14d`,
 	})
 }
@@ -70,6 +70,8 @@ func (a *cli) upkeepCmd(do job.Mutation, cmd *cobra.Command) *cobra.Command {
 	a.jobFlags(cmd, &s)
 	if do == job.MutationCleanup {
 		cmd.Flags().StringVar(&olderThan, "older-than", "", "the age of the versions to remove, such as 14d; default: 7d")
+	} else {
+		s.readerFlag(cmd)
 	}
 	return cmd
 }

@@ -20,7 +20,7 @@ func admit(v View, p Position, c Admit) (Change, *Refusal) {
 		func() *Refusal { return CheckGate(v) },
 		func() *Refusal { return checkRequestID(c) },
 		func() *Refusal { return checkTarget(c.Target, c.Spec.Mutation) },
-		func() *Refusal { return checkSpec(v.Settings(), c.Spec) },
+		func() *Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
 		func() *Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
 		func() *Refusal { return checkStore(v, c.Target) },
 		func() *Refusal { return CheckFence(v, c.Target) },
@@ -165,7 +165,7 @@ func checkLocator(t Target) *Refusal {
 	return nil
 }
 
-func checkSpec(s Settings, spec Spec) *Refusal {
+func checkSpec(level int32, s Settings, spec Spec) *Refusal {
 	if !spec.Mutation.Valid() {
 		return invalid("the mutation is not known")
 	}
@@ -182,7 +182,7 @@ func checkSpec(s Settings, spec Spec) *Refusal {
 	if spec.MaxNumPartitions <= 0 || spec.MaxNumSubVectors <= 0 {
 		return invalid("the bounds on partitions and sub-vectors must be positive")
 	}
-	if r := CheckOlderThan(s, spec); r != nil {
+	if r := CheckOlderThan(level, s, spec); r != nil {
 		return r
 	}
 	if r := CheckEngine(spec); r != nil {
@@ -197,17 +197,16 @@ func checkSpec(s Settings, spec Spec) *Refusal {
 	return nil
 }
 
-// CheckOlderThan refuses a cleanup of young versions. The workers of jobs that have ended may still need them.
-func CheckOlderThan(s Settings, spec Spec) *Refusal {
+// CheckOlderThan refuses a cleanup of versions that are younger than LeastRetention.
+func CheckOlderThan(level int32, s Settings, spec Spec) *Refusal {
 	if spec.Mutation != MutationCleanup {
 		if spec.OlderThan != 0 {
 			return invalid("older_than goes with CLEANUP only")
 		}
 		return nil
 	}
-	if least := Duration(2 * s.MaxExecuteDeadline); spec.OlderThan < least {
-		return refuse(CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan),
-			"ask for more; the limit is twice the setting dispatch.max_execute_deadline")
+	if least := LeastRetention(level, s); spec.OlderThan < least {
+		return refuse(CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
 		change, refusal := complete(v, p, c)
 		if len(change.Jobs) > 0 {
 			change = tended(v, c, change)
+			change.countCreation(v, change.Jobs[0].New)
 		}
 		return change, refusal
 	case RecordTermination:
@@ -102,6 +103,8 @@ func applyRegistry(v View, p Position, c Command) (Change, *Refusal) {
 		return removeToken(v, c)
 	case ChangeRules:
 		return changeRules(v, c)
+	case NoteTable:
+		return noteTable(v, c)
 	case Told:
 		return told(v, p, c)
 	default:

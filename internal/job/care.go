@@ -18,6 +18,8 @@ type Care struct {
 	// built since.
 	Folded int64       `cbor:"7,keyasint,omitzero" json:"rows_folded,omitzero"`
 	Built  []CareBuilt `cbor:"8,keyasint,omitzero" json:"-"`
+
+	Facts Facts `cbor:"9,keyasint,omitzero" json:"-" level:"2"`
 }
 
 // CareBuilt is an index that was built after upkeep had begun.
@@ -128,7 +130,7 @@ func tended(v View, c Complete, change Change) Change {
 }
 
 // forget takes a removed job out of what is known of its table. When none is left, nothing has been done there for long, and
-// the table may be gone. So its record goes, too.
+// the table may be gone. So its record goes, too, but for its facts.
 func (c *Change) forget(v View, r *Record) {
 	key := r.Target.TableKey()
 	i := slices.IndexFunc(c.Care, func(changed CareChange) bool { return changed.Table == key })
@@ -147,7 +149,7 @@ func (c *Change) forget(v View, r *Record) {
 	next.Newest = slices.DeleteFunc(slices.Clone(care.Newest), func(j CareJob) bool { return j.Job == r.ID })
 	changed := CareChange{Table: key, New: &next}
 	if len(next.Newest) == 0 {
-		changed.New = nil
+		changed.New = next.onlyFacts()
 	}
 	if i >= 0 {
 		c.Care[i] = changed

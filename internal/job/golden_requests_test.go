@@ -29,6 +29,13 @@ func (s *scenario) choose(a args) string {
 		}
 	}
 	kind, properties, refusal := job.ChooseIndex(a.text("type", ""), given, c, s.state.Settings(), a.has("workers"))
+	if text := a.text("reader", ""); text != "" && refusal == nil {
+		var reader job.LanceVersion
+		if err := reader.UnmarshalText([]byte(text)); err != nil {
+			return err.Error()
+		}
+		refusal = job.CheckReader(reader, job.MutationCreate, kind)
+	}
 	if refusal != nil {
 		return s.refused(refusal)
 	}

@@ -37,6 +37,8 @@ type IndexTypeDef struct {
 	Columns []ColumnKind
 	Params  []Param
 	MinRows int64 // with fewer, Lance makes an index that covers nothing
+	// Since is the oldest Lance that searches, writes and optimizes a table with such an index of ours.
+	Since LanceVersion
 	// Multiple is what the dimension of vectors must be a multiple of; 0: of nothing.
 	Multiple int32
 	// Announced types go only to backends that say that they build them, the others to every backend.
@@ -117,19 +119,19 @@ const (
 // LABEL_LIST takes.
 var indexTypes = []IndexTypeDef{
 	{
-		Name: IndexIVFPQ, Help: "finds similar vectors", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
+		Name: IndexIVFPQ, Since: Lance(0, 33), Help: "finds similar vectors", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
 		Params: []Param{metric, codeBits, partitionsOf(codePartition), numSubVectors},
 	},
 	{
-		Name: IndexBTree, Help: "filters by value or range", MinRows: 1, Details: "BTreeIndexDetails",
+		Name: IndexBTree, Since: Lance(0, 39), Help: "filters by value or range", MinRows: 1, Details: "BTreeIndexDetails",
 		Columns: []ColumnKind{integers, floats, decimals, texts, dates, timestamps},
 	},
 	{
-		Name: IndexBitmap, Help: "filters by value, where there are few different ones", MinRows: 1, Details: "BitmapIndexDetails",
+		Name: IndexBitmap, Since: Lance(0, 19), Help: "filters by value, where there are few different ones", MinRows: 1, Details: "BitmapIndexDetails",
 		Columns: []ColumnKind{booleans, integers, texts, dates},
 	},
 	{
-		Name: IndexInverted, Aliases: []string{"FTS"}, Help: "searches for words", MinRows: 1, Details: "InvertedIndexDetails",
+		Name: IndexInverted, Since: Lance(0, 39), Aliases: []string{"FTS"}, Help: "searches for words", MinRows: 1, Details: "InvertedIndexDetails",
 		Columns: []ColumnKind{texts}, Announced: true,
 		Params: []Param{
 			{Name: "ascii_folding", Help: "take é for e", Words: yesNo, Default: "true"},
@@ -143,41 +145,41 @@ var indexTypes = []IndexTypeDef{
 		},
 	},
 	{
-		Name: IndexIVFFlat, Help: "finds similar vectors exactly, in some partitions; as large as the column", Columns: []ColumnKind{vectors}, MinRows: 1,
+		Name: IndexIVFFlat, Since: Lance(0, 33), Help: "finds similar vectors exactly, in some partitions; as large as the column", Columns: []ColumnKind{vectors}, MinRows: 1,
 		Announced: true, Params: []Param{metric, partitionsOf(plainPartition)},
 	},
 	{
-		Name: IndexIVFSQ, Help: "finds similar vectors; a quarter of the column", Columns: []ColumnKind{vectors}, MinRows: 1,
+		Name: IndexIVFSQ, Since: Lance(0, 33), Help: "finds similar vectors; a quarter of the column", Columns: []ColumnKind{vectors}, MinRows: 1,
 		Announced: true, Params: []Param{metric, partitionsOf(codePartition)},
 	},
 	{
-		Name: IndexIVFRQ, Help: "finds similar vectors of many dimensions; small, and quick to build", Columns: []ColumnKind{vectors}, MinRows: 1, Multiple: 8,
+		Name: IndexIVFRQ, Since: Lance(8, 0), Help: "finds similar vectors of many dimensions; small, and quick to build", Columns: []ColumnKind{vectors}, MinRows: 1, Multiple: 8,
 		Announced: true, Params: []Param{metric, {Name: "num_bits", Help: "bits for each dimension; more are more exact and larger", Min: 1, Max: 9, Default: "5"}, partitionsOf(plainPartition)},
 	},
 	{
-		Name: IndexIVFHNSWFlat, Help: "finds similar vectors quickly by a graph; larger than the column", Columns: []ColumnKind{vectors}, MinRows: 1,
+		Name: IndexIVFHNSWFlat, Since: Lance(0, 39), Help: "finds similar vectors quickly by a graph; larger than the column", Columns: []ColumnKind{vectors}, MinRows: 1,
 		Announced: true, Params: []Param{effort, neighbours, metric, partitionsOf(graphPartition)},
 	},
 	{
-		Name: IndexIVFHNSWPQ, Help: "the same, and small", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
+		Name: IndexIVFHNSWPQ, Since: Lance(0, 39), Help: "the same, and small", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
 		Announced: true, Params: []Param{effort, neighbours, metric, codeBits, partitionsOf(graphPartition), numSubVectors},
 	},
 	{
-		Name: IndexIVFHNSWSQ, Help: "the same, more exact and larger", Columns: []ColumnKind{vectors}, MinRows: 1,
+		Name: IndexIVFHNSWSQ, Since: Lance(0, 39), Help: "the same, more exact and larger", Columns: []ColumnKind{vectors}, MinRows: 1,
 		Announced: true, Params: []Param{effort, neighbours, metric, partitionsOf(graphPartition)},
 	},
 	{
-		Name: IndexLabelList, Help: "filters by what a list holds", MinRows: 1, Details: "LabelListIndexDetails", Columns: []ColumnKind{lists}, Announced: true,
+		Name: IndexLabelList, Since: Lance(4, 0), Help: "filters by what a list holds", MinRows: 1, Details: "LabelListIndexDetails", Columns: []ColumnKind{lists}, Announced: true,
 	},
 	{
-		Name: IndexNGram, Help: "searches for parts of words", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
+		Name: IndexNGram, Since: Lance(0, 33), Help: "searches for parts of words", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
 	},
 	{
-		Name: IndexZoneMap, Help: "skips parts of the table by range; tiny, for columns that are nearly sorted", MinRows: 1, Details: "ZoneMapIndexDetails",
+		Name: IndexZoneMap, Since: Lance(15, 0), Help: "skips parts of the table by range; tiny, for columns that are nearly sorted", MinRows: 1, Details: "ZoneMapIndexDetails",
 		Columns: []ColumnKind{booleans, integers, floats, decimals, texts, dates, timestamps}, Announced: true,
 	},
 	{
-		Name: IndexBloomFilter, Aliases: []string{"BLOOM_FILTER"}, Help: "skips parts of the table by value; small", MinRows: 1, Details: "BloomFilterIndexDetails",
+		Name: IndexBloomFilter, Since: Lance(0, 39), Aliases: []string{"BLOOM_FILTER"}, Help: "skips parts of the table by value; small", MinRows: 1, Details: "BloomFilterIndexDetails",
 		Columns: []ColumnKind{integers, wideFloats, texts, dates, timestamps}, Announced: true,
 	},
 }

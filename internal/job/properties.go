@@ -41,6 +41,10 @@ func ChooseIndex(
 		return "", "", refusal
 	}
 	switch {
+	case strings.HasPrefix(c.Type, "list<float") && (asked == "" || d.Name.Takes("metric")):
+		return "", "", refuse(CodeColumn, fmt.Sprintf("column %q is %s, and a vector index needs lists of a fixed size", printable(c.Name), c.Type),
+			"write the table with the column as pa.list_(pa.float32(), DIMENSION), which is Vector(DIMENSION) in LanceDB;"+
+				" if the numbers are labels and no vectors, ask for --type label_list")
 	case !d.takes(c):
 		return "", "", refuse(CodeColumn, fmt.Sprintf("%s cannot be built on column %q, which is %s", d.Name, printable(c.Name), c.typeText()),
 			instead(c, workers, "choose another column"))
@@ -112,7 +116,7 @@ func (d IndexTypeDef) properties(given map[string]string, c Column, s Settings) 
 		}
 		return "", nil
 	}
-	values := map[string]string{"index_type": string(d.Name)}
+	values := map[string]string{TypeProperty: string(d.Name)}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		i := slices.IndexFunc(d.Params, func(p Param) bool { return p.Name == lower(key) })
 		if i < 0 {

@@ -100,6 +100,8 @@ type Spec struct {
 	UUID             string    `cbor:"10,keyasint,omitzero" json:"uuid,omitzero" max:"64"` // random; by what derives from it a commit is recognized
 	OlderThan        Duration  `cbor:"11,keyasint,omitzero" json:"older_than,omitzero"`    // CLEANUP: the age of the versions to remove
 	Engine           string    `cbor:"12,keyasint,omitzero" json:"engine,omitzero"`        // that the worker must have; empty: any
+
+	OldestReader LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
 }
 
 // Snapshot is what admission knew of the dataset.

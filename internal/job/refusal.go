@@ -50,6 +50,7 @@ const (
 	CodePermission        Code = 38
 	CodeTimeout           Code = 39
 	CodeRefreshFailed     Code = 40 // force release: the refresher failed
+	CodeReaderTooOld      Code = 41 // admission: the table's application could not use the result
 )
 
 var refusalNames = map[Code]string{
@@ -67,7 +68,7 @@ var refusalNames = map[Code]string{
 	CodeLocalDataset: "LOCAL_DATASET", CodeTooEarly: "TOO_EARLY", CodeNotLeader: "NOT_LEADER",
 	CodeUnavailable: "UNAVAILABLE", CodeOutcomeUnknown: "OUTCOME_UNKNOWN", CodeInternal: "INTERNAL",
 	CodeUnauthenticated: "UNAUTHENTICATED", CodePermission: "PERMISSION", CodeTimeout: "TIMEOUT",
-	CodeRefreshFailed: "REFRESH_FAILED",
+	CodeRefreshFailed: "REFRESH_FAILED", CodeReaderTooOld: "READER_TOO_OLD",
 }
 
 // String returns the code's name.

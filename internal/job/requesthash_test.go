@@ -27,7 +27,7 @@ func TestRequestHash(t *testing.T) {
 			f.SetString(f.String() + "x")
 		case reflect.Bool:
 			f.SetBool(!f.Bool())
-		case reflect.Int64:
+		case reflect.Int32, reflect.Int64:
 			f.SetInt(f.Int() + 1)
 		case reflect.Uint8:
 			f.SetUint(f.Uint() + 1)

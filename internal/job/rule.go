@@ -24,12 +24,13 @@ const (
 type Rule struct {
 	Tables string `cbor:"1,keyasint" json:"tables" doc:"CATALOG/NAME; * stands for any text in a name, ** for any folders"`
 	// Indexes are created where they are missing. Others that a table has are kept fresh, too.
-	Indexes      []RuleIndex `cbor:"2,keyasint,omitzero" json:"indexes,omitzero" doc:"that each table gets once it has enough rows"`
-	Lag          Duration    `cbor:"3,keyasint,omitzero" json:"lag,omitzero" doc:"how long new rows may be missing from an index; default: 1h"`
-	Rows         int64       `cbor:"4,keyasint,omitzero" json:"rows,omitzero" minimum:"0" doc:"how many rows may be missing from an index; default: 5 % of the table"`
-	KeepVersions Duration    `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
-	Hours        string      `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, in UTC, as 22:00-06:00; default: always"`
-	Never        []string    `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT or CLEANUP"`
+	Indexes      []RuleIndex  `cbor:"2,keyasint,omitzero" json:"indexes,omitzero" doc:"that each table gets once it has enough rows"`
+	Lag          Duration     `cbor:"3,keyasint,omitzero" json:"lag,omitzero" doc:"how long new rows may be missing from an index; default: 1h"`
+	Rows         int64        `cbor:"4,keyasint,omitzero" json:"rows,omitzero" minimum:"0" doc:"how many rows may be missing from an index; default: 5 % of the table"`
+	KeepVersions Duration     `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
+	Hours        string       `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, in UTC, as 22:00-06:00; default: always"`
+	Never        []string     `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT or CLEANUP"`
+	OldestReader LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
 
 	UpdatedAt Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
@@ -326,13 +327,14 @@ func SameRule(a, b *Rule) bool {
 		return a == b
 	}
 	return a.Tables == b.Tables && a.Lag == b.Lag && a.Rows == b.Rows && a.KeepVersions == b.KeepVersions && a.Hours == b.Hours &&
-		slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y RuleIndex) bool {
+		a.OldestReader == b.OldestReader && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y RuleIndex) bool {
 		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set)
 	})
 }
 
 // ruleView is what changed rules depend on.
 type ruleView interface {
+	Cluster() Cluster
 	Rules() []*Rule
 	Catalog(name string) *Catalog
 	Settings() Settings
@@ -380,9 +382,9 @@ func changeRules(v ruleView, c ChangeRules) (Change, *Refusal) {
 		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
 			return Change{}, refuse(CodeNotFound, fmt.Sprintf("%q is under no catalog that has a root", printable(r.Tables)), "see: lancemaster catalog list")
 		}
-		if least := 2 * v.Settings().MaxExecuteDeadline; r.KeepVersions != 0 && time.Duration(r.KeepVersions) < least {
-			return Change{}, refuse(CodeInvalid, fmt.Sprintf("the rule for %q keeps versions for %s; jobs may need those of the last %s", printable(r.Tables), r.KeepVersions, Duration(least)),
-				"keep them for longer, or lower the setting dispatch.max_execute_deadline, of which it is twice the value")
+		if least := LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
+			return Change{}, refuse(CodeInvalid, fmt.Sprintf("the rule for %q keeps versions for %s; jobs may need those of the last %s", printable(r.Tables), r.KeepVersions, least),
+				keepLonger(v.Cluster().Level))
 		}
 		if given[r.Tables] {
 			return Change{}, invalid("the rule for %q is given twice", printable(r.Tables))

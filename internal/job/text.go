@@ -55,6 +55,14 @@ type Duration time.Duration
 // String returns the shortest spelling.
 func (d Duration) String() string { return FormatDuration(time.Duration(d)) }
 
+// InDays is String, but counts in days where there are several whole ones.
+func (d Duration) InDays() string {
+	if days := time.Duration(d) / day; days > 1 && time.Duration(d)%day == 0 {
+		return fmt.Sprintf("%d days", days)
+	}
+	return d.String()
+}
+
 // MarshalText writes the text of String.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 

@@ -168,7 +168,7 @@ func (a *azureStore) list(ctx context.Context, q query) (l listing, err error) {
 		if b.Name == nil || b.Properties == nil || b.Properties.ContentLength == nil {
 			return l, odd()
 		}
-		l.objects = append(l.objects, object{*b.Name, *b.Properties.ContentLength})
+		l.objects = append(l.objects, object{*b.Name, *b.Properties.ContentLength, aws.ToTime(b.Properties.LastModified)})
 	}
 	l.next = aws.ToString(next)
 	return l, nil

@@ -46,8 +46,9 @@ type listing struct {
 }
 
 type object struct {
-	key  string
-	size int64
+	key      string
+	size     int64
+	modified time.Time
 }
 
 // bucket is a folder in a store, mostly that of a dataset.
@@ -132,25 +133,6 @@ func names(l listing, prefix string) (names []string) {
 		}
 	}
 	return names
-}
-
-func (b *bucket) stored(ctx context.Context) (sum int64, err error) {
-	q := query{prefix: b.root, deep: true}
-	for {
-		list, err := inTime(ctx, storeTime, b.locator+"/"+b.root, func(ctx context.Context) (listing, error) { return b.list(ctx, q) })
-		if err != nil {
-			return 0, err
-		}
-		for _, o := range list.objects {
-			if measured(strings.TrimPrefix(o.key, b.root)) {
-				sum += max(o.size, 0)
-			}
-		}
-		if list.next == "" {
-			return sum, nil
-		}
-		q.from = list.next
-	}
 }
 
 func (b *bucket) siblings(ctx context.Context) []string {

@@ -31,8 +31,11 @@ type folder interface {
 	// folders lists the folders in this one.
 	folders(ctx context.Context, from string) (page, error)
 	in(name string) folder
-	// stored adds up the sizes of a dataset's files.
-	stored(ctx context.Context) (int64, error)
+	// walk visits the files in and below a subfolder, whose name ends in a slash, until visit returns false.
+	walk(ctx context.Context, sub string, visit func(entry) bool) error
+	// sorted reports whether walk goes in the order of the names.
+	sorted() bool
+	openFile(context.Context, entry) (Object, error)
 	// has reports whether there is a file of this name among the versions.
 	written(ctx context.Context, name string) (time.Time, error)
 }
@@ -174,7 +177,7 @@ func (r *Reader) read(ctx context.Context, p place, sizes bool) Found {
 	var stored int64
 	var err error
 	if sizes { // first, so that what is written meanwhile does not count as unused
-		stored, err = p.stored(ctx)
+		stored, err = storedBytes(ctx, p)
 	}
 	var d *Dataset
 	if err == nil {
@@ -215,29 +218,6 @@ func (d dir) folders(ctx context.Context, _ string) (page, error) {
 
 func unlisted(err error) error {
 	return &Error{Code: Unreadable, Reason: "cannot list the folder", Err: cause(err)}
-}
-
-func (d dir) stored(ctx context.Context) (sum int64, err error) {
-	root := string(d) + string(filepath.Separator) // a link is followed
-	err = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
-		switch {
-		case errors.Is(err, fs.ErrNotExist): // removed since it was listed
-			return nil
-		case err != nil:
-			return err
-		case e.IsDir():
-			return ctx.Err()
-		}
-		info, err := e.Info()
-		if err == nil && measured(filepath.ToSlash(strings.TrimPrefix(path, root))) {
-			sum += info.Size()
-		}
-		return nil
-	})
-	if err != nil && ctx.Err() == nil {
-		err = unlisted(err)
-	}
-	return sum, err
 }
 
 func (d dir) written(_ context.Context, name string) (time.Time, error) {

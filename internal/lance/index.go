@@ -194,12 +194,21 @@ func (d *decoder) indexDetails(index *Index, details *[]byte, v value) error {
 // classify decides the type. The package before the message's name has moved
 // between releases, so only the name counts.
 func classify(x *Index, details []byte) error {
-	name := x.TypeURL[strings.LastIndexAny(x.TypeURL, "./")+1:]
-	if strings.EqualFold(name, "VectorIndexDetails") {
+	if x.Vector() {
 		return vectorDetails(x, details)
 	}
-	x.Type = job.IndexTypeOfDetails(name)
+	x.Type = job.IndexTypeOfDetails(x.details())
 	return nil
+}
+
+func (x Index) details() string { return x.TypeURL[strings.LastIndexAny(x.TypeURL, "./")+1:] }
+
+// Vector reports whether the manifest says that this is a vector index, of whatever type.
+func (x Index) Vector() bool { return strings.EqualFold(x.details(), "VectorIndexDetails") }
+
+// MayBe reports whether the index is of a type, for all that the manifest says. Old writers did not note it.
+func (x Index) MayBe(t job.IndexType) bool {
+	return x.Type == t || x.Type == OtherIndex && (x.TypeURL == "" || x.Vector() && t.Takes("metric"))
 }
 
 // compressions are those of vector indexes, by the field that holds their parameters.

@@ -66,10 +66,14 @@ func (d dir) mustBeFolder(path, missing string) error {
 
 // Open opens a regular file and nothing else.
 func (d dir) Open(ctx context.Context, name string) (Object, error) {
+	return d.openFile(ctx, entry{path: versionsDir + "/" + name})
+}
+
+func (d dir) openFile(ctx context.Context, listed entry) (Object, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	path := filepath.Join(string(d), versionsDir, name)
+	path := filepath.Join(string(d), listed.path)
 	// Looking before opening leaves devices untouched; O_NONBLOCK and the second
 	// look cover a file that is swapped in between.
 	info, err := os.Stat(path)

@@ -17,6 +17,8 @@ const (
 	magic        = "LANC"
 	majorVersion = 0
 	minorVersion = 2
+	// oldMinorVersion is what Lance wrote before 1.0, with the same layout.
+	oldMinorVersion = 1
 	// maxManifest bounds the file. Manifests grow with the number of fragments;
 	// the largest in practice are some tens of MiB.
 	maxManifest = 256 << 20
@@ -75,29 +77,38 @@ type decoder struct {
 	depth     []int         // of each field
 }
 
-func (d *decoder) file(ctx context.Context, object Object, version int64) error {
+// openManifest finds the manifest's message in its file.
+func openManifest(ctx context.Context, object Object) (*tail, *section, error) {
 	size := object.Size()
 	switch {
 	case size > maxManifest:
-		return tooMuch("the file is %d bytes long; the limit is %d", size, maxManifest)
+		return nil, nil, tooMuch("the file is %d bytes long; the limit is %d", size, maxManifest)
 	case size < footerLen:
-		return fmt.Errorf("the file is %d bytes long and so cannot hold the %d bytes a manifest ends in", size, footerLen)
+		return nil, nil, fmt.Errorf("the file is %d bytes long and so cannot hold the %d bytes a manifest ends in", size, footerLen)
 	}
 	file, err := readTail(ctx, object)
 	if err != nil {
-		return &ioError{err}
+		return nil, nil, &ioError{err}
 	}
 	limit := size - footerLen
 	position, err := parseFooter(file.data[len(file.data)-footerLen:])
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	message, err := openSection(ctx, file, position, limit)
 	if err != nil {
-		return inPart("the manifest", err)
+		return nil, nil, inPart("the manifest", err)
 	}
 	if message.end != limit {
-		return fmt.Errorf("the manifest at position %d ends at byte %d and not at the footer, byte %d", position, message.end, limit)
+		return nil, nil, fmt.Errorf("the manifest at position %d ends at byte %d and not at the footer, byte %d", position, message.end, limit)
+	}
+	return file, message, nil
+}
+
+func (d *decoder) file(ctx context.Context, object Object, version int64) error {
+	file, message, err := openManifest(ctx, object)
+	if err != nil {
+		return err
 	}
 	if err := d.manifest(message); err != nil {
 		return inPart("the manifest", err)
@@ -108,7 +119,7 @@ func (d *decoder) file(ctx context.Context, object Object, version int64) error 
 	if !d.hasIndex {
 		return nil
 	}
-	section, err := openSection(ctx, file, d.index, limit)
+	section, err := openSection(ctx, file, d.index, message.end)
 	if err != nil {
 		return inPart("the index section", err)
 	}
@@ -132,9 +143,9 @@ func parseFooter(b []byte) (position int64, err error) {
 		return 0, fmt.Errorf("the file ends in %q where a Lance manifest ends in %q", got, magic)
 	}
 	major, minor := binary.LittleEndian.Uint16(b[8:]), binary.LittleEndian.Uint16(b[10:])
-	if major != majorVersion || minor != minorVersion {
+	if major != majorVersion || minor < oldMinorVersion || minor > minorVersion {
 		return 0, &Error{Code: Unsupported, Reason: fmt.Sprintf(
-			"the manifest has format version %d.%d; only %d.%d is known", major, minor, majorVersion, minorVersion)}
+			"the manifest has format version %d.%d; only 0.%d and 0.%d are known", major, minor, oldMinorVersion, minorVersion)}
 	}
 	return signed(binary.LittleEndian.Uint64(b)), nil
 }

@@ -62,7 +62,7 @@ func (b *s3Store) list(ctx context.Context, q query) (listing, error) {
 	}
 	var l listing
 	for _, o := range page.Contents {
-		l.objects = append(l.objects, object{aws.ToString(o.Key), aws.ToInt64(o.Size)})
+		l.objects = append(l.objects, object{aws.ToString(o.Key), aws.ToInt64(o.Size), aws.ToTime(o.LastModified)})
 	}
 	for _, f := range page.CommonPrefixes {
 		l.folders = append(l.folders, aws.ToString(f.Prefix))

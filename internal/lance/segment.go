@@ -9,6 +9,6 @@ func (r *Reader) SegmentBytes(ctx context.Context, locator string, options map[s
 		if err != nil {
 			return 0, err
 		}
-		return src.in("_indices").in(uuid).stored(ctx)
+		return storedBytes(ctx, src.in("_indices").in(uuid))
 	})
 }

@@ -420,7 +420,13 @@ func (v *visit) keep(form func(string) string) error {
 	}
 	tables := form("tables")
 	seen, _ := strconv.ParseInt(form("seen"), 10, 64) // else the form is for a new rule
-	rule := cmp.Or(ruleOf(all, tables), ruleOf(all, form("like")), &job.Rule{})
+	start, err := all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) {
+		return ask[upkeep.Plan](v, http.MethodPost, "/rules/plan", nil, b)
+	})
+	if err != nil {
+		return err
+	}
+	rule := cmp.Or(ruleOf(all, tables), ruleOf(all, form("like")), &start)
 	rule.Tables, rule.Lag = tables, 0
 	if lag := form("lag"); lag != "" {
 		if err := rule.Lag.UnmarshalText([]byte(lag)); err != nil {

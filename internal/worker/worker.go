@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -171,7 +172,7 @@ func (w *Worker) Status() *backend.TBackendInfo {
 }
 
 func (w *Worker) describe(info *backend.TBackendInfo) {
-	info.Mutations = w.found.Does
+	info.Mutations, info.Protocol = w.found.Does, new(int32(job.WorkerProtocol))
 	info.IndexTypes, info.Engine = w.found.Types, new("pylance "+w.found.Pylance)
 	if w.cfg.Ray {
 		*info.Engine += ", ray"

@@ -27,10 +27,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
+	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/leader/webhook"
@@ -91,8 +93,11 @@ func NewAt(t testing.TB, level int32) *Master {
 	t.Cleanup(func() { _ = state.Close() })
 	m := &Master{now: Start, Beats: Beats{}}
 	datasets := tables.New(state, dispatch.NewReferences())
-	submissions := admission.New(state, m, datasets.Open, m.Now, func() int { return 1 }, m.ReadBarrier)
-	care, err := upkeep.New(upkeep.Config{State: state, Tables: datasets, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now})
+	submissions := admission.New(state, m, datasets, m.Now, func() int { return 1 }, m.ReadBarrier)
+	care, err := upkeep.New(upkeep.Config{
+		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
+		Propose: m.Propose, Forecaster: spare.New(state, datasets, m.Now).Forecaster,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -266,3 +271,9 @@ func Client(t testing.TB, cfg client.Config) *client.Client {
 	t.Cleanup(c.Close)
 	return c
 }
+
+// fixtures reads tables of which the test data may hold only the manifest.
+type fixtures struct{ *tables.Reader }
+
+// Missing takes such a table for whole.
+func (fixtures) Missing(context.Context, job.Target) (lance.Loss, error) { return lance.Loss{}, nil }

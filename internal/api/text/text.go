@@ -2,7 +2,6 @@
 package text
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // defaultDatabase is that of tables whose names have none.
@@ -26,15 +26,21 @@ func Change(j api.Job) string {
 	if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
 	}
-	if j.Spec.Column != "" {
+	inherited, properties := j.Spec.Inherited(), j.Spec.Properties()
+	if slices.Contains(inherited, job.TypeProperty) {
+		text += ": the same type on " + j.Spec.Column
+	} else if j.Spec.Column != "" {
 		text += fmt.Sprintf(": %s on %s", j.Spec.IndexType, j.Spec.Column)
 	}
-	var properties map[string]string
-	if json.Unmarshal([]byte(j.Spec.PropertiesJSON), &properties) == nil {
-		delete(properties, "index_type")
-		for _, key := range slices.Sorted(maps.Keys(properties)) {
-			text += fmt.Sprintf(" %s=%s", key, properties[key])
-		}
+	delete(properties, job.TypeProperty)
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		text += fmt.Sprintf(" %s=%s", key, properties[key])
+	}
+	if len(inherited) > 0 {
+		text += ", otherwise like the old index"
+	}
+	if j.Spec.NeedsOldTextFormat() {
+		text += ", in the format of " + j.Spec.OldestReader.String()
 	}
 	if j.Spec.Engine != "" {
 		text += ", with " + j.Spec.Engine
@@ -191,6 +197,24 @@ func Counted[N int | int32 | int64 | uint64](n N, one string) string {
 	return fmt.Sprintf("%d %ss", n, one)
 }
 
+// Bytes is a size in decimal units, with three digits.
+func Bytes(n int64) string {
+	size, units := float64(n), []string{"bytes", "kB", "MB", "GB", "TB", "PB", "EB"}
+	for size >= 999.5 {
+		size, units = size/1000, units[1:]
+	}
+	return fmt.Sprintf("%.3g %s", size, units[0])
+}
+
+// Expiry says what a cleanup would remove.
+func Expiry(e lance.Expiry) string {
+	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
+	if e.Spared > 0 {
+		text += ", sparing " + Counted(e.Spared, "version") + " for tags, branches, clones or jobs"
+	}
+	return text
+}
+
 // Rule says all that a rule has.
 func Rule(r job.Rule) string {
 	text := fmt.Sprintf("lag %s, versions kept for %s", job.Duration(r.MaxLag()), Span(time.Duration(r.Keeps())))
@@ -211,6 +235,9 @@ func RuleExtras(r job.Rule) string {
 	}
 	if r.Hours != "" {
 		says = append(says, "from "+r.Hours+" UTC")
+	}
+	if r.OldestReader != 0 {
+		says = append(says, "readable by "+r.OldestReader.String())
 	}
 	for _, m := range r.Never {
 		says = append(says, "never "+strings.ToLower(m))

@@ -52,7 +52,7 @@ func checkRequest(p *plan) error {
 			return err
 		}
 	}
-	if refusal := job.CheckOlderThan(p.settings, p.spec); refusal != nil {
+	if refusal := job.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
 		return refusal
 	}
 	if sub.Mutation.Builds() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/leader/tables"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // Journal proposes commands. Its error is a *job.Refusal, wraps
@@ -22,14 +22,21 @@ type State interface {
 	Read(func(*job.Live))
 	Job(job.ID) (*job.Record, error)
 	Request(creator, requestID string) (job.ID, bool, error)
+	Care(job.TableKey) (*job.Care, error)
 	AppliedChanged() <-chan struct{}
+}
+
+// Tables reads tables, as package tables does.
+type Tables interface {
+	Open(context.Context, job.Target) (*lance.Dataset, error)
+	History(context.Context, job.Target) (lance.History, error)
 }
 
 // Service admits index jobs. It keeps no state of its own but its metrics.
 type Service struct {
 	state   State
 	journal Journal
-	open    tables.Opener
+	tables  Tables
 	now     func() time.Time
 	members func() int
 	current func(context.Context) error
@@ -39,9 +46,9 @@ type Service struct {
 // New returns a Service. members counts the members of the Raft configuration, on which local datasets depend. current
 // returns once the state shows all that was acknowledged before.
 func New(
-	state State, journal Journal, open tables.Opener, now func() time.Time, members func() int, current func(context.Context) error,
+	state State, journal Journal, tables Tables, now func() time.Time, members func() int, current func(context.Context) error,
 ) *Service {
-	return &Service{state: state, journal: journal, open: open, now: now, members: members, current: current, metrics: newMetrics()}
+	return &Service{state: state, journal: journal, tables: tables, now: now, members: members, current: current, metrics: newMetrics()}
 }
 
 // answer is Submit, not counted.
@@ -121,6 +128,7 @@ func (s *Service) submit(ctx context.Context, sub job.Submission, hash job.Hash)
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), job.CheckGate(l)
 		p.workers = slices.ContainsFunc(l.Backends(), func(b *job.Backend) bool { return b.Worker })
+		p.onlyOthers, p.level = !p.workers && len(l.Backends()) > 0, l.Cluster().Level
 	})
 	if gate != nil && !sub.DryRun {
 		return job.SubmissionOutcome{}, gate
@@ -178,12 +186,14 @@ func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) 
 
 // plan is a submission on its way to becoming an Admit.
 type plan struct {
-	sub      job.Submission
-	settings job.Settings
-	workers  bool // there are some, which build more than every backend does
-	target   job.Target
-	spec     job.Spec
-	snapshot job.Snapshot
+	sub        job.Submission
+	settings   job.Settings
+	workers    bool // there are some, which build more than every backend does
+	onlyOthers bool // backends are registered, and none is a worker
+	level      int32
+	target     job.Target
+	spec       job.Spec
+	snapshot   job.Snapshot
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop

@@ -37,6 +37,16 @@ func (c *cluster) catchUp(context.Context) error {
 	return nil
 }
 
+// reader opens tables in a way of its own.
+type reader struct {
+	*tables.Reader
+	open tables.Opener
+}
+
+func (r reader) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) {
+	return r.open(ctx, t)
+}
+
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := &cluster{State: jobtest.Formed(), t: t, members: 1}
@@ -49,7 +59,7 @@ func newCluster(t *testing.T) *cluster {
 		return datasets.Open(ctx, table)
 	}
 	now := func() time.Time { return time.UnixMilli(5000).UTC() }
-	c.service = admission.New(state{c.State}, c, open, now, func() int { return c.members }, c.catchUp)
+	c.service = admission.New(state{c.State}, c, reader{datasets, open}, now, func() int { return c.members }, c.catchUp)
 	c.set("admission.enabled", "true")
 	c.set("local_datasets.allowed", "true")
 	c.catalog(job.Catalog{Name: "local", Refresher: job.Refresher{Kind: job.RefresherNone}})
@@ -62,9 +72,10 @@ func newCluster(t *testing.T) *cluster {
 
 type state struct{ *jobtest.State }
 
-func (s state) Read(f func(*job.Live))             { f(s.Live) }
-func (s state) Job(id job.ID) (*job.Record, error) { return s.State.Job(id), nil }
-func (s state) AppliedChanged() <-chan struct{}    { return nil }
+func (s state) Read(f func(*job.Live))                 { f(s.Live) }
+func (s state) Job(id job.ID) (*job.Record, error)     { return s.State.Job(id), nil }
+func (s state) Care(t job.TableKey) (*job.Care, error) { return s.State.Care(t), nil }
+func (s state) AppliedChanged() <-chan struct{}        { return nil }
 func (s state) Request(creator, id string) (job.ID, bool, error) {
 	found, ok := s.State.Request(creator, id)
 	return found, ok, nil
@@ -145,7 +156,7 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 		Spec: job.Spec{
 			Mutation: job.MutationCreate, IndexType: job.IndexIVFPQ, Column: "vec",
 			PropertiesJSON:   `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"2","num_sub_vectors":"4"}`,
-			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: job.Duration(24 * time.Hour),
+			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: job.Duration(24 * time.Hour), OldestReader: job.Lance(8, 0),
 		},
 		Snapshot: job.Snapshot{
 			DatasetVersion: 1, Transaction: "87af1188-a5d0-4bb7-a170-ed45060c7ab6", SchemaContract: vecContract, Source: job.SnapshotManifest,

@@ -22,9 +22,12 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		return "", invalid("leave the dataset version, schema contract and stored index name out",
 			"this master reads file: datasets itself and takes no snapshot from the caller")
 	case given:
-		return "", s.callerSnapshot(p)
+		if err := s.callerSnapshot(p); err != nil {
+			return "", err
+		}
+		return "", s.guardReaders(ctx, p, nil)
 	}
-	d, err := s.open(ctx, p.target)
+	d, err := s.tables.Open(ctx, p.target)
 	if err != nil {
 		err = DatasetRefusal(err)
 		if r, refused := job.AsRefusal(err); refused && r.Code == job.CodeDatasetUnreadable {
@@ -37,7 +40,10 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		}
 		return "", err
 	}
-	return s.manifestSnapshot(p, d)
+	if noop, err = s.manifestSnapshot(p, d); noop != "" || err != nil {
+		return noop, err
+	}
+	return "", s.guardReaders(ctx, p, d)
 }
 
 func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
@@ -54,8 +60,7 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		if err != nil {
 			return "", DatasetRefusal(err)
 		}
-		inherit(p, d, column)
-		if err := s.define(p, column.Path, contract, d.Rows); err != nil {
+		if err := s.defineOver(p, d, column, contract); err != nil {
 			return "", err
 		}
 	}
@@ -80,26 +85,6 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		p.target.IndexName = index.Name
 	}
 	return "", nil
-}
-
-// inherit takes what a REPLACE does not say from the index that is there, so that searches keep their metric.
-func inherit(p *plan, d *lance.Dataset, column lance.Column) {
-	key := job.NormalizeIndexName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
-	old, found, _ := d.FindIndex(key) // an ambiguous name is refused later
-	if p.sub.Mutation != job.MutationReplace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
-		return
-	}
-	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))
-	kind, _ := job.ParseIndexType(p.sub.IndexType)
-	kept := stored(old)
-	maps.DeleteFunc(kept, func(name, value string) bool {
-		return value == "" || !kind.Takes(name) || kind != old.Type && name != "metric"
-	})
-	for name := range p.sub.Properties {
-		delete(kept, strings.ToLower(name))
-	}
-	maps.Copy(kept, p.sub.Properties)
-	p.sub.Properties = kept
 }
 
 // stored are the parameters of an index that a manifest keeps. Those that it lacks are empty.
@@ -129,7 +114,7 @@ func existing(p *plan, index lance.Index, column lance.Column) (noop string, err
 // difference says how a stored index differs from the requested one; empty when it does not. It ignores what the
 // request leaves open and what the manifest does not keep, and always num_partitions.
 func difference(p *plan, index lance.Index, column lance.Column) string {
-	if p.sub.IndexType != "" && index.Type != p.spec.IndexType {
+	if p.sub.IndexType != "" && !index.MayBe(p.spec.IndexType) {
 		return fmt.Sprintf("it is %s, not %s", cmp.Or(index.Type, "another type"), p.spec.IndexType)
 	}
 	if len(index.FieldIDs) != 1 || index.FieldIDs[0] != column.ID {

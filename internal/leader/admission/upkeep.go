@@ -22,7 +22,7 @@ func checkUpkeep(p *plan) error {
 	}
 	p.spec.OlderThan = p.sub.OlderThan
 	if p.sub.Mutation == job.MutationCleanup && p.sub.OlderThan == 0 {
-		p.spec.OlderThan = job.Duration(max(keepVersions, 2*p.settings.MaxExecuteDeadline))
+		p.spec.OlderThan = max(job.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ type attempt struct {
 	backend *job.Backend
 	epoch   int64
 	options map[string]string
+	spared  job.Spared
 	slots   int32         // of a worker
 	time    time.Duration // that it may run
 

@@ -98,6 +98,8 @@ func Unable(w *job.WorkerInfo, rec *job.Record, settings job.Settings, alone boo
 		return unseen
 	case spec.Mutation.Upkeep() && !slices.Contains(w.Mutations, spec.Mutation.String()):
 		return "is too old to do " + spec.Mutation.String()
+	case w.Protocol < job.WorkerProtocol && rec.Settling == "" && spec.NeedsProtocol():
+		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
 	case !spec.Mutation.Builds() || rec.Settling != "":
 		return ""
 	case spec.Engine != "" && !w.Runs(spec.Engine):
@@ -113,7 +115,7 @@ const unseen = "does not see this master's files"
 // unablePlain is Unable for a backend that is no lancemaster worker. hidden: the dataset is where it does not look.
 func unablePlain(rec *job.Record, settings job.Settings, hidden bool) string {
 	switch {
-	case rec.OnlySettles():
+	case rec.OnlySettles(), len(rec.Spec.Inherited()) > 0:
 		return "is no lancemaster worker, and the job needs one"
 	case rec.Spec.Mutation.Builds() && rec.Spec.IndexType.Announced():
 		return fmt.Sprintf("does not say that it builds %s", rec.Spec.IndexType)

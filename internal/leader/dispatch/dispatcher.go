@@ -92,7 +92,8 @@ type Config struct {
 	ClockAgreement ClockAgreement
 	Resolver       Resolver
 	Refreshers     *refresh.Registry
-	Sends          *Sends // the process's one table
+	Spare          func(context.Context, *job.Record) (job.Spared, error) // what a cleanup must keep, or why it must not run
+	Sends          *Sends                                                 // the process's one table
 
 	// Unauthorized says why a worker's credential is no longer valid, or nothing; nil: all are valid.
 	Unauthorized func(*job.Backend) string
@@ -135,7 +136,7 @@ type Dispatcher struct {
 func New(cfg Config) (*Dispatcher, error) {
 	if cfg.Proposer == nil || cfg.Reader == nil || cfg.Sender == nil || cfg.Liveness == nil || cfg.Term == nil ||
 		cfg.Barrier == nil || cfg.Membership == nil || cfg.ClockAgreement == nil || cfg.Resolver == nil ||
-		cfg.Refreshers == nil || cfg.Sends == nil {
+		cfg.Refreshers == nil || cfg.Sends == nil || cfg.Spare == nil {
 		return nil, errors.New("the dispatcher lacks a part that it cannot do without; see dispatch.Config")
 	}
 	if cfg.Clock == nil {

@@ -44,7 +44,12 @@ func (r *run) startDispatches(s *state) time.Time {
 // retried begins what is said of a job that waits after an error.
 const retried = "it is tried again after an error: "
 
-var preparing = hold{HoldPreparing, "its secrets are being resolved"}
+func preparing(rec *job.Record) hold {
+	if rec.Spec.Mutation == job.MutationCleanup {
+		return hold{HoldPreparing, "the catalogs are being searched for clones of its table"}
+	}
+	return hold{HoldPreparing, "its secrets are being resolved"}
+}
 
 // consider decides about one waiting job: an attempt to start, or why not and
 // when that may change by itself. r.mu is held.
@@ -69,7 +74,7 @@ func (r *run) consider(
 	}
 	ready := st.prep.ready(catalog, now)
 	if st.prep != nil && !st.prep.done {
-		return nil, preparing, time.Time{}
+		return nil, preparing(rec), time.Time{}
 	}
 	if !ready {
 		st.prep = nil
@@ -83,21 +88,23 @@ func (r *run) consider(
 		return nil, reason, time.Time{}
 	}
 	res := &reservation{backend: to.backend.ID}
-	if !ready && needsSecrets(catalog) {
+	if !ready && (needsSecrets(catalog) || rec.Spec.Mutation == job.MutationCleanup) {
 		if r.preparing >= maxPreparing {
 			free.give(res.backend)
 			return nil, hold{HoldPreparing, "the secrets of other jobs are being resolved"}, time.Time{}
 		}
 		res.until = now.Add(prepareReserve)
 		r.reservations[rec.ID] = res
-		r.beginPreparing(rec.ID, st, catalog)
-		return nil, preparing, res.until
+		r.beginPreparing(rec, st, catalog)
+		return nil, preparing(rec), res.until
 	}
 	r.reservations[rec.ID] = res
 	r.attempting[rec.ID] = true
-	options := st.prep.take(catalog)
+	a := &attempt{run: r, rec: rec, backend: to.backend, epoch: to.status.ProcessEpoch, options: st.prep.take(catalog)}
+	if ready {
+		a.spared = st.prep.spared
+	}
 	st.prep = nil
-	a := &attempt{run: r, rec: rec, backend: to.backend, epoch: to.status.ProcessEpoch, options: options}
 	if to.backend.Worker {
 		a.slots = int32(SlotLimit(to.backend, to.status.Worker, s.settings)) //nolint:gosec // as the worker told it
 	}

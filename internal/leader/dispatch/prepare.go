@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -32,13 +33,14 @@ const (
 	maxDispatchSize   = 512 << 10
 )
 
-// preparation is the resolving of one job's secrets, in memory only. Guarded by
-// run.mu.
+// preparation is the resolving of one job's secrets, and of what a cleanup must keep. It is in memory only, and
+// guarded by run.mu.
 type preparation struct {
 	catalogRevision int64
 	done            bool
 	doneAt          time.Time
 	options         map[string]string
+	spared          job.Spared // by a cleanup
 }
 
 // ready reports whether the preparation holds fresh options for the catalog as it
@@ -74,22 +76,26 @@ func literals(catalog *job.Catalog) map[string]string {
 }
 
 // beginPreparing resolves a job's secrets outside the round. r.mu is held.
-func (r *run) beginPreparing(id job.ID, st *jobState, catalog *job.Catalog) {
+func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *job.Catalog) {
 	p := &preparation{catalogRevision: catalog.Revision}
 	st.prep = p
 	r.preparing++
 	r.running.Go(func() {
 		options, err := r.resolve(catalog)
-		r.prepared(id, p, options, err)
+		var spared job.Spared
+		if err == nil && rec.Spec.Mutation == job.MutationCleanup {
+			spared, err = r.spare(rec)
+		}
+		r.prepared(rec.ID, p, options, spared, err)
 		r.wakeUp()
 	})
 }
 
-func (r *run) prepared(id job.ID, p *preparation, options map[string]string, err error) {
+func (r *run) prepared(id job.ID, p *preparation, options map[string]string, spared job.Spared, err error) {
 	r.mu.Lock()
 	r.preparing--
 	if err == nil {
-		p.done, p.doneAt, p.options = true, time.Now(), options
+		p.done, p.doneAt, p.options, p.spared = true, time.Now(), options, spared
 		r.mu.Unlock()
 		return
 	}
@@ -98,7 +104,7 @@ func (r *run) prepared(id job.ID, p *preparation, options map[string]string, err
 	}
 	r.mu.Unlock()
 	r.release(id, false)
-	if r.rounds.Err() != nil {
+	if r.rounds.Err() != nil || errors.Is(err, errUnsafe) {
 		return
 	}
 	r.log.Warn("a job could not be prepared; it stays PENDING", "job", id, "error", err)
@@ -139,7 +145,7 @@ func (a *attempt) build() (*job.Invocation, error) {
 	return &job.Invocation{
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
 		DeadlineAt:     job.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
-		StorageOptions: a.options, Secret: hex.EncodeToString(random[:16]),
+		StorageOptions: a.options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared,
 	}, nil
 }
 

@@ -168,6 +168,7 @@ func (w *world) node(name string) *node {
 		d, err := New(Config{
 			Proposer: n, Reader: n, Sender: n, Liveness: n, Term: n, Barrier: n, Membership: n,
 			ClockAgreement: n, Resolver: n, Clock: n, Sends: n.sends,
+			Spare:      func(context.Context, *job.Record) (job.Spared, error) { return job.Spared{}, nil },
 			Refreshers: refresh.NewRegistry(map[string]refresh.Refresher{"http": n}),
 			Random:     rand.NewChaCha8(sha256.Sum256([]byte(name))),
 			Registerer: w.registerer,

@@ -25,10 +25,11 @@ type Opener func(ctx context.Context, table job.Target) (*lance.Dataset, error)
 
 // Reader opens tables.
 type Reader struct {
-	state    State
-	resolver dispatch.Resolver
-	datasets lance.Reader
-	whole    lance.Reader
+	state     State
+	resolver  dispatch.Resolver
+	datasets  lance.Reader
+	whole     lance.Reader
+	histories histories
 }
 
 // New returns a Reader.

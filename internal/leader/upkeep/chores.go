@@ -21,7 +21,8 @@ type Chore struct {
 	Wrong    bool         `json:"wrong,omitzero" doc:"a person has to change something"`
 
 	submission job.Submission
-	rows       int64 // that wait for it
+	builds     job.IndexType // of a new index
+	rows       int64         // that wait for it
 }
 
 const (
@@ -57,11 +58,13 @@ func (t *table) chores(s job.Settings, now time.Time) []Chore {
 		c := &list[i]
 		c.submission.Mutation, c.submission.IndexName, c.submission.Table = c.Mutation, c.Index, t.target.Locator
 		c.submission.Actor, c.submission.Catalog = job.ActorSystem, t.target.Catalog
-		switch {
+		switch harm := t.harm(c); {
 		case !t.rule.Allows(c.Mutation):
 			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
 		case c.Stuck:
 			c.At = millis(now)
+		case harm != "":
+			c.At, c.Waits, c.Stuck, c.Wrong = millis(now), harm, true, true
 		default:
 			t.schedule(c, now)
 		}
@@ -99,7 +102,7 @@ func (t *table) blocked() string {
 			return fmt.Sprintf("index %s is damaged; drop it and create it again", x.Name)
 		}
 	}
-	return ""
+	return t.loss.String()
 }
 
 // interval is the least time between two rounds of the same work. It must leave time to keep the rule.
@@ -149,7 +152,7 @@ func (t *table) build() (list []Chore) {
 		name := m.index.IndexName()
 		c := Chore{
 			Mutation: job.MutationCreate, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column), Waits: m.waits, Stuck: m.waits != "", Wrong: m.wrong,
-			rows: max(t.report.Rows, 0), submission: job.Submission{Column: m.index.Column, IndexType: string(m.index.Type), Properties: m.index.Properties()},
+			builds: m.kind, rows: max(t.report.Rows, 0), submission: job.Submission{Column: m.index.Column, IndexType: string(m.index.Type), Properties: m.index.Properties()},
 		}
 		if m.instead != "" {
 			c.Mutation, c.Text = job.MutationReplace, fmt.Sprintf("build index %s anew, as the rule says %s", name, m.instead)
@@ -159,7 +162,7 @@ func (t *table) build() (list []Chore) {
 		}
 		list = append(list, c)
 	}
-	// An index that the rule does not ask for has parameters that nobody here knows. So it is left alone.
+	// Only the indexes that the rule asks for are rebuilt unasked.
 	for _, x := range t.wanted {
 		c := Chore{
 			Mutation: job.MutationReplace, Index: x.IndexName(), rows: max(t.report.Rows, 0),
@@ -247,18 +250,21 @@ func (t *table) tooMany(c *health.Coverage) bool {
 
 // cleanup removes old versions once a day, if there can be some. It is overdue when it has missed a turn.
 func (t *table) cleanup(s job.Settings, now time.Time) (list []Chore, overdue bool) {
-	keep := max(t.rule.Keeps(), job.Duration(2*s.MaxExecuteDeadline))
+	keep := max(t.rule.Keeps(), job.LeastRetention(t.level, s))
 	last := t.last(job.MutationCleanup)
 	if !t.rule.Allows(job.MutationCleanup) || t.version <= 1 || t.clean || !last.IsZero() && t.written.Add(time.Duration(keep)).Before(last) {
 		return nil, false
 	}
 	every := min(24*time.Hour, time.Duration(keep))
-	c := Chore{Mutation: job.MutationCleanup, Text: "remove versions older than " + age(keep), submission: job.Submission{OlderThan: keep}}
+	c := Chore{Mutation: job.MutationCleanup, Text: "remove versions older than " + keep.InDays(), submission: job.Submission{OlderThan: keep}}
 	switch {
 	case !last.IsZero():
 		c.At = millis(last.Add(every))
 	case !t.first.IsZero():
 		c.At = millis(t.first.Add(time.Duration(keep)))
+	}
+	if from := t.cleanupFrom(); from.After(c.At.Time()) {
+		c.At, c.Waits = millis(from), "a table's first cleanup waits a day"
 	}
 	return []Chore{c}, c.At != 0 && now.Sub(c.At.Time()) > every
 }
@@ -268,14 +274,6 @@ func fragments(n int, which string) string {
 		return "1 " + which + " fragment"
 	}
 	return fmt.Sprintf("%d %s fragments", n, which)
-}
-
-// age is a length of time in days, if it has whole ones.
-func age(d job.Duration) string {
-	if days := time.Duration(d) / (24 * time.Hour); days > 1 && time.Duration(d)%(24*time.Hour) == 0 {
-		return fmt.Sprintf("%d days", days)
-	}
-	return d.String()
 }
 
 // late is how long rows have been missing from an index, beyond what the rule allows; 0 or less: all is well.

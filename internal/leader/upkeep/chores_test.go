@@ -113,7 +113,7 @@ func TestAPlanOutsideTheHours(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		rule := job.Rule{Tables: "lake/t", Hours: "22:00-23:00", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "other"}}}
-		plan, err := w.service.Plan(t.Context(), []job.Rule{rule}, false)
+		plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
 		if err != nil || len(plan.Work) != 2 || !strings.Contains(plan.Work[0].Waits, "22:00") || !strings.Contains(plan.Work[1].Waits, "no column") {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}

@@ -12,6 +12,6 @@
 //
 // # What is remembered
 //
-// The journal has the rules, and what upkeep did for each table. All else is in memory, and a new leader finds it out by
-// looking.
+// The journal has the rules, what upkeep did for each table, and the facts that keep it from doing harm (safety.go). All
+// else is in memory, and a new leader finds it out by polling.
 package upkeep

@@ -243,7 +243,8 @@ func folders(p places) (list []job.Target) {
 func (r *run) look(t *table, s job.Settings) {
 	r.mu.Lock()
 	young := r.cfg.Now().Sub(t.read) < readEvery
-	whole, target, version, scheme := t.changed || t.looked.IsZero() || !young, t.target, t.version, t.scheme
+	audit, retained := t.auditDue(r.cfg.Now()), t.defaultRetention()
+	whole, target, version, scheme := audit || t.changed || t.looked.IsZero() || !young, t.target, t.version, t.scheme
 	ended, segments := t.ended, t.space.segments
 	t.changed, t.ended = false, nil
 	r.mu.Unlock()
@@ -258,13 +259,9 @@ func (r *run) look(t *table, s job.Settings) {
 		whole = !there
 	}
 	if err == nil && whole {
-		if err = r.spend(4); err == nil {
-			d, err = r.read(r.ctx, target)
-		}
-		if err == nil {
-			r.measure(target, d.Dataset, segments)
-		}
+		d, err = r.readInTurn(target, audit, segments)
 	}
+	r.remember(target, retained, d, err)
 	removed := false
 	if err == nil && whole && young && version > 0 && d.Version > version {
 		there, failure := r.has(target, version, scheme)
@@ -294,33 +291,6 @@ func (r *run) has(target job.Target, version int64, scheme lance.NamingScheme) (
 	}
 	at, err := r.cfg.Tables.Written(r.ctx, target, version, scheme)
 	return !at.IsZero(), err
-}
-
-// reading is what is read of a table.
-type reading struct {
-	*lance.Dataset
-	care *job.Care
-	// If no cleanup is known: when version 1 was written, if it is there, and whether there is no old version at all.
-	first time.Time
-	clean bool
-}
-
-func (s *Service) read(ctx context.Context, target job.Target) (*reading, error) {
-	d, err := s.cfg.Tables.Examine(ctx, target)
-	if err != nil {
-		return nil, err
-	}
-	care, err := s.cfg.State.Care(target.TableKey())
-	r := &reading{Dataset: d, care: care}
-	if err == nil && care.Last(job.MutationCleanup) == 0 && d.Version > 1 {
-		r.first, err = s.cfg.Tables.Written(ctx, target, 1, d.NamingScheme)
-		if err == nil && r.first.IsZero() {
-			var before time.Time
-			before, err = s.cfg.Tables.Written(ctx, target, d.Version-1, d.NamingScheme)
-			r.clean = before.IsZero()
-		}
-	}
-	return r, err
 }
 
 // seen notes what a look has found.
@@ -573,6 +543,9 @@ func (r *run) submit(t *table, c Chore) {
 	case refused && (refusal.Code == job.CodeFenceHeld || refusal.Code == job.CodeGateClosed || refusal.Holder != 0):
 		// it is chosen again when the way is free
 	case refused:
+		if refusal.Code == job.CodeReaderTooOld { // admission has found a writer, and journaled it
+			t.changed, t.lookAt = true, now
+		}
 		t.setBack(keyOf(c.Mutation, c.Index), "refused: "+refusal.Message, now, s.UpkeepInterval)
 		r.cfg.Logger.Warn("a job of upkeep was refused; it is tried again", "table", t.name, "mutation", c.Mutation.String(), "reason", refusal.Message)
 	case err != nil && !errors.Is(err, job.ErrNotAppended):

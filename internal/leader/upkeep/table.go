@@ -49,6 +49,8 @@ type table struct {
 	behind   map[string]time.Time // indexes that miss rows, and since when
 	care     *job.Care
 	space    space
+	level    int32 // of the cluster
+	safety
 
 	ended    []*job.Record      // jobs on the table since a look last began
 	left     counts             // what the last compaction left as it was
@@ -66,9 +68,10 @@ type table struct {
 // missing is an index that the rule asks for and the table lacks.
 type missing struct {
 	index   job.RuleIndex
-	instead string // how the one in its place differs
-	waits   string // why it cannot be built yet
-	wrong   bool   // and never will be
+	kind    job.IndexType // that it would get
+	instead string        // how the one in its place differs
+	waits   string        // why it cannot be built yet
+	wrong   bool          // and never will be
 }
 
 type counts struct{ small, worn int }
@@ -110,6 +113,8 @@ func (t *table) observe(d *reading, s job.Settings, now time.Time, ended []*job.
 		t.written = now
 	}
 	t.version, t.scheme, t.care, t.first, t.clean, t.read = d.Version, d.NamingScheme, d.care, d.first, d.clean, now
+	t.level = d.level
+	t.observeSafety(d, now)
 	t.compare(d.Dataset, s)
 	if !first && !busy && len(ended) == 0 {
 		t.noticeOthers(before, now)
@@ -214,7 +219,7 @@ func (t *table) compare(d *lance.Dataset, s job.Settings) {
 			continue
 		}
 		if m.waits == "" {
-			m.waits, m.wrong = obstacle(x, d, s, t.rule.Pattern())
+			m.kind, m.waits, m.wrong = obstacle(x, d, s, t.rule.Pattern())
 		}
 		t.missing = append(t.missing, m)
 	}
@@ -250,9 +255,9 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 	return m, found
 }
 
-// obstacle says why the index cannot be built yet, or nothing. It is wrong if more rows do not help. A rule for many tables may
+// obstacle returns the type of the index, or why it cannot be built yet. It is wrong if more rows do not help. A rule for many tables may
 // name a column that some of them lack.
-func obstacle(x job.RuleIndex, d *lance.Dataset, s job.Settings, pattern bool) (why string, wrong bool) {
+func obstacle(x job.RuleIndex, d *lance.Dataset, s job.Settings, pattern bool) (kind job.IndexType, why string, wrong bool) {
 	column, err := d.Column(x.Column)
 	var contract lance.Contract
 	if err == nil {
@@ -261,29 +266,33 @@ func obstacle(x job.RuleIndex, d *lance.Dataset, s job.Settings, pattern bool) (
 	if err != nil {
 		problem, ok := errors.AsType[*lance.Error](err)
 		if ok {
-			return problem.Reason, !pattern || problem.Code != lance.ColumnMissing
+			return "", problem.Reason, !pattern || problem.Code != lance.ColumnMissing
 		}
-		return err.Error(), true
+		return "", err.Error(), true
 	}
-	choose := func(rows int64) *job.Refusal {
-		_, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), contract.Fields[0].Column(column.Path, rows), s, true)
-		return refusal
+	choose := func(rows int64) (job.IndexType, *job.Refusal) {
+		kind, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), contract.Fields[0].Column(column.Path, rows), s, true)
+		return kind, refusal
 	}
-	if refusal := choose(d.Rows); refusal != nil {
-		return refusal.Message, choose(enoughRows) != nil
+	kind, refusal := choose(d.Rows)
+	if refusal == nil {
+		return kind, "", false
 	}
-	return "", false
+	if _, permanent := choose(enoughRows); permanent != nil {
+		return "", permanent.Error(), true
+	}
+	return "", refusal.Message, false
 }
 
 // enoughRows are enough for every type of index.
 const enoughRows = 1 << 20
 
-// difference says what a rule asks of an index that is there, or nothing.
+// difference says what a rule asks of an index that is there, or nothing. What the manifest does not say is no difference.
 func difference(x job.RuleIndex, has lance.Index) string {
-	if x.Type != "" && x.Type != has.Type {
+	if x.Type != "" && !has.MayBe(x.Type) {
 		return "type " + string(x.Type)
 	}
-	if metric := strings.ToLower(x.Properties()["metric"]); metric != "" && metric != string(has.Metric) {
+	if metric := strings.ToLower(x.Properties()["metric"]); metric != "" && has.Metric != "" && metric != string(has.Metric) {
 		return "metric=" + metric
 	}
 	return ""

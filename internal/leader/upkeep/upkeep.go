@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/leader/spare"
 )
 
 // State is what is read of the replicated state.
@@ -27,6 +28,8 @@ type Tables interface {
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
 	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
 	List(ctx context.Context, below job.Target, turn func() error) ([]string, error)
+	History(ctx context.Context, table job.Target) (lance.History, error)
+	Missing(ctx context.Context, table job.Target) (lance.Loss, error)
 }
 
 // Config is what a Service needs. Logger and Registerer may be nil.
@@ -34,6 +37,8 @@ type Config struct {
 	State      State
 	Tables     Tables
 	Submit     func(context.Context, job.Submission) (job.SubmissionOutcome, error)
+	Propose    func(context.Context, job.Command) (job.Answer, error)
+	Forecaster func() spare.Forecast
 	Heartbeats func(job.BackendID) (backends.Status, bool)
 	Now        func() time.Time // the cluster's time
 	Logger     *slog.Logger
@@ -51,7 +56,7 @@ type Service struct {
 
 // New returns a service that is not started.
 func New(cfg Config) (*Service, error) {
-	if cfg.State == nil || cfg.Tables == nil || cfg.Submit == nil || cfg.Heartbeats == nil || cfg.Now == nil {
+	if cfg.State == nil || cfg.Tables == nil || cfg.Submit == nil || cfg.Propose == nil || cfg.Forecaster == nil || cfg.Heartbeats == nil || cfg.Now == nil {
 		return nil, errors.New("upkeep: all of Config but Logger and Registerer are required")
 	}
 	if cfg.Logger == nil {

@@ -539,7 +539,7 @@ func TestPruneWaitsForTheNewIndex(t *testing.T) {
 					}
 				})
 			}
-			plan, err := w.service.Plan(t.Context(), []job.Rule{rule}, true)
+			plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, true)
 			drops := slices.ContainsFunc(plan.Work, func(p PlannedJob) bool { return p.Mutation == job.MutationDrop })
 			if err != nil || drops != covers {
 				t.Errorf("the new index covers something: %t, and the old one is dropped: %t, %v", covers, drops, err)

@@ -21,16 +21,17 @@ type TableHealth struct {
 	Rule    string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
 	Health  health.Report `json:"health"`
 	// Problems are what is wrong, the worst first.
-	Problems []string              `json:"problems"`
-	Behind   map[string]job.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
-	Next     []Chore               `json:"next" doc:"what will be done, in this order"`
-	Blocked  string                `json:"blocked,omitzero" doc:"why nothing will be done before a person has acted"`
-	Halted   string                `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Notes    []string              `json:"notes,omitzero" doc:"what others were seen to do"`
-	Done     *job.Care             `json:"done,omitempty" doc:"what was done by upkeep"`
-	LookedAt job.Millis            `json:"looked_at,omitzero"`
-	LookAt   job.Millis            `json:"next_look_at,omitzero"`
-	Error    string                `json:"error,omitzero" doc:"why the last look failed"`
+	Problems     []string              `json:"problems"`
+	Behind       map[string]job.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
+	Next         []Chore               `json:"next" doc:"what will be done, in this order"`
+	Blocked      string                `json:"blocked,omitzero" doc:"why nothing will be done before a person has acted"`
+	Halted       string                `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Notes        []string              `json:"notes,omitzero" doc:"what others were seen to do"`
+	OldestReader job.LanceVersion      `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
+	Done         *job.Care             `json:"done,omitempty" doc:"what was done by upkeep"`
+	LookedAt     job.Millis            `json:"looked_at,omitzero"`
+	LookAt       job.Millis            `json:"next_look_at,omitzero"`
+	Error        string                `json:"error,omitzero" doc:"why the last look failed"`
 }
 
 // Soonest is what will be done first, or nil.
@@ -80,7 +81,13 @@ type Listing struct {
 func (t *table) view(now time.Time, halted string) TableHealth {
 	v := TableHealth{
 		Name: t.name, Locator: t.target.Locator, Health: t.report, Problems: []string{}, Next: append([]Chore{}, t.todo...), Blocked: t.blocked(),
-		Done: t.care, LookedAt: millis(t.looked), LookAt: millis(t.lookAt), Error: t.failed, Halted: halted,
+		OldestReader: t.oldestReader(), LookedAt: millis(t.looked), LookAt: millis(t.lookAt), Error: t.failed, Halted: halted,
+	}
+	if t.care != nil && len(t.care.Days) > 0 {
+		v.Done = t.care
+	}
+	if loss := t.loss.String(); loss != "" {
+		v.Problems = append(v.Problems, loss)
 	}
 	if t.rule != nil {
 		v.Rule = t.rule.Tables
@@ -130,7 +137,7 @@ func (s *Service) List(text string, offset, limit int) Listing {
 
 // Show reads a table anew, under a rule or not, and says how it is.
 func (s *Service) Show(ctx context.Context, target job.Target) (TableHealth, error) {
-	d, err := s.read(ctx, target)
+	d, err := s.read(ctx, target, depth{files: true, history: true})
 	if err != nil {
 		return TableHealth{}, err
 	}
@@ -171,6 +178,9 @@ type Plan struct {
 	More   int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
 	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
+
+	Lost     []LostProtection `json:"lost_protections,omitzero"`
+	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
 }
 
 // PlannedJob is a job that would follow for a table.
@@ -189,6 +199,9 @@ type UnreadTable struct {
 // mostWork is how many jobs a plan lists.
 const mostWork = 1000
 
+// fewTables is for how many tables a plan has the time to look for old writers.
+const fewTables = 100
+
 // Plan says what would change and which jobs would follow at once if rules were put in force. With prune it also lists the
 // indexes that no rule names, so that they can be dropped.
 func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan, error) {
@@ -202,9 +215,14 @@ func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan,
 	if refusal != nil {
 		return out, refusal
 	}
+	before := p
 	var given []*job.Rule
 	for _, rule := range rules {
 		checked, _ := job.CheckRule(rule)
+		checked.UpdatedAt = millis(s.cfg.Now())
+		if i := slices.IndexFunc(before.rules, func(r *job.Rule) bool { return job.SameRule(r, &checked) }); i >= 0 {
+			checked = *before.rules[i]
+		}
 		given = append(given, &checked)
 		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *job.Rule) bool { return r.Tables == checked.Tables })
 	}
@@ -226,6 +244,7 @@ func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan,
 		}
 	}
 	s.foresee(ctx, p, found, prune, &out)
+	out.Lost, out.Cleanups = lostProtections(before, p, found), s.count(ctx, out.Cleanups)
 	slices.SortStableFunc(out.Work, func(a, b PlannedJob) int {
 		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.rows, a.rows), cmp.Compare(a.Table, b.Table))
 	})
@@ -251,7 +270,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 		free <- struct{}{}
 		reading.Go(func() {
 			defer func() { <-free }()
-			d, err := s.read(ctx, target)
+			d, err := s.read(ctx, target, depth{history: len(found) <= fewTables})
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -269,6 +288,9 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 				work = append(work, s.unnamed(t)...)
 			}
 			for _, c := range work {
+				if c.Mutation == job.MutationCleanup && c.At.Time().Sub(now) <= 2*firstCleanupWait {
+					out.Cleanups = append(out.Cleanups, PlannedCleanup{Table: name, Rule: rule.Tables, Never: rule.Never, At: c.At, target: target, keep: c.submission.OlderThan})
+				}
 				if !c.At.Time().After(rule.Opens(now)) {
 					out.Work = append(out.Work, PlannedJob{name, target.Locator, c})
 				}

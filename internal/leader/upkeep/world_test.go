@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -42,6 +43,8 @@ type world struct {
 	tables  map[string]*lance.Dataset
 	added   map[string]map[uint32]time.Time // when each fragment was written
 	done    []*job.Record
+	history lance.History // of all tables
+	loss    lance.Loss
 	probes  int
 	reads   int
 	lists   int
@@ -61,7 +64,7 @@ func play(t *testing.T, test func(w *world)) {
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
 		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "lake", Root: "s3://lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
 		w.must(job.AddBackend{Header: w.head("ops"), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
-		w.submit = admission.New(w, w, w.Examine, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
+		w.submit = admission.New(w, w, w, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
 		w.restart()
 		defer func() {
 			w.service.Stop()
@@ -77,7 +80,8 @@ func (w *world) restart() {
 		w.service.Stop()
 	}
 	service, err := New(Config{
-		State: w, Tables: w, Submit: w.submit, Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
+		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Forecaster: func() spare.Forecast { return w.forecast },
+		Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
 			return backends.Status{Alive: true, Worker: &job.WorkerInfo{Slots: slots + w.more}}, true
 		},
 	})
@@ -188,6 +192,27 @@ func (w *world) Examine(_ context.Context, t job.Target) (*lance.Dataset, error)
 	seen := *d
 	seen.Fragments, seen.Indexes = slices.Clone(d.Fragments), slices.Clone(d.Indexes)
 	return &seen, nil
+}
+
+// Open reads a table for admission.
+func (w *world) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) {
+	return w.Examine(ctx, t)
+}
+
+// History says who wrote the tables.
+func (w *world) History(context.Context, job.Target) (h lance.History, _ error) {
+	w.locked(func() { h = w.history })
+	return h, nil
+}
+
+// Missing says which files the tables have lost.
+func (w *world) Missing(context.Context, job.Target) (l lance.Loss, _ error) {
+	w.locked(func() { l = w.loss })
+	return l, nil
+}
+
+func (w *world) forecast(context.Context, job.Target, time.Time, job.Duration) (lance.Expiry, error) {
+	return lance.Expiry{}, nil
 }
 
 // Written looks for a version.

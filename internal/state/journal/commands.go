@@ -37,6 +37,7 @@ var commands = append([]job.Command{
 	job.RemoveToken{},
 	job.ChangeRules{},
 	job.Told{},
+	job.NoteTable{},
 }, laterCommands...)
 
 // laterFrom is the number of the first of laterCommands. It is far off, so that a new command does not renumber them.

@@ -156,7 +156,7 @@ func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
 	}
 	w := &job.WorkerInfo{
 		Slots: info.GetSlots(), Engine: cleanText(info.GetEngine(), maxReplyVersion),
-		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Jobs: []job.Progress{},
+		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Protocol: info.GetProtocol(), Jobs: []job.Progress{},
 	}
 	for _, t := range info.IndexTypes {
 		w.IndexTypes = append(w.IndexTypes, job.IndexType(cleanText(t, maxReplyVersion)))
@@ -209,6 +209,21 @@ func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
 // wireUpkeep is how far the numbers of upkeep on the wire are from those in the journal.
 const wireUpkeep = shared.TLanceIndexMutationType_OPTIMIZE - shared.TLanceIndexMutationType(job.MutationOptimize)
 
+// addGuards tells a worker what it must leave alone.
+func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+	if spared := inv.Spared; spared.From > 0 {
+		d.KeepFromVersion, d.KeepVersions = &spared.From, spared.Versions
+		d.AdmittedDatasetVersion = slices.Min(append([]int64{spared.From}, spared.Versions...))
+	}
+	spec := &inv.Record.Spec
+	if spec.OldestReader != 0 {
+		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes()
+	}
+	if spec.NeedsOldTextFormat() {
+		d.TextFormatVersion = new(int32(1))
+	}
+}
+
 func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	rec := inv.Record
 	d := &backend.TLanceIndexJobDispatch{
@@ -235,6 +250,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	if rec.Spec.OlderThan > 0 {
 		d.OlderThanMs = new(time.Duration(rec.Spec.OlderThan).Milliseconds())
 	}
+	addGuards(d, inv)
 	if rec.Spec.UUID != "" {
 		d.JobUUID = &rec.Spec.UUID
 	}

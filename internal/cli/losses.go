@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+)
+
+// lostText warns of the protections that tables lose.
+func lostText(out *page, lost []upkeep.LostProtection) {
+	const few = 5
+	for _, l := range lost {
+		shown := l.Tables
+		if !out.wide {
+			shown = shown[:min(len(shown), few)]
+		}
+		who := clean(strings.Join(shown, ", "))
+		if more := l.Count - len(shown); more > 0 {
+			who += fmt.Sprintf(" and %d more", more)
+		}
+		verb := "lose"
+		if l.Count == 1 {
+			verb = "loses"
+		}
+		fmt.Fprintf(out, "warning: %s %s a protection of the rule for %s: %s\n", who, verb, l.Rule, l.Protection)
+	}
+}
+
+// cleanupText says how much history the next cleanups delete, and how to prevent it.
+func cleanupText(out *page, p upkeep.Plan) {
+	list := slices.DeleteFunc(slices.Clone(p.Cleanups), func(c upkeep.PlannedCleanup) bool { return c.Bytes == 0 && c.Error == "" })
+	if len(list) == 0 {
+		return
+	}
+	var sum lance.Expiry
+	var advice []string
+	least := ""
+	for _, c := range list {
+		sum.Versions, sum.Bytes = sum.Versions+c.Versions, sum.Bytes+c.Bytes
+		never := strings.ToLower(strings.Join(append(c.Never, job.MutationCleanup.String()), ","))
+		if command := fmt.Sprintf("lancemaster keep %s --never %s", text.Quoted(c.Rule), never); !slices.Contains(advice, command) {
+			advice = append(advice, command)
+		}
+		if c.Error != "" {
+			least = "at least "
+		}
+	}
+	fmt.Fprintf(out, "\nCleanup deletes %s%s for good:\n", least, text.Expiry(sum))
+	for i, c := range list {
+		if i == worstShown && !out.wide {
+			fmt.Fprintf(out, "  and %s more; see them with -o wide\n", text.Counted(len(list)-i, "table"))
+			break
+		}
+		when, what := "now", text.Expiry(c.Expiry)
+		if c.At.Time().After(out.now) {
+			when = "in " + out.age(c.At)
+		}
+		if c.Error != "" {
+			what = "not counted: " + clean(c.Error)
+		}
+		fmt.Fprintf(out, "  %s, %s: %s\n", clean(c.Table), when, what)
+	}
+	fmt.Fprintf(out, "To prevent it, give a longer --keep-versions, or run: %s\n", strings.Join(advice, "; "))
+}

@@ -1,0 +1,83 @@
+package job
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+)
+
+// LanceVersion is a release of the Lance library, without its patch number. Later releases compare greater. Zero means
+// that it is not known.
+type LanceVersion int32
+
+const lanceMajor = 1000
+
+// Lance returns the version major.minor.
+func Lance(major, minor int32) LanceVersion { return LanceVersion(major*lanceMajor + minor) }
+
+// lanceDBReleases says which Lance the releases 0.minor.patch of Python's lancedb contain. One in between counts as the
+// one before it.
+var lanceDBReleases = []struct {
+	minor, patch int32
+	lance        LanceVersion
+}{
+	{15, 0, Lance(0, 19)}, {21, 2, Lance(0, 25)}, {24, 3, Lance(0, 33)}, {25, 3, Lance(0, 39)}, {26, 1, Lance(1, 0)},
+	{29, 2, Lance(2, 0)}, {30, 0, Lance(3, 0)}, {30, 2, Lance(4, 0)}, {32, 0, Lance(6, 0)}, {33, 0, Lance(7, 0)},
+	{34, 0, Lance(8, 0)}, {36, 0, Lance(9, 0)}, {38, 0, Lance(11, 0)}, {39, 0, Lance(12, 0)}, {42, 1, Lance(15, 0)},
+}
+
+// AncientLance stands for a release that is older than all that were measured.
+const AncientLance LanceVersion = 1
+
+var versionText = regexp.MustCompile(`^\s*(lancedb|pylance|lance)?[-=@: ]*v?(\d{1,3})(?:\.(\d{1,3}))?(?:\.(\d{1,3}))?(?:[-+a-z][-.\w]*)?\s*$`)
+
+// UnmarshalText reads a library and its version, such as lancedb-0.30.0, pylance==3.0.1 or lance-3.
+func (v *LanceVersion) UnmarshalText(text []byte) error {
+	m := versionText.FindStringSubmatch(lower(string(text)))
+	if m == nil || m[1] == "" {
+		return fmt.Errorf("%.40q does not name a library and its version; write it like lancedb-0.30.0 or lance-3.0", text)
+	}
+	number := func(i int) int32 {
+		n, _ := strconv.ParseInt(m[i], 10, 32) // a part that is left out is 0
+		return int32(n)
+	}
+	major, minor, patch := number(2), number(3), number(4)
+	*v = AncientLance
+	if m[1] != "lancedb" {
+		*v = max(*v, Lance(major, minor))
+		return nil
+	}
+	for _, r := range lanceDBReleases {
+		if major > 0 || minor > r.minor || minor == r.minor && patch >= r.patch {
+			*v = r.lance
+		}
+	}
+	return nil
+}
+
+// MarshalText writes the version like lance-3.0.
+func (v LanceVersion) MarshalText() ([]byte, error) { return []byte("lance-" + v.Number()), nil }
+
+// Number is major.minor.
+func (v LanceVersion) Number() string { return fmt.Sprintf("%d.%d", v/lanceMajor, v%lanceMajor) }
+
+// String names the version for people, most of whom know only their lancedb's.
+func (v LanceVersion) String() string {
+	for _, r := range lanceDBReleases {
+		if r.lance == v {
+			return fmt.Sprintf("Lance %s (lancedb 0.%d.%d)", v.Number(), r.minor, r.patch)
+		}
+	}
+	return "Lance " + v.Number()
+}
+
+// Before reports whether the version is known, and older than another.
+func (v LanceVersion) Before(other LanceVersion) bool { return v != 0 && v < other }
+
+// Older returns the older of two versions, or the one that is known.
+func Older(a, b LanceVersion) LanceVersion {
+	if b == 0 || a.Before(b) {
+		return a
+	}
+	return b
+}

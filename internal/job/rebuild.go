@@ -1,0 +1,43 @@
+package job
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// A REPLACE leaves out of its properties what neither the request nor the manifest says. The worker takes that from the
+// old index.
+
+// TypeProperty repeats the index type among the properties. Where it is left out, Spec.IndexType is only a guess.
+const TypeProperty = "index_type"
+
+// Properties returns the parameters that the job names.
+func (s *Spec) Properties() (named map[string]string) {
+	_ = json.Unmarshal([]byte(s.PropertiesJSON), &named) // a type without parameters has none
+	return named
+}
+
+// Inherited returns the properties that the job leaves to the old index.
+func (s *Spec) Inherited() (names []string) {
+	if s.Mutation != MutationReplace || s.PropertiesJSON == "" {
+		return nil
+	}
+	names = []string{TypeProperty}
+	d, _ := findIndexType(string(s.IndexType))
+	for _, p := range d.Params {
+		names = append(names, p.Name)
+	}
+	named := s.Properties()
+	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
+}
+
+// WorkerProtocol is what the workers of this build announce. Those that announce none ignore the oldest reader, and
+// inherit no parameters.
+const WorkerProtocol = 2
+
+// NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job.
+func (s *Spec) NeedsProtocol() bool {
+	rewrites := s.Mutation == MutationOptimize || s.Mutation == MutationCompact
+	return s.NeedsOldTextFormat() || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
+		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
+}

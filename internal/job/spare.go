@@ -1,0 +1,52 @@
+package job
+
+import (
+	"slices"
+	"time"
+)
+
+// Spared are the versions that a cleanup keeps whatever their age, beside those with a tag.
+type Spared struct {
+	From     int64   // this one and all later ones, for jobs
+	Versions []int64 // for clones and branches, ascending
+}
+
+// Has reports whether a version is spared.
+func (s Spared) Has(version int64) bool {
+	return version >= s.From || slices.Contains(s.Versions, version)
+}
+
+// lateCommit is how long after its worker's deadline a commit may still be on its way to the store.
+const lateCommit = 10 * time.Minute
+
+// NeedsHistory reports whether the versions since a job's admission must stay. An attempt that was lost may go on until
+// its deadline, also after the job has ended, and only those versions keep it from committing.
+func (r *Record) NeedsHistory(now Millis) bool {
+	if !r.State.Terminal() {
+		return true
+	}
+	mayRun := func(started Millis) bool {
+		return started > 0 && now < started+Millis((time.Duration(r.Spec.ExecuteDeadline)+lateCommit).Milliseconds())
+	}
+	return r.State == StateUnknown && mayRun(r.Dispatch.StartedAt) ||
+		!r.Spec.Mutation.Upkeep() && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
+			return !a.Settle && mayRun(a.StartedAt) && Classify(r.Spec.Mutation, false, a.Code, false).State == StateUnknown
+		})
+}
+
+// LeastRetention is the shortest time for which a cleanup may keep versions. At feature level 1 the leader may be one that
+// does not know NeedsHistory, so it covers the longest possible job.
+func LeastRetention(level int32, s Settings) Duration {
+	if level < 2 {
+		return Duration(2 * s.MaxExecuteDeadline)
+	}
+	return Duration(min(time.Second, 2*s.MaxExecuteDeadline))
+}
+
+// keepLonger is the next step when a retention is too short.
+func keepLonger(level int32) string {
+	if level < 2 {
+		return "keep them for longer, or upgrade every master: until then the limit is twice the setting dispatch.max_execute_deadline"
+	}
+	return "keep them for longer"
+}

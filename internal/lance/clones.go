@@ -1,0 +1,122 @@
+package lance
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"sync"
+)
+
+// Clone is a table that uses files of other tables. Those do not know of it, so Lance's cleanup would delete the files.
+// They are recognized by their names, since a clone may spell the path of its source in any way.
+type Clone struct {
+	Locator string
+	origin  int64           // its oldest version; a clone begins with the number of the version that was cloned
+	units   map[string]bool // that any of its versions borrows
+}
+
+// Survey is what a search for clones has found.
+type Survey struct {
+	Clones []Clone
+	Tables int   // that were read
+	Doubt  error // why there may be more clones
+}
+
+// Clones finds the clones at and below a locator.
+func (r *Reader) Clones(ctx context.Context, locator string, options map[string]string) (found Survey) {
+	var mu sync.Mutex
+	s := &search{turn: func() error { return nil }}
+	s.failed = func(locator string, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil && CodeOf(err) != DatasetMissing && path.Base(locator) != "lost+found" {
+			found.Doubt = err
+		}
+	}
+	s.read = func(ctx context.Context, p place) {
+		c, err := inTime(ctx, historyTime, p.locator, func(ctx context.Context) (Clone, error) { return readClone(ctx, p) })
+		s.failed(p.locator, err)
+		mu.Lock()
+		defer mu.Unlock()
+		found.Tables++
+		if len(c.units) > 0 {
+			found.Clones = append(found.Clones, c)
+		}
+	}
+	s.failed(locator, r.search(ctx, locator, options, s))
+	return found
+}
+
+// readClone collects what a table borrows, in all its versions and branches. A table never forgets its bases, so one
+// manifest tells whether there is anything to collect.
+func readClone(ctx context.Context, p place) (Clone, error) {
+	latest, err := latestOutline(ctx, p, false)
+	if err != nil || len(latest.bases) == 0 {
+		return Clone{}, err
+	}
+	if latest.partial {
+		return Clone{}, &Error{Code: Unsupported, Reason: "it is a clone with fragment trees, which cannot be read here yet"}
+	}
+	files, err := listFiles(ctx, p, versionsDir+"/", branchesDir)
+	if err != nil {
+		return Clone{}, err
+	}
+	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}}
+	var list []manifest
+	for _, f := range files {
+		if m, ok := asManifest(f); ok {
+			list, c.origin = append(list, m), min(c.origin, m.version)
+		}
+	}
+	return c, eachOutline(ctx, p, list, true, func(o *outline) {
+		for _, r := range o.refs {
+			if r.borrowed {
+				c.units[unit(r.path)] = true
+			}
+		}
+	})
+}
+
+// lent returns versions of a dataset that together hold all its files that clones use.
+func (s *inventory) lent(ctx context.Context, clones []Clone) (versions []int64, err error) {
+	needed := map[string]string{} // units, and a clone that uses each
+	var origins, others []manifest
+	cloned := map[int64]bool{}
+	for _, c := range clones {
+		for u := range c.units {
+			if s.there[u] {
+				needed[u], cloned[c.origin] = c.Locator, true
+			}
+		}
+	}
+	for _, m := range slices.Backward(s.manifests) {
+		if cloned[m.version] {
+			origins = append(origins, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	for _, m := range slices.Concat(origins, others) {
+		before := len(needed)
+		if before == 0 {
+			break
+		}
+		err := eachOutline(ctx, s.folder, []manifest{m}, true, func(o *outline) {
+			for _, r := range o.refs {
+				delete(needed, unit(r.path))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(needed) < before {
+			versions = append(versions, m.version)
+		}
+	}
+	for u, clone := range needed {
+		return nil, fmt.Errorf("the clone %s uses %s, which no version of this table holds any more; copy the clone's rows into a table of their own", quote(clone), quote(u))
+	}
+	return versions, nil
+}

@@ -1,0 +1,84 @@
+package lance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// Expiry is what a cleanup would remove.
+type Expiry struct {
+	Versions int64 `json:"versions"`
+	Bytes    int64 `json:"bytes" doc:"an estimate if there are more than 500 versions"`
+	Spared   int64 `json:"spared_versions,omitzero" doc:"old enough, but needed by a tag, a branch, a clone or a job"`
+}
+
+const (
+	// expirySamples is how many of the versions that go are read, and how many of those that stay.
+	expirySamples = 500
+	// orphanAge is when Lance removes a file that no version has.
+	orphanAge = 7 * 24 * time.Hour
+)
+
+// Expiring says what a cleanup at some time would remove, if it keeps versions for so long.
+func (r *Reader) Expiring(ctx context.Context, locator string, options map[string]string, at time.Time, keep time.Duration, spared job.Spared) (Expiry, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (e Expiry, _ error) {
+		s, err := takeInventory(ctx, in)
+		if err != nil {
+			return e, err
+		}
+		tagged, err1 := referenced(ctx, in, "tags/")
+		transactions, err2 := listFiles(ctx, in, transactionsDir)
+		old, err3 := s.superseded(ctx, at.Add(-keep))
+		if err := cmp.Or(err1, err2, err3); err != nil {
+			return e, err
+		}
+		var going, staying []manifest
+		for _, m := range s.manifests[:old] {
+			if spared.Has(m.version) || slices.Contains(tagged, m.version) {
+				staying = append(staying, m)
+			} else {
+				going, e.Bytes = append(going, m), e.Bytes+m.size
+			}
+		}
+		e.Versions, e.Spared = int64(len(going)), int64(len(staying))
+		released, err1 := s.unitsOf(ctx, going)
+		kept, err2 := s.unitsOf(ctx, staying, s.manifests[old:])
+		orphaned := at.Add(-max(keep, orphanAge))
+		for _, f := range slices.Concat(s.files, transactions) {
+			if u := unit(f.path); !kept[u] && (released[u] || f.modified.Before(orphaned)) {
+				e.Bytes += f.size
+			}
+		}
+		return e, cmp.Or(err1, err2)
+	})
+}
+
+// superseded counts the versions that had a successor at some time.
+func (s *inventory) superseded(ctx context.Context, at time.Time) (n int, err error) {
+	n = sort.Search(len(s.manifests), func(i int) bool {
+		o, failed := readOutline(ctx, s.folder, s.manifests[i].entry, false)
+		err = cmp.Or(err, failed)
+		return o != nil && o.at.After(at)
+	})
+	return max(n-1, 0), err
+}
+
+// unitsOf returns what a sample of each list of versions refers to.
+func (s *inventory) unitsOf(ctx context.Context, lists ...[]manifest) (map[string]bool, error) {
+	var some []manifest
+	for _, list := range lists {
+		some = append(some, sample(list, expirySamples)...)
+	}
+	units := map[string]bool{}
+	return units, eachOutline(ctx, s.folder, some, true, func(o *outline) {
+		units[unit(o.transaction)] = true
+		for _, r := range o.refs {
+			units[unit(r.path)] = true
+		}
+	})
+}

@@ -1,0 +1,100 @@
+package lance
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// entry is one file of a dataset.
+type entry struct {
+	path     string // from the dataset's folder, with forward slashes
+	size     int64
+	modified time.Time
+}
+
+// walk visits the files in and below a subfolder, until visit returns false. A folder that is not there has none.
+func (d dir) walk(ctx context.Context, sub string, visit func(entry) bool) error {
+	root := filepath.Join(string(d), sub) + string(filepath.Separator) // a link is followed
+	return filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = e.Info()
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+			return nil
+		case err != nil:
+			return unlisted(err)
+		case !e.IsDir() && !visit(entry{sub + filepath.ToSlash(strings.TrimPrefix(path, root)), info.Size(), info.ModTime()}):
+			return fs.SkipAll
+		}
+		return ctx.Err()
+	})
+}
+
+func (b *bucket) walk(ctx context.Context, sub string, visit func(entry) bool) error {
+	for q := (query{prefix: b.root + sub, deep: true}); ; {
+		list, err := inTime(ctx, storeTime, b.locator+"/"+b.root, func(ctx context.Context) (listing, error) { return b.list(ctx, q) })
+		if err != nil {
+			return err
+		}
+		for _, o := range list.objects {
+			if !visit(entry{strings.TrimPrefix(o.key, b.root), max(o.size, 0), o.modified}) {
+				return nil
+			}
+		}
+		if q.from = list.next; q.from == "" {
+			return nil
+		}
+	}
+}
+
+func (dir) sorted() bool { return true }
+
+func (b *bucket) openFile(_ context.Context, f entry) (Object, error) {
+	return &storedObject{objectStore: b.objectStore, key: b.root + f.path, size: f.size}, nil
+}
+
+// listFiles returns the files in and below some subfolders.
+func listFiles(ctx context.Context, in folder, subs ...string) (files []entry, err error) {
+	for _, sub := range subs {
+		if err := in.walk(ctx, sub, func(f entry) bool { files = append(files, f); return true }); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// storedBytes adds up the sizes of a dataset's files.
+func storedBytes(ctx context.Context, in folder) (sum int64, err error) {
+	err = in.walk(ctx, "", func(f entry) bool {
+		if measured(f.path) {
+			sum += f.size
+		}
+		return true
+	})
+	return sum, err
+}
+
+// The subfolders of a dataset.
+const (
+	dataDir         = "data/"
+	deletionsDir    = "_deletions/"
+	indicesDir      = "_indices/"
+	transactionsDir = "_transactions/"
+	refsDir         = "_refs/"
+	branchesDir     = "tree/"
+)
+
+// unit names what a file is kept or removed with: all files of an index segment are one, and so are a data file and its
+// blobs. Lance draws these names at random, so they tell files apart across datasets.
+func unit(path string) string {
+	top, rest, _ := strings.Cut(path, "/")
+	name, _, _ := strings.Cut(rest, "/")
+	return top + "/" + strings.TrimSuffix(name, Suffix)
+}

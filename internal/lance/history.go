@@ -1,0 +1,69 @@
+package lance
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// History is what the versions of a table say of the applications that write it.
+type History struct {
+	Writers     []job.Writer
+	Created     job.Millis // 0: version 1 was not seen
+	Overwritten job.Millis // when its content was last replaced, which drops all indexes
+	through     time.Time  // manifests that were stored earlier have been considered
+}
+
+const (
+	// Of the newest historyDepth versions, up to historySamples are read at a time.
+	historyDepth, historySamples = 5000, 256
+	// oldestWorker is the oldest major version of pylance that workers run.
+	oldestWorker = 13
+)
+
+// History adds the versions that are new to a table's history.
+func (r *Reader) History(ctx context.Context, locator string, options map[string]string, h History) (History, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (History, error) {
+		list, err := listManifests(ctx, in, historyDepth)
+		if err != nil || len(list) == 0 {
+			return h, err
+		}
+		newest := list[len(list)-1]
+		if newest.modified.Before(h.through) { // another table was moved here
+			h = History{}
+		}
+		list = slices.DeleteFunc(list, func(m manifest) bool { return m.modified.Before(h.through) })
+		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
+		err = eachOutline(ctx, in, sample(list, historySamples), false, func(o *outline) {
+			at := job.Millis(max(o.at.UnixMilli(), 1))
+			if o.version == 1 {
+				h.Created = at
+			}
+			if o.version == 1 || o.operation == opOverwrite {
+				h.Overwritten = max(h.Overwritten, at)
+			}
+			if o.writer != 0 && !o.mayBeOurs() {
+				h.Writers = append(h.Writers, job.Writer{Version: o.writer, At: at})
+			}
+		})
+		h.Writers = job.WriterSteps(h.with(nil))
+		return h, err
+	})
+}
+
+// mayBeOurs reports whether a worker could have made the commit. Lance lets a compaction carry no mark of its author.
+func (o *outline) mayBeOurs() bool {
+	return o.writer >= job.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments}, o.operation)
+}
+
+// Recent returns the writers that count now, of these and the remembered ones.
+func (h History) Recent(remembered []job.Writer, now time.Time) []job.Writer {
+	return job.RecentWriters(h.with(remembered), job.Millis(now.UnixMilli()))
+}
+
+// with adds writers, and leaves out those of an earlier table of the same name.
+func (h History) with(more []job.Writer) []job.Writer {
+	return slices.DeleteFunc(slices.Concat(h.Writers, more), func(w job.Writer) bool { return w.At < h.Created })
+}

@@ -1,0 +1,112 @@
+package lance
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+// inventory is what lies in the folder of a dataset.
+type inventory struct {
+	folder
+	files     []entry
+	there     map[string]bool // their paths and units
+	manifests []manifest      // ascending
+}
+
+func takeInventory(ctx context.Context, in folder) (*inventory, error) {
+	files, there, err := contents(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	manifests, err := listManifests(ctx, in, maxVersionFiles)
+	return &inventory{in, files, there, manifests}, err
+}
+
+// contents lists the files that hold a dataset's rows and indexes.
+func contents(ctx context.Context, in folder) (files []entry, there map[string]bool, err error) {
+	files, err = listFiles(ctx, in, dataDir, deletionsDir, indicesDir)
+	there = make(map[string]bool, len(files))
+	for _, f := range files {
+		there[f.path], there[unit(f.path)] = true, true
+	}
+	return files, there, err
+}
+
+// Pinned returns the versions of a dataset that its branches and clones need, ascending.
+func (r *Reader) Pinned(ctx context.Context, locator string, options map[string]string, clones []Clone) ([]int64, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) ([]int64, error) {
+		versions, err := referenced(ctx, in, "branches/")
+		if err != nil || len(clones) == 0 {
+			return versions, err
+		}
+		s, err := takeInventory(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		lent, err := s.lent(ctx, clones)
+		return ascending(append(versions, lent...)), err
+	})
+}
+
+func ascending(versions []int64) []int64 {
+	slices.Sort(versions)
+	return slices.Compact(versions)
+}
+
+// reference is the file of a tag or a branch.
+type reference struct {
+	Branch, ParentBranch   string // empty: main
+	Version, ParentVersion int64
+	// Identifier leads from main to a branch, also through branches that were deleted.
+	Identifier struct {
+		Forks [][]any `json:"version_mapping"`
+	}
+}
+
+// onMain returns the version of the main branch that it needs, or 0.
+func (r reference) onMain() int64 {
+	if r.Branch == "" && r.ParentBranch == "" {
+		return max(r.Version, r.ParentVersion)
+	}
+	if forks := r.Identifier.Forks; len(forks) > 0 && len(forks[0]) > 0 {
+		version, _ := forks[0][0].(float64)
+		return int64(version)
+	}
+	return 0
+}
+
+// referenced returns the versions that the tags or the branches of a dataset point to.
+func referenced(ctx context.Context, in folder, kind string) (versions []int64, err error) {
+	files, err := listFiles(ctx, in, refsDir+kind)
+	for _, f := range files {
+		if !strings.HasSuffix(f.path, ".json") {
+			continue
+		}
+		var r reference
+		if err := readJSON(ctx, in, f, &r); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("cannot read %s: %w", quote(f.path), err)
+		}
+		if version := r.onMain(); version > 0 {
+			versions = append(versions, version)
+		}
+	}
+	return ascending(versions), err
+}
+
+func readJSON(ctx context.Context, in folder, f entry, into any) error {
+	object, err := in.openFile(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer object.Close()
+	data := make([]byte, min(object.Size(), maxMessage))
+	if err := object.ReadRange(ctx, data, 0); err != nil {
+		return err
+	}
+	return json.Unmarshal(data, into)
+}

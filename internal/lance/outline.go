@@ -1,0 +1,198 @@
+package lance
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// outline is what a manifest says of its commit and its files. Unlike a Dataset, it can be read whatever features the table
+// uses.
+type outline struct {
+	version     int64
+	at          time.Time
+	writer      job.LanceVersion
+	operation   int32  // the number of its field in the transaction; 0: the manifest does not hold that
+	transaction string // the path of its file
+	bases       map[uint64]base
+	refs        []ref
+	partial     bool // the fragments are listed elsewhere
+}
+
+// base is a place other than its own folder where a dataset has files.
+type base struct {
+	path    string // as its writer spelled it, which may be relative or lead through a link
+	dataset bool   // the folder of another dataset
+}
+
+// ref is a file that a version needs, or the folder of an index segment that does not list its files.
+type ref struct {
+	path     string
+	index    string // the name of the index that it is of
+	borrowed bool   // it is in a base
+	base     uint64
+}
+
+// Operations of a transaction.
+const (
+	opFirst            = 100
+	opOverwrite        = 102
+	opCreateIndex      = 103
+	opRewrite          = 104
+	opReserveFragments = 107
+)
+
+// fields holds a small message by the numbers of its fields.
+type fields map[int32][]value
+
+func (f fields) last(field int32) value {
+	if all := f[field]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return value{}
+}
+
+func (f fields) text(field int32) string { return string(f.last(field).bytes) }
+
+func (f fields) number(field int32) uint64 {
+	n, _ := f.last(field).uint64() // 0 if it is left out
+	return n
+}
+
+// outliner decodes an outline, and keeps the first error.
+type outliner struct {
+	outline
+	err error
+}
+
+func (o *outliner) fields(v value) fields {
+	f := fields{}
+	o.err = cmp.Or(o.err, walkMessage(v.bytes, func(field int32, v value) error {
+		f[field] = append(f[field], v)
+		return nil
+	}))
+	return f
+}
+
+// readOutline reads a manifest, with or without its refs. The outline is nil if the file has been removed.
+func readOutline(ctx context.Context, in folder, f entry, withRefs bool) (*outline, error) {
+	o := &outliner{outline: outline{bases: map[uint64]base{}}}
+	object, err := in.openFile(ctx, f)
+	if err == nil {
+		defer object.Close()
+		if err = o.file(ctx, object, withRefs); err != nil && !isIOError(err) && CodeOf(err) == "" && ctx.Err() == nil {
+			err = &Error{Code: ManifestDamaged, File: f.path, Reason: err.Error()}
+		}
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, readError(ctx, err, strings.TrimPrefix(f.path, versionsDir+"/"))
+	}
+	return &o.outline, nil
+}
+
+func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error {
+	file, message, err := openManifest(ctx, object)
+	if err != nil {
+		return err
+	}
+	if binary.LittleEndian.Uint16(file.data[len(file.data)-len(magic)-2:]) < minorVersion {
+		o.writer = job.AncientLance // unless the manifest names it
+	}
+	numbers := fields{}
+	err = message.walk(func(field int32) bool { return field > 2 && field <= 18 || field == 2 && withRefs }, func(field int32, v value) error {
+		if !o.field(field, v) {
+			numbers[field] = []value{v}
+		}
+		return o.err
+	})
+	o.version, o.partial = signed(numbers.number(3)), numbers.number(9)&(1<<fragmentTree) != 0
+	section := func(at int32, wanted func(int32) bool, visit visitor) {
+		var s *section
+		if err == nil && numbers[at] != nil {
+			if s, err = openSection(ctx, file, signed(numbers.number(at)), message.end); err == nil {
+				err = s.walk(wanted, visit)
+			}
+		}
+	}
+	section(6, func(field int32) bool { return field == 1 && withRefs }, o.index)
+	for _, transaction := range []int32{21, 23} { // the second since Lance 15
+		section(transaction, o.skipOperation, func(int32, value) error { return nil })
+	}
+	return err
+}
+
+// skipOperation notes which operation a transaction has, without reading it.
+func (o *outliner) skipOperation(field int32) bool {
+	if field >= opFirst {
+		o.operation = cmp.Or(o.operation, field)
+	}
+	return false
+}
+
+// field takes in a field of the manifest, if it is one of the messages and texts that matter here.
+func (o *outliner) field(field int32, v value) bool {
+	switch field {
+	case 2:
+		o.fragment(o.fields(v))
+	case 7:
+		f := o.fields(v)
+		o.at = time.Unix(signed(f.number(1)), signed(f.number(2)))
+	case 12:
+		o.transaction = transactionsDir + string(v.bytes)
+	case 13:
+		f := o.fields(v)
+		_ = o.writer.UnmarshalText([]byte(f.text(1) + "-" + f.text(2))) // of another library nothing is known
+	case 18:
+		f := o.fields(v)
+		o.bases[f.number(1)] = base{path: f.text(4), dataset: f.number(3) != 0}
+	default:
+		return false
+	}
+	return true
+}
+
+func (o *outliner) add(path, index string, of fields, baseField int32) {
+	o.refs = append(o.refs, ref{path: path, index: index, borrowed: of[baseField] != nil, base: of.number(baseField)})
+}
+
+func (o *outliner) fragment(f fields) {
+	for _, v := range f[2] {
+		data := o.fields(v)
+		o.add(dataDir+data.text(1), "", data, 7)
+	}
+	for _, v := range f[3] {
+		d, suffix := o.fields(v), "arrow"
+		if d.number(1) != 0 {
+			suffix = "bin"
+		}
+		o.add(fmt.Sprintf("%s%d-%d-%d.%s", deletionsDir, f.number(1), d.number(2), d.number(3), suffix), "", d, 7)
+	}
+}
+
+// emptyBitmap is the length of a roaring bitmap without members.
+const emptyBitmap = 8
+
+func (o *outliner) index(field int32, v value) error {
+	if field != 1 {
+		return nil
+	}
+	f := o.fields(v)
+	id, err := uuid(f.last(1), "")
+	for _, file := range f[10] {
+		o.add(indicesDir+id+"/"+o.fields(file).text(1), f.text(3), f, 9)
+	}
+	if f[10] == nil && len(f.last(5).bytes) != emptyBitmap && !strings.HasPrefix(f.text(3), job.ReservedPrefix) {
+		o.add(indicesDir+id, f.text(3), f, 9)
+	}
+	return cmp.Or(err, o.err)
+}

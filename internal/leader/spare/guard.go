@@ -1,0 +1,99 @@
+// Package spare works out which old versions of a table somebody still needs.
+//
+// Lance's cleanup sees one table. Only the leader knows all catalogs, where the table's clones are, and all jobs. It asks
+// right before it sends a cleanup, since a job may have waited for long. In doubt, the cleanup is not sent.
+package spare
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/tables"
+)
+
+// State is what is read of the replicated state.
+type State interface {
+	Read(func(*job.Live))
+	List(job.Query) (job.Page, error)
+}
+
+// Guard decides what cleanups spare.
+type Guard struct {
+	state   State
+	tables  *tables.Reader
+	now     func() time.Time
+	surveys surveys
+}
+
+// New returns a Guard. now is the cluster's time.
+func New(state State, reader *tables.Reader, now func() time.Time) *Guard {
+	return &Guard{state: state, tables: reader, now: now}
+}
+
+// Spare returns the versions that a cleanup must keep if it is sent now. The error says why it must not run.
+func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) {
+	fresh := freshness{asked: time.Now()}
+	if rec.Creator == job.ActorSystem {
+		fresh.slack = time.Duration(rec.Spec.OlderThan) / 2
+	}
+	spared, err := g.spare(ctx, rec.Target, g.now(), fresh)
+	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
+	return spared, err
+}
+
+// Forecast says what a cleanup of a table at some time would remove, or why it would not run.
+type Forecast func(ctx context.Context, table job.Target, at time.Time, keep job.Duration) (lance.Expiry, error)
+
+// Forecaster returns a Forecast that searches for clones once, for however many tables it is asked.
+func (g *Guard) Forecaster() Forecast {
+	fresh := freshness{asked: time.Now()}
+	return func(ctx context.Context, table job.Target, at time.Time, keep job.Duration) (lance.Expiry, error) {
+		spared, err := g.spare(ctx, table, at, fresh)
+		if err != nil {
+			return lance.Expiry{}, err
+		}
+		return g.tables.Expiring(ctx, table, at, time.Duration(keep), spared)
+	}
+}
+
+func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh freshness) (spared job.Spared, err error) {
+	loss, err := g.tables.Missing(ctx, table)
+	if err != nil {
+		return spared, err
+	}
+	if loss.Files > 0 { // an old version may be all that is left of those rows
+		return spared, errors.New(loss.String())
+	}
+	if spared.From, err = g.neededByJobs(table, at); err != nil {
+		return spared, err
+	}
+	clones, err := g.clones(ctx, table, fresh)
+	if err != nil {
+		return spared, err
+	}
+	spared.Versions, err = g.tables.Pinned(ctx, table, clones)
+	return spared, err
+}
+
+// neededByJobs returns the oldest version that an attempt at any job may need.
+func (g *Guard) neededByJobs(table job.Target, at time.Time) (int64, error) {
+	oldest := int64(math.MaxInt64)
+	for q := (job.Query{Locator: table.Locator, Limit: job.MaxPageLimit}); ; {
+		page, err := g.state.List(q)
+		if err != nil {
+			return 0, err
+		}
+		for _, r := range page.Jobs {
+			if r.NeedsHistory(job.Millis(at.UnixMilli())) {
+				oldest = min(oldest, r.Snapshot.DatasetVersion)
+			}
+		}
+		if q.PageToken = page.Next; page.Next == "" {
+			return oldest, nil
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package spare
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// A catalog of up to smallCatalog tables is searched for each cleanup. That would take quadratic time for large ones, so
+// their survey is reused for a time that grows with each further table.
+const (
+	smallCatalog  = 100
+	reusePerTable = 250 * time.Millisecond
+)
+
+// freshness says how old a survey may be. With less slack than the cleanup's retention, a clone that the survey lacks is
+// safe all the same, if it was made of the version that was the newest then.
+type freshness struct {
+	asked time.Time
+	slack time.Duration
+}
+
+// survey is the latest search of one catalog.
+type survey struct {
+	turn  chan struct{} // a lock that can be waited for within a context
+	began time.Time
+	found lance.Survey
+}
+
+func (s *survey) serves(f freshness) bool {
+	reuse := min(f.slack, time.Duration(max(s.found.Tables-smallCatalog, 0))*reusePerTable)
+	if s.found.Doubt != nil {
+		reuse = min(reuse, time.Minute)
+	}
+	return s.began.After(f.asked.Add(-reuse))
+}
+
+type surveys struct {
+	mu sync.Mutex
+	of map[*job.Catalog]*survey // a changed catalog is another one
+}
+
+// get returns the survey of a catalog, and forgets those of catalogs that are gone.
+func (s *surveys) get(c *job.Catalog, all []*job.Catalog) *survey {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil {
+		s.of = map[*job.Catalog]*survey{}
+	}
+	if s.of[c] == nil {
+		maps.DeleteFunc(s.of, func(old *job.Catalog, _ *survey) bool { return !slices.Contains(all, old) })
+		s.of[c] = &survey{turn: make(chan struct{}, 1)}
+	}
+	return s.of[c]
+}
+
+// clones returns the clones in all catalogs. It fails if something in the table's store cannot be read. Clones in other
+// stores are rare, and an outage there should not stop all cleanups.
+func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []lance.Clone, err error) {
+	var all []*job.Catalog
+	g.state.Read(func(l *job.Live) { all = l.Catalogs() })
+	for _, c := range all {
+		if c.Root == "" {
+			continue
+		}
+		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
+		if found.Doubt != nil && job.StoreFor(c, c.Root) == table.Store {
+			return nil, fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, or move it out of the catalog", c.Name, found.Doubt)
+		}
+		clones = append(clones, found.Clones...)
+	}
+	return clones, ctx.Err()
+}
+
+func (g *Guard) search(ctx context.Context, c *job.Catalog, s *survey, fresh freshness) lance.Survey {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return lance.Survey{Doubt: ctx.Err()}
+	}
+	if s.serves(fresh) {
+		return s.found
+	}
+	began := time.Now()
+	found := g.tables.Clones(ctx, c)
+	if found.Doubt != nil {
+		found.Clones = withKnown(found.Clones, s.found.Clones)
+	}
+	if ctx.Err() == nil {
+		s.began, s.found = began, found
+	}
+	return found
+}
+
+// withKnown adds to an incomplete survey the clones that an earlier one found.
+func withKnown(found, known []lance.Clone) []lance.Clone {
+	for _, old := range known {
+		if !slices.ContainsFunc(found, func(c lance.Clone) bool { return c.Locator == old.Locator }) {
+			found = append(found, old)
+		}
+	}
+	return found
+}

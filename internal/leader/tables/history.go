@@ -1,0 +1,83 @@
+package tables
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// maxHistories bounds the cache of histories.
+const maxHistories = 200_000
+
+// histories caches what was read of each table, so that each of its versions is read once.
+type histories struct {
+	mu sync.Mutex
+	of map[job.TableKey]lance.History
+}
+
+func (c *histories) get(table job.TableKey) lance.History {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.of[table]
+}
+
+func (c *histories) put(table job.TableKey, h lance.History) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil || len(c.of) >= maxHistories {
+		c.of = map[job.TableKey]lance.History{}
+	}
+	c.of[table] = h
+}
+
+// History says who has written a table; see [lance.Reader.History].
+func (r *Reader) History(ctx context.Context, table job.Target) (lance.History, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.History{}, err
+	}
+	h, err := r.whole.History(ctx, table.Locator, options, r.histories.get(table.TableKey()))
+	if err == nil {
+		r.histories.put(table.TableKey(), h)
+	}
+	return h, err
+}
+
+// Missing looks for the files of a table; see [lance.Reader.Missing].
+func (r *Reader) Missing(ctx context.Context, table job.Target) (lance.Loss, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Loss{}, err
+	}
+	return r.whole.Missing(ctx, table.Locator, options)
+}
+
+// Clones finds the clones in a catalog; see [lance.Reader.Clones].
+func (r *Reader) Clones(ctx context.Context, c *job.Catalog) lance.Survey {
+	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})
+	if err != nil {
+		return lance.Survey{Doubt: err}
+	}
+	return r.whole.Clones(ctx, c.Root, options)
+}
+
+// Pinned returns the versions that branches and clones need; see [lance.Reader.Pinned].
+func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []lance.Clone) ([]int64, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	return r.whole.Pinned(ctx, table.Locator, options, clones)
+}
+
+// Expiring says what a cleanup would remove; see [lance.Reader.Expiring].
+func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, keep time.Duration, spared job.Spared) (lance.Expiry, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Expiry{}, err
+	}
+	return r.whole.Expiring(ctx, table.Locator, options, at, keep, spared)
+}
