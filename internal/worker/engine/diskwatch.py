@@ -47,7 +47,7 @@ class Watch:
     def __init__(self) -> None:
         self.written: dict[Inode, int] = {}  # held open, so that no file of the application gets the same inode
         self.stopped = False
-        self._before = {inode(os.fstat(fd)) for fd in writing()}
+        self._before = set(writing())
         self._limits = resource.getrlimit(resource.RLIMIT_FSIZE)
 
     @contextlib.contextmanager
@@ -69,12 +69,15 @@ class Watch:
             resource.setrlimit(resource.RLIMIT_FSIZE, self._limits)
 
     def poll(self) -> None:
-        for fd in writing():
-            file, space = inode(os.fstat(fd)), os.fstatvfs(fd)
-            if file in self._before:
-                continue
-            if file not in self.written:
-                self.written[file] = os.dup(fd)
+        for file, fd in writing().items():
+            if file not in self._before and file not in self.written:
+                copy = os.dup(fd)
+                if writable(copy) == file:  # another thread may have reused the descriptor meanwhile
+                    self.written[file] = copy
+                else:
+                    os.close(copy)
+        for fd in {device: fd for (device, _), fd in self.written.items()}.values():
+            space = os.fstatvfs(fd)
             if space.f_bavail * space.f_frsize < disk.reserve(space.f_blocks * space.f_frsize) // 2:
                 # Lance cannot be interrupted. This fails its next write, and it removes the unfinished file.
                 self.stopped = True
@@ -84,18 +87,18 @@ class Watch:
                 os.close(self.written.pop(file))
 
 
-def writing() -> Iterator[int]:
-    """Yield a copy of each descriptor that is open to write a file. Other threads may close the originals."""
-    for entry in Path("/dev/fd").iterdir():
-        try:
-            fd = os.dup(int(entry.name))
-        except OSError:
-            continue
-        try:
-            if stat.S_ISREG(os.fstat(fd).st_mode) and fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY:
-                yield fd
-        finally:
-            os.close(fd)
+def writing() -> dict[Inode, int]:
+    """Find the files that this process has open for writing, and a descriptor of each."""
+    descriptors = [int(entry.name) for entry in Path("/dev/fd").iterdir()]
+    return {file: fd for fd in descriptors if (file := writable(fd))}
+
+
+def writable(fd: int) -> Inode | None:
+    with contextlib.suppress(OSError):  # it was closed
+        if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY:
+            file = os.fstat(fd)
+            return inode(file) if stat.S_ISREG(file.st_mode) else None
+    return None
 
 
 def inode(file: os.stat_result) -> Inode:
