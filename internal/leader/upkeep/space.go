@@ -13,7 +13,7 @@ import (
 // What maintenance replaces stays on disk until retention has passed. Within that time it may write as many bytes as the
 // table would take without it, so that the table takes at most twice that space.
 const (
-	// leastBudget keeps tiny tables from waiting over a few kilobytes.
+	// leastBudget is granted to compaction and to optimize each, so that tiny tables do not wait over a few kilobytes.
 	leastBudget = 1e6
 	// indexShare of the budget is reserved for indexing new rows.
 	indexShare = 0.1
@@ -39,7 +39,7 @@ type space struct {
 
 	data, indexes int64     // bytes in the newest version; data is 0 if that is not known
 	compaction    int64     // bytes that the next one writes
-	optimize      int64     // bytes that the last one wrote
+	optimize      int64     // bytes that a usual one writes
 	merge         int64     // bytes of the segments that the next one may have to merge
 	heldSince     time.Time // since when a compaction has been needed
 }
@@ -83,7 +83,9 @@ func (t *table) account(d *lance.Dataset, now time.Time, ended []*job.Record, bu
 			s.charges = append(s.charges, charge{})
 		}
 		s.charges[len(s.charges)-1].add(c)
-		s.optimize = cmp.Or(c.indexed, s.optimize)
+		if c.indexed > 0 { // the estimate grows slowly, since a large merge is rare
+			s.optimize = min(c.indexed, 2*cmp.Or(s.optimize, c.indexed))
+		}
 	}
 	if rewritten || s.segments == nil || !busy && len(t.ended) == 0 {
 		s.fragments, s.segments = d.Fragments, segments
@@ -183,7 +185,12 @@ func (t *table) budget() (bytes float64, spent charge) {
 	}
 	appends := float64(min(t.version, spent.fragments+int64(t.report.Fragments)))
 	manifests := manifestEntry * appends * appends / 2
-	return max(float64(t.space.data+t.space.indexes-spent.written+spent.replaced)+manifests, leastBudget), spent
+	return float64(t.space.data+t.space.indexes-spent.written+spent.replaced) + manifests, spent
+}
+
+// reserved is what optimize may still write, whatever other jobs have written.
+func reserved(budget float64, spent charge) float64 {
+	return max(indexShare*budget, leastBudget) - float64(spent.indexed)
 }
 
 // roomToCompact returns when the budget allows a compaction at the latest; the zero time is now. One that rewrites nearly
@@ -191,9 +198,10 @@ func (t *table) budget() (bytes float64, spent charge) {
 func (t *table) roomToCompact() time.Time {
 	budget, spent := t.budget()
 	room := budget - float64(spent.written)
-	if len(t.report.Indexes) > 0 {
-		room -= max(indexShare*budget-float64(spent.indexed), 0)
+	if len(t.report.Indexes) > 0 { // new rows come first
+		room -= max(reserved(budget, spent), indexShare*budget+float64(2*t.space.optimize))
 	}
+	room = max(room, leastBudget-float64(spent.written-spent.indexed))
 	if t.space.data == 0 || spent.written == 0 || float64(t.space.compaction) <= room {
 		return time.Time{}
 	}
@@ -207,7 +215,7 @@ func (t *table) roomToOptimize(x health.IndexHealth) time.Time {
 		return time.Time{}
 	}
 	// The same share is left over, as a job may write more than the last one.
-	room := max((1-indexShare)*budget-float64(spent.written), indexShare*budget-float64(spent.indexed))
+	room := max((1-indexShare)*budget-float64(spent.written), reserved(budget, spent))
 	jobs := (room - float64(t.space.merge)) / float64(t.space.optimize)
 	switch {
 	case jobs < 1:
