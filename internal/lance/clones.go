@@ -79,10 +79,11 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	})
 }
 
-// lent returns versions of a dataset that together hold all its files that clones use.
-func (s *inventory) lent(ctx context.Context, clones []Clone) (versions []int64, err error) {
+// lent returns versions of a dataset that together hold all its files that clones use. It prefers those that are
+// kept anyway, then those that were cloned, then the newest.
+func (s *inventory) lent(ctx context.Context, clones []Clone, kept []int64) (versions []int64, err error) {
 	needed := map[string]string{} // units, and a clone that uses each
-	var origins, others []manifest
+	var free, origins, others []manifest
 	cloned := map[int64]bool{}
 	for _, c := range clones {
 		for u := range c.units {
@@ -92,13 +93,16 @@ func (s *inventory) lent(ctx context.Context, clones []Clone) (versions []int64,
 		}
 	}
 	for _, m := range slices.Backward(s.manifests) {
-		if cloned[m.version] {
+		switch {
+		case slices.Contains(kept, m.version):
+			free = append(free, m)
+		case cloned[m.version]:
 			origins = append(origins, m)
-		} else {
+		default:
 			others = append(others, m)
 		}
 	}
-	for _, m := range slices.Concat(origins, others) {
+	for _, m := range slices.Concat(free, origins, others) {
 		before := len(needed)
 		if before == 0 {
 			break

@@ -13,6 +13,7 @@ type History struct {
 	Writers     []job.Writer
 	Created     job.Millis // 0: version 1 was not seen
 	Overwritten job.Millis // when its content was last replaced, which drops all indexes
+	AutoCleanup bool       // the table has Lance clean up within commits
 	through     time.Time  // manifests that were stored earlier have been considered
 }
 
@@ -38,6 +39,9 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
 		err = eachOutline(ctx, in, sample(list, historySamples), false, func(o *outline) {
 			at := job.Millis(max(o.at.UnixMilli(), 1))
+			if o.version == newest.version {
+				h.AutoCleanup = o.autoCleanup
+			}
 			if o.version == 1 {
 				h.Created = at
 			}

@@ -48,8 +48,24 @@ func (r *Reader) Pinned(ctx context.Context, locator string, options map[string]
 		if err != nil {
 			return nil, err
 		}
-		lent, err := s.lent(ctx, clones)
+		lent, err := s.lent(ctx, clones, nil)
 		return ascending(append(versions, lent...)), err
+	})
+}
+
+// Untagged returns the versions of a dataset that would need a tag, so that Lance itself keeps what clones use.
+func (r *Reader) Untagged(ctx context.Context, locator string, options map[string]string, clones []Clone) ([]int64, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) ([]int64, error) {
+		tagged, err := referenced(ctx, in, "tags/")
+		if err != nil {
+			return nil, err
+		}
+		s, err := takeInventory(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		lent, err := s.lent(ctx, clones, tagged)
+		return slices.DeleteFunc(lent, func(v int64) bool { return slices.Contains(tagged, v) }), err
 	})
 }
 

@@ -23,6 +23,7 @@ type outline struct {
 	transaction string // the path of its file
 	bases       map[uint64]base
 	refs        []ref
+	autoCleanup bool // Lance cleans up within commits
 	partial     bool // the fragments are listed elsewhere
 }
 
@@ -152,6 +153,9 @@ func (o *outliner) field(field int32, v value) bool {
 	case 13:
 		f := o.fields(v)
 		_ = o.writer.UnmarshalText([]byte(f.text(1) + "-" + f.text(2))) // of another library nothing is known
+	case 16:
+		key := o.fields(v).text(1)
+		o.autoCleanup = o.autoCleanup || strings.HasPrefix(key, "lance.auto_cleanup.") && strings.HasSuffix(key, "interval")
 	case 18:
 		f := o.fields(v)
 		o.bases[f.number(1)] = base{path: f.text(4), dataset: f.number(3) != 0}

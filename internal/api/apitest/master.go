@@ -93,10 +93,11 @@ func NewAt(t testing.TB, level int32) *Master {
 	t.Cleanup(func() { _ = state.Close() })
 	m := &Master{now: Start, Beats: Beats{}}
 	datasets := tables.New(state, dispatch.NewReferences())
-	submissions := admission.New(state, m, datasets, m.Now, func() int { return 1 }, m.ReadBarrier)
+	guard := spare.New(state, datasets, m.Now)
+	submissions := admission.New(state, m, datasets, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
 	care, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
-		Propose: m.Propose, Forecaster: spare.New(state, datasets, m.Now).Forecaster,
+		Propose: m.Propose, Forecaster: guard.Forecaster,
 	})
 	if err != nil {
 		t.Fatal(err)

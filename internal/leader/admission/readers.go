@@ -10,15 +10,27 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// guardReaders finds the oldest Lance that uses the table, and refuses a job whose result that one could not use. The
+// rewrites are the mutations that replace files.
+var rewrites = []job.Mutation{job.MutationReplace, job.MutationOptimize, job.MutationCompact}
+
+// guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
 // dataset is nil if this master cannot read it.
-func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) (err error) {
+func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
 	if p.onlyOthers { // they write with a Lance of their own, of which nothing was measured
 		return nil
 	}
 	var writers []job.Writer
 	if d != nil {
-		if writers, err = s.recentWriters(ctx, p); err != nil {
+		history, err := s.tables.History(ctx, p.target)
+		if err != nil {
+			return DatasetRefusal(err)
+		}
+		if history.AutoCleanup && slices.Contains(rewrites, p.spec.Mutation) {
+			if err := s.clones.CheckRewrite(ctx, p.target); err != nil {
+				return err
+			}
+		}
+		if writers, err = s.recentWriters(ctx, p, history); err != nil {
 			return err
 		}
 	}
@@ -55,13 +67,9 @@ func written(p *plan, d *lance.Dataset) (types []job.IndexType) {
 // writersDrift is how far the remembered time of a writer's last commit may lag. It keeps the journal quiet.
 const writersDrift = 24 * time.Hour
 
-// recentWriters reads who writes the table, and has the journal remember it: our commits hide the writers, and our cleanup
+// recentWriters returns who writes the table, and has the journal remember it: our commits hide the writers, and our cleanup
 // removes their versions.
-func (s *Service) recentWriters(ctx context.Context, p *plan) ([]job.Writer, error) {
-	history, err := s.tables.History(ctx, p.target)
-	if err != nil {
-		return nil, DatasetRefusal(err)
-	}
+func (s *Service) recentWriters(ctx context.Context, p *plan, history lance.History) ([]job.Writer, error) {
 	care, err := s.state.Care(p.target.TableKey())
 	if err != nil {
 		return nil, err

@@ -32,11 +32,17 @@ type Tables interface {
 	History(context.Context, job.Target) (lance.History, error)
 }
 
+// Clones knows which tables use files of others, as package spare does.
+type Clones interface {
+	CheckRewrite(context.Context, job.Target) error
+}
+
 // Service admits index jobs. It keeps no state of its own but its metrics.
 type Service struct {
 	state   State
 	journal Journal
 	tables  Tables
+	clones  Clones
 	now     func() time.Time
 	members func() int
 	current func(context.Context) error
@@ -46,9 +52,9 @@ type Service struct {
 // New returns a Service. members counts the members of the Raft configuration, on which local datasets depend. current
 // returns once the state shows all that was acknowledged before.
 func New(
-	state State, journal Journal, tables Tables, now func() time.Time, members func() int, current func(context.Context) error,
+	state State, journal Journal, tables Tables, clones Clones, now func() time.Time, members func() int, current func(context.Context) error,
 ) *Service {
-	return &Service{state: state, journal: journal, tables: tables, now: now, members: members, current: current, metrics: newMetrics()}
+	return &Service{state: state, journal: journal, tables: tables, clones: clones, now: now, members: members, current: current, metrics: newMetrics()}
 }
 
 // answer is Submit, not counted.

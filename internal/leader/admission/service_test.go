@@ -59,7 +59,7 @@ func newCluster(t *testing.T) *cluster {
 		return datasets.Open(ctx, table)
 	}
 	now := func() time.Time { return time.UnixMilli(5000).UTC() }
-	c.service = admission.New(state{c.State}, c, reader{datasets, open}, now, func() int { return c.members }, c.catchUp)
+	c.service = admission.New(state{c.State}, c, reader{datasets, open}, nil, now, func() int { return c.members }, c.catchUp)
 	c.set("admission.enabled", "true")
 	c.set("local_datasets.allowed", "true")
 	c.catalog(job.Catalog{Name: "local", Refresher: job.Refresher{Kind: job.RefresherNone}})

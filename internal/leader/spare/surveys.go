@@ -1,6 +1,7 @@
 package spare
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -60,7 +61,7 @@ func (s *surveys) get(c *job.Catalog, all []*job.Catalog) *survey {
 	return s.of[c]
 }
 
-// clones returns the clones in all catalogs. It fails if something in the table's store cannot be read. Clones in other
+// clones returns the clones in all catalogs. It also fails if something in the table's store cannot be read. Clones in other
 // stores are rare, and an outage there should not stop all cleanups.
 func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []lance.Clone, err error) {
 	var all []*job.Catalog
@@ -71,11 +72,11 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
 		if found.Doubt != nil && job.StoreFor(c, c.Root) == table.Store {
-			return nil, fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, or move it out of the catalog", c.Name, found.Doubt)
+			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, or move it out of the catalog", c.Name, found.Doubt)
 		}
 		clones = append(clones, found.Clones...)
 	}
-	return clones, ctx.Err()
+	return clones, cmp.Or(ctx.Err(), err)
 }
 
 func (g *Guard) search(ctx context.Context, c *job.Catalog, s *survey, fresh freshness) lance.Survey {

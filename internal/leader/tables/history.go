@@ -73,6 +73,15 @@ func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []lance.Cl
 	return r.whole.Pinned(ctx, table.Locator, options, clones)
 }
 
+// Untagged returns the versions that clones need and no tag keeps; see [lance.Reader.Untagged].
+func (r *Reader) Untagged(ctx context.Context, table job.Target, clones []lance.Clone) ([]int64, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	return r.whole.Untagged(ctx, table.Locator, options, clones)
+}
+
 // Expiring says what a cleanup would remove; see [lance.Reader.Expiring].
 func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, keep time.Duration, spared job.Spared) (lance.Expiry, error) {
 	_, options, err := r.options(ctx, table)

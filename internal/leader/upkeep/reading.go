@@ -55,8 +55,14 @@ func (s *Service) examine(ctx context.Context, target job.Target, r *reading, wa
 		r.loss = &loss
 	}
 	facts := r.care.Known()
-	if want.history || len(facts.Writers) > 0 && r.Timestamp.After(facts.Writers[0].At.Time().Add(job.WriterMemory)) ||
-		slices.ContainsFunc(facts.Creations, func(c job.Creation) bool { _, there, _ := r.FindIndex(c.Key); return !there }) {
+	replaced := slices.ContainsFunc(facts.Writers, func(w job.Writer) bool { // perhaps, by a newer one
+		return r.Timestamp.After(w.At.Time()) && s.cfg.Now().Sub(w.At.Time()) >= job.WriterMemory
+	})
+	vanished := slices.ContainsFunc(facts.Creations, func(c job.Creation) bool {
+		_, there, _ := r.FindIndex(c.Key)
+		return !there
+	})
+	if want.history || replaced || vanished {
 		history, err := s.cfg.Tables.History(ctx, target)
 		if err != nil {
 			return err

@@ -546,7 +546,7 @@ func (r *run) submit(t *table, c Chore) {
 		if refusal.Code == job.CodeReaderTooOld { // admission has found a writer, and journaled it
 			t.changed, t.lookAt = true, now
 		}
-		t.setBack(keyOf(c.Mutation, c.Index), "refused: "+refusal.Message, now, s.UpkeepInterval)
+		t.setBack(keyOf(c.Mutation, c.Index), "refused: "+refusal.Error(), now, s.UpkeepInterval)
 		r.cfg.Logger.Warn("a job of upkeep was refused; it is tried again", "table", t.name, "mutation", c.Mutation.String(), "reason", refusal.Message)
 	case err != nil && !errors.Is(err, job.ErrNotAppended):
 		r.cfg.Logger.Warn("a job of upkeep was not submitted; it is tried again", "table", t.name, "error", err.Error())

@@ -18,7 +18,7 @@ func TestUpkeep(t *testing.T) {
 		"files": func(testing.TB) *programs.S3 { return nil }, "s3": programs.LaunchS3, "google": googleStore,
 	} {
 		t.Run(store, func(t *testing.T) {
-			t.Parallel() // mostly they wait for versions to grow old
+			t.Parallel()
 			checkUpkeep(t, newTable(t, 20_000, launch(t)))
 		})
 	}
@@ -59,10 +59,8 @@ func checkUpkeep(t *testing.T, tb *table) {
 	if before.Fragments != 16 || after.Fragments != 5 { // the 4 large ones stay
 		t.Errorf("the table had %d fragments, and has %d", before.Fragments, after.Fragments)
 	}
-	// Only versions that are older than twice the longest job can go.
-	run("settings", "set", "dispatch.execute_deadline=15s", "dispatch.max_execute_deadline=15s")
 	programs.Eventually(t, patience, func() string {
-		run("table", "cleanup", tb.name, "--older-than", "30s", "--wait")
+		run("table", "cleanup", tb.name, "--older-than", "1s", "--wait")
 		if now := tb.health(); now.Versions != 1 {
 			return "there are old versions"
 		}

@@ -1,0 +1,140 @@
+package upkeep
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// expect lets time pass, and checks how many jobs of a kind have ended since the last call.
+func (w *world) expect(after time.Duration, kind string, want int) {
+	w.t.Helper()
+	w.wait(after)
+	if jobs := w.jobs(); jobs[kind] != want {
+		w.t.Fatalf("the jobs are %v, want %d of %q", jobs, want, kind)
+	}
+}
+
+func (w *world) withOldHistory() {
+	w.write("t", 10)
+	w.write("t", 10)
+	w.wait(30 * 24 * hour)
+}
+
+func TestTheFirstCleanupWaitsADayAcrossRestarts(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		w.keep(job.Rule{Tables: "lake/**"})
+		w.expect(12*hour, "cleanup t", 0)
+		w.restart()
+		w.expect(11*hour, "cleanup t", 0)
+		w.expect(2*hour, "cleanup t", 1)
+	})
+}
+
+func TestATableThatJoinsAnOldRuleWaitsItsOwnDay(t *testing.T) {
+	play(t, func(w *world) {
+		w.keep(job.Rule{Tables: "lake/**"})
+		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.withOldHistory()
+		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/t"}})
+		w.expect(23*hour, "cleanup t", 0)
+		w.expect(2*hour, "cleanup t", 1)
+	})
+}
+
+func TestAChosenRetentionAppliesAtOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.wait(time.Minute)
+		if len(w.done) != 1 || w.done[0].Spec.OlderThan != job.Duration(hour) {
+			t.Errorf("the jobs are %v", w.jobs())
+		}
+	})
+}
+
+func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		w.loss = lance.Loss{Files: 1, Example: "data/a.lance"}
+		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.expect(hour, "cleanup t", 0)
+		if v := w.worst(); !strings.Contains(v.Blocked, "data/a.lance") {
+			t.Errorf("the table is %+v", v)
+		}
+		w.loss = lance.Loss{}
+		w.expect(hour, "cleanup t", 1)
+	})
+}
+
+func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
+	play(t, func(w *world) {
+		erase := func(d *lance.Dataset) { d.Indexes = nil }
+		w.write("t", 1000)
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}})
+		for range 3 { // an overwrite takes the indexes along, which is no fault
+			w.expect(hour, "create t", 1)
+			w.history.Overwritten = millis(time.Now())
+			w.edit(erase)
+		}
+		for range 2 {
+			w.expect(hour, "create t", 1)
+			w.edit(erase)
+			w.restart()
+		}
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+		w.expect(48*hour, "create t", 0)
+		if why := w.worst().Undone(); !strings.Contains(why, "vanished twice") {
+			t.Errorf("the table says %q", why)
+		}
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, OldestReader: job.Lance(3, 0)})
+		w.expect(hour, "create t", 1)
+	})
+}
+
+func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
+	play(t, func(w *world) {
+		writeWith := func(v job.LanceVersion) {
+			w.history.Writers = []job.Writer{{Version: v, At: millis(time.Now())}}
+			w.write("t", 1000)
+		}
+		writeWith(job.Lance(7, 0))
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec", Type: job.IndexIVFRQ}}})
+		w.expect(time.Minute, "create t", 0)
+		if why := w.worst().Undone(); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0)") {
+			t.Errorf("the table says %q", why)
+		}
+		w.history = lance.History{} // a cleanup took its versions
+		w.restart()
+		w.expect(2*job.WriterMemory, "create t", 0)
+		writeWith(job.Lance(7, 0))
+		w.wait(hour)
+		writeWith(job.CurrentLance)
+		w.expect(job.WriterMemory-2*hour, "create t", 0)
+		w.expect(4*hour, "create t", 1)
+	})
+}
+
+func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "vec_idx", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "id_idx", TypeURL: "/lance.table.FutureIndexDetails", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec", Type: job.IndexIVFPQ, Set: []string{"metric=cosine"}}}})
+		w.expect(hour, "replace t", 0)
+		replace := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: job.MutationReplace, DryRun: true}
+		if out, err := w.submit(w.t.Context(), replace); err != nil || out.Job.Spec.PropertiesJSON != "{}" || !out.Job.Spec.NeedsProtocol() {
+			t.Errorf("the rebuild of the vector index is %+v, %v", out.Job, err)
+		}
+		replace.Column = "id"
+		if _, err := w.submit(w.t.Context(), replace); !job.IsCode(err, job.CodeIndexExists) {
+			t.Errorf("the rebuild of an index of an unknown type ends with %v", err)
+		}
+	})
+}

@@ -1,0 +1,114 @@
+//go:build real
+
+package real
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
+)
+
+// script runs Python statements in which uri is the table's address, and db is the folder around it.
+func (tb *table) script(code string) {
+	tb.t.Helper()
+	const head = "import os, sys, lance\nuri = sys.argv[1]\ndb = os.path.dirname(uri)\n"
+	if r := programs.Run(tb.t, tb.lanceEnv, python, "-c", head+code, tb.address); r.Code != 0 {
+		tb.t.Fatal(r)
+	}
+}
+
+// says runs a command, checks that its output has a text, and returns its standard output.
+func (tb *table) says(want string, args ...string) string {
+	tb.t.Helper()
+	r := programs.Run(tb.t, tb.env, programs.Path(tb.t, "lancemaster"), args...)
+	if !strings.Contains(r.Stdout+r.Stderr, want) {
+		tb.t.Fatalf("%v does not say %q: %s", args, want, r)
+	}
+	return r.Stdout
+}
+
+// A cleanup spares what clones use, also in their history, and removes just what its dry run has counted.
+func TestCleanupSparesClones(t *testing.T) {
+	for store, launch := range map[string]func(testing.TB) *programs.S3{
+		"files": func(testing.TB) *programs.S3 { return nil }, "s3": programs.LaunchS3,
+	} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			tb := newTable(t, 1000, launch(t))
+			tb.up()
+			tb.script(`
+rows = lance.dataset(uri).to_table()
+for _ in range(5):
+    ds = lance.write_dataset(rows, uri, mode="overwrite")
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id < 200")
+ds.tags.create("tagged", 1)
+ds.create_branch("dev", 13)
+ds.shallow_clone(f"{db}/sub/overwritten", 4)
+lance.write_dataset(rows, f"{db}/sub/overwritten", mode="overwrite")
+`)
+			// The second clone is made while the job waits, and has lost the version that would name its origin.
+			tb.says("true", "settings", "set", "dispatch.paused=true")
+			cleanup := []string{"table", "cleanup", tb.name, "--older-than", "1s"}
+			tb.says("job 1", cleanup...)
+			tb.script(`
+late = lance.dataset(uri).shallow_clone(f"{db}/late.lance", 7)
+late.insert(late.head(1))
+late.cleanup_old_versions(retain_versions=1)
+`)
+			var dry api.Submitted
+			programs.Eventually(t, patience, func() string {
+				out := tb.says("removes", append(cleanup, "--dry-run", "-o", "json")...)
+				if json.Unmarshal([]byte(out), &dry) != nil || dry.Removes.Versions != 11 || dry.Removes.Spared != 4 {
+					return out
+				}
+				return ""
+			})
+			tb.says("Cleanup deletes 11 versions", "keep", tb.name, "--keep-versions", "1s", "--dry-run")
+			tb.says("false", "settings", "set", "dispatch.paused=false")
+			var done api.Job
+			if err := json.Unmarshal([]byte(tb.says("in 11 versions", "job", "wait", "1", "-o", "json")), &done); err != nil {
+				t.Fatal(err)
+			}
+			if done.Result.Work.Amount != dry.Removes.Bytes {
+				t.Errorf("it freed %d bytes, and the dry run said %d", done.Result.Work.Amount, dry.Removes.Bytes)
+			}
+			tb.script(`
+branch = lance.dataset(uri).checkout_version(("dev", None))
+for ds in (lance.dataset(f"{db}/sub/overwritten", 4), lance.dataset(f"{db}/late.lance"), branch):
+    assert ds.to_table(filter="id >= 500").num_rows == 500
+`)
+		})
+	}
+}
+
+// A clone in another catalog, made through a link, holds up rewrites that Lance's own cleanup would make fatal. Once its
+// files are gone, both tables say so, and no history is removed.
+func TestClonesInDanger(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 1000, nil)
+	other := t.TempDir()
+	tb.lanceEnv = []string{"OTHER=" + other}
+	tb.up()
+	tb.says("other", "catalog", "create", "other", other)
+	tb.script(`
+os.symlink(uri, f"{db}/alias")
+lance.dataset(f"{db}/alias").shallow_clone(os.environ["OTHER"] + "/copy.lance", 1)
+lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 20, "older_than_seconds": 86400})
+`)
+	tb.says("a clone uses version 1", "table", "compact", tb.name)
+	tb.script(`lance.dataset(uri).tags.create("cloned", 1)`)
+	tb.says("COMPACT", "table", "compact", tb.name, "--dry-run")
+
+	if err := os.RemoveAll(filepath.Join(tb.address, "data")); err != nil {
+		t.Fatal(err)
+	}
+	tb.says("files are missing", "table", "show", tb.name)
+	tb.says("files are missing", "table", "show", "other/copy")
+	tb.says("no version was removed", "table", "cleanup", tb.name, "--older-than", "1s", "--wait")
+}
