@@ -18,7 +18,13 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, moved) }); err != nil || !moved {
 		return err
 	}
-	if err := s.propose(ctx, func(l *job.Live) []job.Command { return moveFolder(l, from, to) }); err != nil {
+	known, err := s.app.machine.Cares()
+	if err != nil {
+		return err
+	}
+	if err := s.propose(ctx, func(l *job.Live) []job.Command {
+		return append(moveWriters(known, from, to), moveFolder(l, from, to)...)
+	}); err != nil {
 		return err
 	}
 	s.app.log.Warn("the folder has another path than at the last start; its rules and index jobs now apply there", "from", from, "to", to)
@@ -55,6 +61,18 @@ func removeBackends(l *job.Live, moved bool) (commands []job.Command) {
 		if moved && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == singleLabel }) {
 			commands = append(commands, endStub(l, b, header)...)
 			commands = append(commands, job.RemoveBackend{Header: header, Backend: b.ID})
+		}
+	}
+	return commands
+}
+
+// moveWriters carries over the old writers of the tables in a folder, which their versions may no longer show.
+func moveWriters(known []*job.Care, from, to string) (commands []job.Command) {
+	for _, c := range known {
+		if locator, inside := job.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers) > 0 {
+			commands = append(commands,
+				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: locator, SetWriters: true, Writers: c.Facts.Writers},
+				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: c.Locator, Gone: true})
 		}
 	}
 	return commands

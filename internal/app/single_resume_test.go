@@ -41,6 +41,9 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 		check(c.Submit(ctx, build))
 		check(c.Submit(ctx, job.Submission{Table: "sub/b", Mutation: job.MutationCompact}))
 	})
+	// Only the journal knows now that Lance 8 wrote the table: this manifest is that of a compaction by Lance 15.
+	check(nil, os.RemoveAll(from+"/sub/b.lance"))
+	check(nil, os.CopyFS(from+"/sub/b.lance", os.DirFS(filepath.Join(filepath.Dir(demo(t).Table), "deferred.lance"))))
 	copyAll := func(from, to string) error { return os.CopyFS(to, os.DirFS(from)) }
 	for _, change := range []func(from, to string) error{os.Rename, copyAll, os.Symlink} {
 		to := from + "-next"
@@ -51,6 +54,9 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 			}
 			if got, err := c.Catalog(ctx, "sub"); err != nil || got.Root != "file://"+to+"/sub" || got.OpenJobs != 0 {
 				t.Errorf("in %s the inner catalog is %+v, %v", to, got, err)
+			}
+			if got, err := c.TableHealth(ctx, "sub/b"); err != nil || got.OldestReader != job.Lance(8, 0) {
+				t.Errorf("in %s the oldest reader is %v, %v", to, got.OldestReader, err)
 			}
 			if got, err := c.Job(ctx, 1); err != nil || got.State != job.StatePending || got.Target.Locator != "file://"+to+"/a.lance" {
 				t.Errorf("in %s the build is %+v, %v", to, got, err)

@@ -16,7 +16,7 @@ var rewrites = []job.Mutation{job.MutationReplace, job.MutationOptimize, job.Mut
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
 // dataset is nil if this master cannot read it.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
-	if p.onlyOthers { // they write with a Lance of their own, of which nothing was measured
+	if p.onlyOthers && !p.spec.Mutation.Upkeep() { // they write with a Lance of their own, of which nothing was measured
 		return nil
 	}
 	var writers []job.Writer

@@ -392,6 +392,15 @@ func (m *Machine) Care(t job.TableKey) (care *job.Care, err error) {
 	return care, err
 }
 
+// Cares returns what is known of all tables.
+func (m *Machine) Cares() (all []*job.Care, err error) {
+	err = m.read(func(r *store.Reader) (err error) {
+		all, err = r.Cares()
+		return err
+	})
+	return all, err
+}
+
 // Hash sums what must be equal on every node that has applied the same commands.
 func (m *Machine) Hash() (sum job.Hash, err error) {
 	err = m.read(func(r *store.Reader) (err error) {

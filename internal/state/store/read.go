@@ -204,6 +204,9 @@ func (r *Reader) Rules() ([]*job.Rule, error) {
 	return readAll[*job.Rule](r.bucket(bucketRules))
 }
 
+// Cares returns what is known of all tables.
+func (r *Reader) Cares() ([]*job.Care, error) { return readAll[*job.Care](r.bucket(bucketCare)) }
+
 // Care returns what upkeep has done for a table, or nil.
 func (r *Reader) Care(t job.TableKey) (*job.Care, error) {
 	v := r.bucket(bucketCare).Get(careKey(t))
