@@ -29,10 +29,10 @@ func filled(cmd *cobra.Command, flags ...string) error {
 // parsePairs reads KEY=VALUE arguments.
 func parsePairs(flag string, list []string) (map[string]string, error) {
 	out := map[string]string{}
-	for _, s := range list {
+	for i, s := range list {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok || key == "" {
-			return nil, usagef("%s %q is not KEY=VALUE", flag, s)
+			return nil, usagef("%s number %d is not KEY=VALUE", flag, i+1) // it may be a secret
 		}
 		if _, twice := out[key]; twice {
 			return nil, usagef("%s %s is given twice", flag, key)
