@@ -27,4 +27,9 @@
 //
 // Where the bytes come from is behind [Source]. [Reader] chooses one by the locator, and reads S3 as well: one small
 // listing and mostly one or two reads.
+//
+// # Beyond the newest version
+//
+// To keep maintenance from doing harm, [Reader] also reads older manifests, in outline: who wrote a table, what its
+// clones and branches need, what a cleanup would remove, and which files are missing. That takes memory for each file.
 package lance
