@@ -20,7 +20,9 @@ import (
 	"time"
 )
 
-//go:embed engine/*.py
+//go:embed engine/compaction.py engine/definition.py engine/disk.py engine/diskwatch.py engine/engine.py
+//go:embed engine/outcome.py engine/owner.py engine/retention.py engine/rewrite.py engine/segments.py engine/spread.py
+//go:embed engine/store.py engine/tiers.py engine/upkeep.py
 var engine embed.FS
 
 // program is what Python runs, in a folder with the engine.

@@ -89,9 +89,8 @@ func TestDynamoDB(t *testing.T) {
 	tb.lance("append", "2")
 	run("table", "optimize", "lake/items", "--wait")
 	run("table", "compact", "lake/items", "--wait")
-	run("settings", "set", "dispatch.execute_deadline=15s", "dispatch.max_execute_deadline=15s")
 	programs.Eventually(t, patience, func() string {
-		tb.lancemaster("table", "cleanup", "lake/items", "--older-than", "30s", "--wait") // it may miss so short a deadline
+		run("table", "cleanup", "lake/items", "--older-than", "1s", "--wait")
 		if tb.health().Versions != 1 {
 			return "there are old versions"
 		}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
@@ -73,7 +74,15 @@ class Application:
         table = self.open()
         table.tags.create(name, table.version)
 
+    def cleans_itself(self) -> bool:
+        for manifest in self.path.glob("_versions/*.manifest"):
+            with contextlib.suppress(FileNotFoundError):
+                return b"lance.auto_cleanup" in manifest.read_bytes()
+        return False
+
     def clone(self, name: str) -> None:
+        if self.cleans_itself():  # without a tag, maintenance leaves such a table alone
+            self.tag(f"source-of-{name}")
         self.db.clone_table(name, str(self.path))
 
     def branch(self, name: str) -> None:

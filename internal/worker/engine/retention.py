@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import tempfile
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 import lance
 import pyarrow as pa
@@ -49,7 +49,8 @@ def clean(job: Job) -> tuple[list[str], str]:
 
 
 def newest_at(ds: LanceDataset, moment: datetime) -> int:
-    return max((v["version"] for v in ds.versions() if v["timestamp"].astimezone() <= moment), default=0)
+    written = {v["version"]: cast(datetime, v["timestamp"]).astimezone() for v in ds.versions()}
+    return max((version for version, at in written.items() if at <= moment), default=0)
 
 
 def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
