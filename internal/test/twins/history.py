@@ -55,9 +55,7 @@ class History:
             rest = self.expire()
             self.compare()
             self.check_work(before)
-            self.write()
-            wait(self.pending)  # Lance does not retry an optimize that loses against a job
-            self.both("optimize")
+            self.own_optimize()
             self.compare()
         return f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention; {self.work()}"
 
@@ -105,6 +103,17 @@ class History:
             name = f"{self.kept.stem}-{event}{len(self.references)}"
             self.both(event, name=name)
             self.references.append({event: name})
+
+    def own_optimize(self) -> None:
+        """Have the application optimize what lancemaster left. Jobs pause: Lance does not retry if it loses to one."""
+        self.master("keep", self.name, "--never=optimize,replace,compact")
+        self.write()
+        self.both("optimize")
+        now = parameters(self.twin)
+        for column, options in self.scenario.indexes.items():
+            if now[column] != self.parameters[column]:  # the optimize of old versions resets HNSW parameters
+                self.both("index", column=column, **options)
+        self.master("keep", self.name, "--never=")
 
     def show(self) -> dict[str, Any]:
         return json.loads(self.master("table", "show", self.name))

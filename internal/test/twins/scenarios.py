@@ -46,8 +46,8 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
         ),
         Scenario(
             "tuned",
-            2000,
-            128,
+            1000,
+            256,
             mixed,
             indexes={
                 "vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400},

@@ -14,6 +14,7 @@ from pathlib import Path
 from random import Random
 
 os.environ |= {"LANCE_LOG": "error", "LANCE_INCLUDE_VECTOR_CENTROIDS": "false", "AWS_EC2_METADATA_DISABLED": "true"}
+os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its idle threads spin
 
 import processes
 from history import History
