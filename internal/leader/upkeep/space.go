@@ -211,7 +211,7 @@ func (t *table) roomToCompact() time.Time {
 // roomToOptimize is roomToCompact for an index.
 func (t *table) roomToOptimize(x health.IndexHealth) time.Time {
 	budget, spent := t.budget()
-	if t.space.data == 0 || spent.indexed == 0 || t.urgent(x.Coverage) {
+	if t.space.data == 0 || t.space.optimize == 0 || spent.written == 0 || t.urgent(x.Coverage) {
 		return time.Time{}
 	}
 	// The same share is left over, as a job may write more than the last one.
