@@ -120,7 +120,7 @@ twins: build pylance $(TWINS:=/done) ## Compare maintained tables with untouched
 		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'
-	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas)
 	touch '$@'
 
 AZURITE := 3.37.0

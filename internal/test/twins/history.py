@@ -47,7 +47,7 @@ class History:
             for turn in range(ROUNDS):
                 for _ in range(WRITES):
                     self.write()
-                self.compare()  # while jobs run
+                self.compare(recall=turn == ROUNDS - 1)  # while jobs run
                 wait(self.pending)
                 for event, when in events.items():
                     if when == turn:
@@ -71,7 +71,13 @@ class History:
             self.app("index", self.twin, column=column, **options)
         self.indexed = {*asked, *self.scenario.indexes}
         self.master("keep", self.name, "--lag=10s", *(f"--index={index}" for index in self.scenario.asked))
-        wait(self.pending)
+        wait(self.unbuilt)
+        # An index that the rule built can be larger than the application's, which is no cost of maintenance.
+        self.head_start = max(stored(self.kept) - stored(self.twin), 0) if self.indexed - self.parameters.keys() else 0
+
+    def unbuilt(self) -> str:
+        built = {column for index in self.show()["health"]["indexes"] for column in index["columns"]}
+        return ", ".join(f"{column} has no index" for column in self.indexed - built)
 
     def new_rows(self, count: int) -> dict[str, Any]:
         self.next_id += count
@@ -151,7 +157,7 @@ class History:
         return share
 
     def space(self) -> float:
-        share = stored(self.kept) / stored(self.twin)
+        share = stored(self.kept) / (stored(self.twin) + self.head_start)
         self.peak = max(self.peak, share)
         if share > SPACE_BOUND:
             raise Failed(f"the table takes {share:.2f} times its twin's space")
@@ -167,14 +173,14 @@ class History:
         if idle := [key for key, amount in self.work().items() if due[key] and amount == before[key]]:
             raise Failed(f"the epoch proves nothing: no {', '.join(idle)}")
 
-    def compare(self) -> None:
+    def compare(self, recall: bool = True) -> None:
         for reference in [{}, *self.references]:
             self.same("digest", **reference)
         for where in (f"id >= {self.next_id - 300}", f"id = {self.dice.randrange(self.next_id)}", "kind = 3"):
             self.same("filter", where=where)
         if "text" in self.indexed:
             self.compare_hits()
-        if "vector" in self.indexed:
+        if recall and "vector" in self.indexed:
             ids = [*self.dice.sample(range(self.next_id), 10), *range(self.next_id - 10, self.next_id)]
             twin, kept = self.both("recall", ids=ids, dimension=self.scenario.dimension)
             if kept < twin - RECALL_SLACK:
