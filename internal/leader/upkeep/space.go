@@ -78,7 +78,7 @@ func (t *table) account(d *lance.Dataset, now time.Time, ended []*job.Record, bu
 	segments := s.weigh(d)
 	c, rewritten := s.chargeFor(d, segments, ended)
 	if rewritten && s.segments != nil {
-		c.first, c.last = now, now
+		c.first, c.last = t.written, t.written // the time that cleanups are scheduled by, so that one ends the charge
 		if n := len(s.charges); n == 0 || now.Sub(s.charges[n-1].first) > time.Duration(t.rule.Keeps())/chargesPerRetention {
 			s.charges = append(s.charges, charge{})
 		}
