@@ -15,7 +15,7 @@ from typing import Any
 import lance
 
 from processes import Failed, wait
-from scenarios import MAINTAINED, Scenario, Version
+from scenarios import CURRENT, MAINTAINED, Scenario, Version
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_BOUND = 2
@@ -113,7 +113,10 @@ class History:
     def own_optimize(self) -> None:
         """Have the application optimize what lancemaster left. Jobs pause: Lance does not retry if it loses to one."""
         self.master("keep", self.name, "--never=optimize,replace,compact")
-        self.write()
+        self.both("append", **self.new_rows(5))
+        if "text" in self.indexed and self.version < CURRENT:
+            # The optimize of old versions breaks a text index that still has deleted rows, as the twin's does.
+            self.app("index", self.twin, column="text", **self.scenario.indexes.get("text", {}))
         self.both("optimize")
         now = parameters(self.twin)
         for column, options in self.scenario.indexes.items():

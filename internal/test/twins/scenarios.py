@@ -25,7 +25,8 @@ class Scenario:
 
 def scenarios(version: Version, dice: Random) -> list[Scenario]:
     maintained, current = version >= MAINTAINED, version >= CURRENT
-    mixed = [("append", 1), ("append", 1), ("append", 20), ("upsert", 4), ("delete", 10)]
+    upserts = [("upsert", 4)] * maintained  # in older versions they fail by themselves on an indexed key
+    mixed = [("append", 1), ("append", 1), ("append", 20), *upserts, ("delete", 10)]
     vector = dice.choice(["IVF_PQ", "IVF_PQ", "IVF_FLAT", *["IVF_SQ", "IVF_RQ"] * current])
     return [
         Scenario(
@@ -40,7 +41,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             "narrow",
             dice.randrange(30_000, 60_000),
             0,
-            [("append", 100), ("append", dice.choice([1, 100])), ("upsert", 4)],
+            [("append", 100), ("append", dice.choice([1, 100])), *upserts],
             indexes={"id": {}},
             asked=["text:inverted", "kind:bitmap"] * maintained,
         ),
