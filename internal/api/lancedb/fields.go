@@ -100,7 +100,7 @@ func (c *call) checkField(takes fields, name, value string) error {
 	case name == "version" && takes.version:
 		t, err := c.inspect()
 		if err == nil && value != strconv.FormatInt(t.Version, 10) {
-			return invalid("only the newest version, %d, can be described here; open the table at %s for others", t.Version, location(t))
+			return invalid("only the newest version, %d, can be described here; open the table at its storage for others", t.Version)
 		}
 		return err
 	case name == "branch", name == "tag", name == "version":

@@ -407,7 +407,8 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 		r.SetPathValue("id", id)
 		ctx, cancel := context.WithTimeout(r.Context(), lookTime)
 		defer cancel()
-		t, err := f.newCall(ctx, r).inspect()
+		c := f.newCall(ctx, r)
+		t, err := c.inspect()
 		if p, refused := errors.AsType[*api.Problem](err); refused && (p.Code == job.CodeUnauthenticated || p.Code == job.CodePermission) {
 			refuse(w, r, p)
 			return
@@ -416,12 +417,22 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 			_ = control.SetReadDeadline(time.Now().Add(patience)) // each of our servers' connections can
 			told = "not served here: this connection is for indexes; read and write the storage directly"
 			if err == nil {
-				place, name := path.Split(strings.TrimSuffix(location(t), lance.Suffix))
-				told += fmt.Sprintf(": lancedb.connect(%q).open_table(%q)", strings.TrimSuffix(place, "/"), name)
+				told += c.howToOpen(t)
 			}
 		}
 	}
 	_, _ = io.CopyN(io.Discard, r.Body, maxData)              // it is refused, however much of it arrives
 	_ = control.SetWriteDeadline(time.Now().Add(time.Minute)) // the time for it began with the request
 	refuse(w, r, &api.Problem{Status: http.StatusNotAcceptable, Detail: told})
+}
+
+// howToOpen is the call that opens a table at its storage, to end a message with.
+func (c *call) howToOpen(t api.Table) string {
+	location, _, err := c.storage(t)
+	if err != nil {
+		return ""
+	}
+	folder, _, _ := strings.Cut(location, "?")
+	place, name := path.Split(strings.TrimSuffix(folder, lance.Suffix))
+	return fmt.Sprintf(": lancedb.connect(%q).open_table(%q)", strings.TrimSuffix(place, "/")+location[len(folder):], name)
 }

@@ -145,34 +145,37 @@ func (c *call) describe(_ []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	catalog, _, _ := c.place() // it was found a moment ago
+	location, options, err := c.storage(t)
+	if err != nil {
+		return nil, err
+	}
 	return map[string]any{
-		"version": t.Version, "location": location(t), "storage_options": c.storage(catalog),
+		"version": t.Version, "location": location, "storage_options": options,
 		"schema": map[string]any{"fields": fieldsOf(t.Fields, lance.TopLevel)},
 	}, nil
 }
 
-func location(t api.Table) string { return strings.TrimPrefix(t.Locator, "file://") }
-
-// storage returns how the store is reached, without what says who may.
-func (c *call) storage(catalog string) map[string]string {
-	options := map[string]string{}
+// storage returns how a client opens a table, without credentials. It must commit the way that workers do.
+func (c *call) storage(t api.Table) (location string, options map[string]string, err error) {
+	catalog, _, _ := c.place() // it was found a moment ago
+	options, all := map[string]string{}, map[string]string{}
 	k, err := ask[api.Catalog](c, http.MethodGet, "/catalogs/"+url.PathEscape(catalog), nil, nil)
 	if err != nil {
-		return options
+		return "", nil, err
 	}
 	for _, o := range k.Options {
 		if o.Value == "" { // it is kept elsewhere
 			continue
 		}
+		all[o.Key] = o.Value
 		switch name := strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(o.Key), "aws_"), "_url"); name {
 		case "endpoint", "region":
 			options["aws_"+name] = o.Value
-		case "allow_http", "virtual_hosted_style_request":
+		case "allow_http", "virtual_hosted_style_request", "dynamodb_endpoint":
 			options[name] = o.Value
 		}
 	}
-	return options
+	return strings.TrimPrefix(job.CommitURI(t.Locator, all), "file://"), options, nil
 }
 
 func (c *call) exists(_ []byte) (any, error) {

@@ -85,6 +85,14 @@ func TestDynamoDB(t *testing.T) {
 	tb.lance("make", "400")
 	tb.up()
 	run(append([]string{"catalog", "create", "lake", "s3+ddb://bucket/db?ddbTableName=commits", "--option", "dynamodb_endpoint=" + server.URL}, s3.Options()...)...)
+	tb.lanceEnv = append(tb.lanceEnv, tb.env...)
+	tb.script(`
+import http.client, json
+master = http.client.HTTPConnection(os.environ["LANCEMASTER_ADDR"])
+master.request("POST", "/v1/table/lake$items/describe", "{}", {"Content-Type": "application/json"})
+told = json.load(master.getresponse())
+assert told["location"] == uri and told["storage_options"]["dynamodb_endpoint"], told
+`)
 	run("index", "create", "lake/items", "id", "--wait")
 	tb.lance("append", "2")
 	run("table", "optimize", "lake/items", "--wait")
