@@ -65,5 +65,8 @@ func cleanupText(out *page, p upkeep.Plan) {
 		}
 		fmt.Fprintf(out, "  %s, %s: %s\n", clean(c.Table), when, what)
 	}
+	if slices.ContainsFunc(list, func(c upkeep.PlannedCleanup) bool { return !c.At.Time().After(out.now) }) {
+		fmt.Fprintln(out, "What is due now goes as soon as the rule applies.")
+	}
 	fmt.Fprintf(out, "To prevent it, give a longer --keep-versions, or run: %s\n", strings.Join(advice, "; "))
 }

@@ -122,7 +122,7 @@ func (b *bucket) in(name string) folder {
 
 func (b *bucket) folders(ctx context.Context, from string) (page, error) {
 	list, err := b.list(ctx, query{prefix: b.root, from: from})
-	return page{names(list, b.root), list.next}, err
+	return page{names: names(list, b.root), next: list.next}, err
 }
 
 // names are those of the folders below a prefix. Whatever else a store may answer would lead in circles.

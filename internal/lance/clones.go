@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 )
@@ -27,11 +29,12 @@ type Survey struct {
 // Clones finds the clones at and below a locator.
 func (r *Reader) Clones(ctx context.Context, locator string, options map[string]string) (found Survey) {
 	var mu sync.Mutex
-	s := &search{turn: func() error { return nil }}
-	s.failed = func(locator string, err error) {
+	s := &search{turn: func() error { return nil }, follow: eachFolderOnce()}
+	s.failed = func(at string, err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if err != nil && CodeOf(err) != DatasetMissing && path.Base(locator) != "lost+found" {
+		// What is missing below the root was deleted. Without the root itself, a disk may be missing.
+		if err != nil && (CodeOf(err) != DatasetMissing || at == locator) && path.Base(at) != "lost+found" {
 			found.Doubt = err
 		}
 	}
@@ -47,6 +50,20 @@ func (r *Reader) Clones(ctx context.Context, locator string, options map[string]
 	}
 	s.failed(locator, r.search(ctx, locator, options, s))
 	return found
+}
+
+// eachFolderOnce follows links to folders, but not in circles.
+func eachFolderOnce() func(link string) bool {
+	var seen sync.Map
+	return func(link string) bool {
+		target, err := filepath.EvalSymlinks(link)
+		if err != nil {
+			return false
+		}
+		info, err := os.Stat(target)
+		_, again := seen.LoadOrStore(target, true)
+		return err == nil && info.IsDir() && !again
+	}
 }
 
 // readClone collects what a table borrows, in all its versions and branches. A table never forgets its bases, so one

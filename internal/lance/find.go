@@ -43,6 +43,7 @@ type folder interface {
 // page is a part of a listing. next is where the rest begins, if there is more.
 type page struct {
 	names []string
+	links []string // symbolic links that are not named like datasets
 	next  string
 }
 
@@ -110,6 +111,7 @@ type search struct {
 	read   func(context.Context, place)        // is called with each dataset
 	failed func(locator string, failure error) // and with each folder that cannot be listed
 	turn   func() error
+	follow func(path string) bool // whether to look behind such a link; nil: never
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -167,6 +169,11 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 	if listed.next != "" {
 		more = append(more, place{p.folder, p.locator, listed.next})
 	}
+	for _, name := range listed.links {
+		if s.follow != nil && s.follow(strings.TrimPrefix(p.locator, "file://")+"/"+name) {
+			listed.names = append(listed.names, name)
+		}
+	}
 	for _, name := range listed.names {
 		more = append(more, place{p.in(name), p.locator + "/" + name, ""})
 	}
@@ -204,6 +211,8 @@ func (d dir) folders(ctx context.Context, _ string) (page, error) {
 		for _, e := range entries {
 			if e.IsDir() || e.Type() == fs.ModeSymlink && strings.HasSuffix(e.Name(), Suffix) {
 				p.names = append(p.names, e.Name())
+			} else if e.Type() == fs.ModeSymlink {
+				p.links = append(p.links, e.Name())
 			}
 		}
 		switch {

@@ -72,7 +72,7 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
 		if found.Doubt != nil && job.StoreFor(c, c.Root) == table.Store {
-			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, or move it out of the catalog", c.Name, found.Doubt)
+			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, move it out of the catalog, or remove the catalog", c.Name, found.Doubt)
 		}
 		clones = append(clones, found.Clones...)
 	}

@@ -93,22 +93,27 @@ func TestClonesInDanger(t *testing.T) {
 	t.Parallel()
 	tb := newTable(t, 1000, nil)
 	other := t.TempDir()
-	tb.lanceEnv = []string{"OTHER=" + other}
+	tb.lanceEnv = []string{"OTHER=" + other, "FAR=" + t.TempDir()}
 	tb.up()
 	tb.says("other", "catalog", "create", "other", other)
 	tb.script(`
 os.symlink(uri, f"{db}/alias")
-lance.dataset(f"{db}/alias").shallow_clone(os.environ["OTHER"] + "/copy.lance", 1)
+os.symlink(db, f"{db}/circle")
+os.symlink(os.environ["FAR"], os.environ["OTHER"] + "/team")
+lance.dataset(f"{db}/alias").shallow_clone(os.environ["OTHER"] + "/team/copy.lance", 1)
 lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 20, "older_than_seconds": 86400})
 `)
 	tb.says("a clone uses version 1", "table", "compact", tb.name)
 	tb.script(`lance.dataset(uri).tags.create("cloned", 1)`)
 	tb.says("COMPACT", "table", "compact", tb.name, "--dry-run")
 
+	tb.says("unmounted", "catalog", "create", "unmounted", other+"-absent")
+	tb.says("catalog unmounted may have a clone", "table", "cleanup", tb.name, "--wait")
+
 	if err := os.RemoveAll(filepath.Join(tb.address, "data")); err != nil {
 		t.Fatal(err)
 	}
 	tb.says("files are missing", "table", "show", tb.name)
-	tb.says("files are missing", "table", "show", "other/copy")
+	tb.says("files are missing", "table", "show", "other/team/copy")
 	tb.says("no version was removed", "table", "cleanup", tb.name, "--older-than", "1s", "--wait")
 }
