@@ -15,6 +15,7 @@ from pathlib import Path
 import lance
 
 import disk
+from outcome import UNKNOWN, Failure
 
 POLL = 0.01  # seconds
 HELD = 100  # files; those of a long job's earlier steps are committed anyway
@@ -30,6 +31,8 @@ def watched(uri: str, since: int) -> Iterator[None]:
         with watch.running():
             yield
     except BaseException as error:  # a panic in Lance is no Exception
+        if isinstance(error, Failure) and error.code == UNKNOWN:  # its commit may still land, and need the files
+            raise
         if not watch.stopped and not disk.is_full(str(error)):
             raise
         if table := disk.local(uri):

@@ -15,6 +15,7 @@ import disk
 import diskwatch
 import engine
 from conftest import ROWS
+from outcome import UNKNOWN, Failure
 from test_engine import append, coverage, request, run
 
 MB, GB = 1000**2, 1000**3
@@ -77,3 +78,9 @@ def test_a_job_is_stopped_in_the_reserve_and_only_its_uncommitted_files_go(uri, 
     assert files(uri) == before
     append(uri)
     assert coverage(uri) == [ROWS]
+
+
+def test_a_commit_in_doubt_stays_in_doubt_on_a_full_disk(uri):
+    with pytest.raises(Failure) as raised, diskwatch.watched(uri, 1):
+        raise Failure(UNKNOWN, "it is not known whether the commit succeeded: No space left on device", retry=True)
+    assert (raised.value.code, raised.value.retry) == (UNKNOWN, True)
