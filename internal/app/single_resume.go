@@ -72,7 +72,7 @@ func moveWriters(known []*job.Care, from, to string) (commands []job.Command) {
 		if locator, inside := job.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers) > 0 {
 			commands = append(commands,
 				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: locator, SetWriters: true, Writers: c.Facts.Writers},
-				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: c.Locator, Gone: true})
+				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: c.Locator, SetWriters: true, Gone: true})
 		}
 	}
 	return commands

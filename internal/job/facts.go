@@ -93,7 +93,7 @@ type NoteTable struct {
 	SetWriters bool     `cbor:"5,keyasint,omitzero"`
 	Writers    []Writer `cbor:"6,keyasint,omitzero"`
 	Retained   bool     `cbor:"7,keyasint,omitzero"` // it is under the default retention now
-	Gone       bool     `cbor:"8,keyasint,omitzero"` // it was deleted
+	Gone       bool     `cbor:"8,keyasint,omitzero"` // it is not there any more
 }
 
 // Name is the journal's name of the command.
@@ -112,7 +112,7 @@ func noteTable(v View, c NoteTable) (Change, *Refusal) {
 			f.RetainedSince = cmp.Or(f.RetainedSince, c.At)
 		}
 		if c.Gone {
-			*f = Facts{}
+			*f = Facts{Writers: f.Writers} // it may come back, and then nothing else tells of them
 		}
 	})
 	return change, nil

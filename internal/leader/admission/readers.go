@@ -44,7 +44,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		return refusal
 	}
 	p.spec.OldestReader = reader
-	if p.level < 2 && !p.spec.NeedsOldTextFormat() { // such a job alone has to wait for the upgrade
+	if p.level < 2 && !p.spec.NeedsProtocol() { // jobs that depend on it are refused until the level has risen
 		p.spec.OldestReader = 0
 	}
 	return nil

@@ -478,16 +478,21 @@ func (r *run) room(l *job.Live) int {
 		return 0
 	}
 	s, slots := l.Settings(), 0
+	var protocol int32 // the newest among the workers
 	for _, b := range l.Backends() {
 		if status, ok := r.cfg.Heartbeats(b.ID); ok && status.Alive && b.Worker && b.State == job.BackendActive {
 			slots += dispatch.SlotLimit(b, status.Worker, s)
+			if status.Worker != nil {
+				protocol = max(protocol, status.Worker.Protocol)
+			}
 		}
 	}
 	if slots > 1 {
 		slots--
 	}
 	for _, rec := range l.Jobs() {
-		if rec.Creator == job.ActorSystem && !rec.State.Terminal() {
+		awaitsUpgrade := protocol < job.WorkerProtocol && rec.Waiting() && rec.Spec.NeedsProtocol()
+		if rec.Creator == job.ActorSystem && !rec.State.Terminal() && !awaitsUpgrade {
 			slots--
 		}
 	}

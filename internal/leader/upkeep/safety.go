@@ -98,7 +98,7 @@ func (r *run) remember(target job.Target, retained bool, d *reading, failure err
 	note := job.NoteTable{Header: job.Header{At: millis(r.cfg.Now()), Actor: job.ActorSystem}, Store: target.Store, Locator: target.Locator}
 	if lance.CodeOf(failure) == lance.DatasetMissing {
 		care, _ := r.cfg.State.Care(target.TableKey()) // without it there is nothing to forget
-		note.Gone = !care.Known().IsZero()
+		note.Gone = care.Known().RetainedSince != 0 || len(care.Known().Creations) > 0
 	} else if failure == nil && d != nil {
 		note.Retained = retained && d.Version > 1 && d.care.Known().RetainedSince == 0
 	}

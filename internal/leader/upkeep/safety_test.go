@@ -111,6 +111,10 @@ func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 			t.Errorf("the table says %q", why)
 		}
 		w.history = lance.History{} // a cleanup took its versions
+		away := w.tables
+		w.tables = nil // for a while
+		w.wait(hour)
+		w.tables = away
 		w.restart()
 		w.expect(2*job.WriterMemory, "create t", 0)
 		writeWith(job.Lance(7, 0))
@@ -136,5 +140,20 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 		if _, err := w.submit(w.t.Context(), replace); !job.IsCode(err, job.CodeIndexExists) {
 			t.Errorf("the rebuild of an index of an unknown type ends with %v", err)
 		}
+	})
+}
+
+func TestJobsThatWaitForANewerWorkerTakeNoSlots(t *testing.T) {
+	play(t, func(w *world) {
+		w.idle = func(r *job.Record) bool { return r.Spec.NeedsProtocol() }
+		for _, name := range []string{"old1", "old2", "old3", "t"} {
+			for range 60 {
+				w.write(name, 10)
+			}
+		}
+		w.keep(job.Rule{Tables: "lake/old*", OldestReader: job.Lance(3, 0)})
+		w.wait(hour)
+		w.keep(job.Rule{Tables: "lake/t"})
+		w.expect(hour, "compact t", 1)
 	})
 }
