@@ -200,7 +200,7 @@ class History:
     def compare_hits(self) -> None:
         """Some versions miss phrases in unindexed rows. So more hits than on the twin are fine, if they are right."""
         options = self.scenario.indexes.get("text", {})
-        queries = ["owl"] + ['"red fox"'] * ("with_position" in options) + ["北京"] * ("icu" in options.values())
+        queries = ["owl"] + ['"red fox"'] * options.get("with_position", False) + ["北京"] * ("icu" in options.values())
         for query in queries:
             twin, kept = self.both("hits", query=query)
             truth = set(self.app("filter", self.twin, where="text LIKE '%{}%'".format(query.strip('"'))))

@@ -52,7 +52,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             mixed,
             indexes={
                 "vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400},
-                "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": True},
+                "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": maintained},
                 "id": {},
             },
             events=["replace"] * maintained,
