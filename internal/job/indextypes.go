@@ -172,7 +172,7 @@ var indexTypes = []IndexTypeDef{
 		Name: IndexLabelList, Since: Lance(4, 0), Help: "filters by what a list holds", MinRows: 1, Details: "LabelListIndexDetails", Columns: []ColumnKind{lists}, Announced: true,
 	},
 	{
-		Name: IndexNGram, Since: Lance(0, 33), Help: "searches for parts of words", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
+		Name: IndexNGram, Since: Lance(14, 0), Help: "searches for parts of words", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
 	},
 	{
 		Name: IndexZoneMap, Since: Lance(15, 0), Help: "skips parts of the table by range; tiny, for columns that are nearly sorted", MinRows: 1, Details: "ZoneMapIndexDetails",

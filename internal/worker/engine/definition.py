@@ -118,10 +118,16 @@ def read_vector(old: Definition, ds: LanceDataset, index: IndexDescription) -> N
         elif not key.startswith("runtime_hints.") and value != FIXED_DETAILS.get(key):
             old.obstacle = f"pylance cannot build one with {key}={value}"
     try:
-        old.partitions = max(s.get("num_partitions", 0) for s in ds.stats.index_stats(old.name)["indices"])
+        segments = ds.stats.index_stats(old.name)["indices"]
     except (OSError, ValueError) as error:
-        if not is_missing(error):
-            raise
+        if is_missing(error):
+            return
+        raise
+    # An old Lance adds segments with a default graph, so the largest one says what was meant.
+    largest = max(segments, key=lambda s: sum(partition["size"] for partition in s.get("partitions", [])))
+    graph = largest.get("sub_index", {}).get("params", {})
+    old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
+    old.partitions = largest.get("num_partitions", 0)
 
 
 def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:
@@ -177,23 +183,7 @@ def index_type(request: dict[str, Any], old: Definition | None) -> str:
     properties = request.get("properties_json")
     if old and is_vector(name) and properties and "index_type" not in json.loads(properties):
         name = old.type
-    if name in request.get("unreadable_index_types", []):
-        raise Failure(REJECTED, too_old(request, name))
     return name
-
-
-def unreadable(request: dict[str, Any], ds: LanceDataset) -> dict[str, str]:
-    """Return the indexes that the table's application could not use once we have written them, each with the reason."""
-    types = request.get("unreadable_index_types", [])
-    return {d.name: too_old(request, type_of(d)) for d in ds.describe_indices() if type_of(d) in types}
-
-
-def too_old(request: dict[str, Any], index_type: str) -> str:
-    needed = request["unreadable_index_types"][index_type]
-    return (
-        f"the table is used with Lance {request['oldest_reader']}, and the {index_type} index that this writes needs "
-        f"{needed} or newer; upgrade the application"
-    )
 
 
 def partitioning(old: Definition | None, new_type: str, rows: int, usual: int, most: int) -> Parameters:

@@ -42,6 +42,7 @@ try:
     import disk
     import diskwatch
     import owner
+    import readers
     import store
 
     if int(lance.__version__.split(".")[0]) < OLDEST:
@@ -350,6 +351,7 @@ def build(job: Job, ds: LanceDataset) -> Index:
         raise Failure(REJECTED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
     if rows < KINDS[name].rows:
         raise Failure(REJECTED, f"{name} needs at least {KINDS[name].rows} rows, the table has {rows}")
+    readers.check_build(job, ds, name)
     disk.require_for_index(job.uri, ds, column, name)
     job.supervisor.memory(memory(ds, name, column, rows))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]

@@ -125,3 +125,28 @@ def test_no_job_writes_an_index_that_readers_cannot_use(uri):
     for ended in (replace(uri, "vector", "IVF_PQ", **old), keep(uri, "OPTIMIZE", **old), keep(uri, "COMPACT", **old)):
         assert (ended["code"], "needs Lance 8.0" in ended["message"]) == (engine.REJECTED, True), ended
     assert lance.dataset(uri).version == 3
+
+
+def test_the_largest_segment_says_what_the_graph_is(uri):
+    ds = lance.dataset(uri)
+    parts = [
+        ds.create_index_uncommitted("vector", "IVF_HNSW_FLAT", name="idx", num_partitions=1, fragment_ids=ids, m=m)
+        for ids, m in (([0], 20), ([1, 2], 48))
+    ]
+    lance.LanceDataset.commit(uri, lance.LanceOperation.CreateIndex(parts, []), read_version=1)
+    assert replace(uri, "vector", "IVF_PQ")["code"] == engine.OK
+    assert described(uri)["hnsw"]["max_connections"] == 48
+
+
+def test_a_reader_that_mistakes_nulls_gets_no_index_over_them(uri):
+    assert "NULLs in 'id'" in run(request(uri, oldest_reader="0.39.0"))["message"]
+    assert run(request(uri, oldest_reader="3.0.0"))["code"] == engine.OK
+    assert run(request(uri, column="meta.source", index_name="full", oldest_reader="0.39.0"))["code"] == engine.OK
+
+
+@pytest.mark.parametrize("mutation", ["COMPACT", "CLEANUP"])
+def test_a_table_with_a_tantivy_index_is_left_alone(uri, mutation):
+    Path(uri, "_indices", "fts").mkdir(parents=True)
+    Path(uri, "_indices", "fts", "meta.json").write_text("{}")
+    ended = keep(uri, mutation)
+    assert (ended["code"], "Tantivy" in ended["message"], lance.dataset(uri).version) == (engine.REJECTED, True, 1)

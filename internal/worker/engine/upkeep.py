@@ -9,8 +9,8 @@ from __future__ import annotations
 from lance.file import LanceFileSession
 
 import compaction
-import definition
 import engine
+import readers
 import retention
 from engine import Job
 from outcome import NOT_FOUND, OK, REJECTED, STALE, Failure
@@ -25,7 +25,7 @@ def optimize(job: Job) -> dict:
     if job.index and job.index not in there:
         raise Failure(STALE, f"the table has no index {job.index!r}")
     names, done = [job.index] if job.index else sorted(there - broken(job)), []
-    unsafe = definition.unreadable(job.request, job.open())
+    unsafe = readers.unreadable(job.request, job.open())
     skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     for i, name in enumerate(names):
@@ -50,13 +50,15 @@ def look(job: Job, name: str) -> tuple[int, set[str]]:
 
 
 def compact(job: Job) -> dict:
-    for name, why in definition.unreadable(job.request, job.open()).items():
+    readers.check_foreign_indexes(job, "would point to wrong rows after a compaction")
+    for name, why in readers.unreadable(job.request, job.open()).items():
         raise Failure(REJECTED, f"a compaction would rewrite {name}: {why}")
     idle = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
     return finish(job, compaction.compact(job), idle)
 
 
 def cleanup(job: Job) -> dict:
+    readers.check_foreign_indexes(job, "a cleanup would delete it")
     return finish(job, *retention.clean(job))
 
 
