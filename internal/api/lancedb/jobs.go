@@ -58,6 +58,7 @@ func (c *call) createIndex(body []byte) (any, error) {
 	if err := choose(&s, given); err != nil {
 		return nil, err
 	}
+	s.IndexName = cmp.Or(s.IndexName, strings.ReplaceAll(s.Column, "`", "")+"_idx") // their clients wait for this name
 	keep := c.r.URL.Query().Get("exist_ok") == "true"
 	if keep {
 		s.Mutation = job.MutationCreate

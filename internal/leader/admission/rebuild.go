@@ -14,6 +14,9 @@ import (
 
 // defineOver is define for a table that was read. A REPLACE is the index that is there, but for what the request names.
 func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, contract lance.Contract) error {
+	if p.sub.Mutation == job.MutationReplace && p.sub.IndexName == "" {
+		p.sub.IndexName = searchIndex(d, column, p.sub.IndexType)
+	}
 	key := job.NormalizeIndexName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
 	old, found, _ := d.FindIndex(key) // an ambiguous name is refused later
 	if p.sub.Mutation != job.MutationReplace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
@@ -38,6 +41,21 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 	}
 	inherit(p, old, named)
 	return nil
+}
+
+// searchIndex returns the name of a column's vector or full-text index, unless an index has the default name. A search uses
+// only one such index, so a second one with default parameters could take the place of the first.
+func searchIndex(d *lance.Dataset, column lance.Column, asked string) string {
+	if _, found, _ := d.FindIndex(job.NormalizeIndexName(column.Path + "_idx")); found {
+		return ""
+	}
+	kind, _ := job.ParseIndexType(asked)
+	for _, x := range d.Indexes {
+		if slices.Equal(x.FieldIDs, []int32{column.ID}) && (x.Vector() || x.Type == job.IndexInverted && kind == x.Type) {
+			return x.Name
+		}
+	}
+	return ""
 }
 
 // inherit puts what the manifest says of the old index in the place of the defaults. Our workers read the rest from the

@@ -157,3 +157,20 @@ func TestJobsThatWaitForANewerWorkerTakeNoSlots(t *testing.T) {
 		w.expect(hour, "compact t", 1)
 	})
 }
+
+func TestSearchIndexesAreNeitherShadowedNorTurnedIntoOthers(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "id_idx", Type: job.IndexInverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id", Type: job.IndexBTree}}})
+		w.expect(hour, "replace t", 0)
+		if why := w.worst().Undone(); !strings.Contains(why, "a name of its own") {
+			t.Errorf("the table says %q", why)
+		}
+		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: job.MutationReplace, DryRun: true})
+		if err != nil || out.Job.Target.IndexName != "mine" {
+			t.Errorf("the rebuild is %+v, %v", out.Job, err)
+		}
+	})
+}

@@ -245,6 +245,8 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 			found, m.index.Name = true, has.Name
 		case named && !same && err == nil:
 			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
+		case named && same && (has.Type == job.IndexInverted || has.Type == lance.OtherIndex):
+			m.wrong, m.waits = true, "searches may need the index of another type that has this name; drop it, or give the new one a name of its own"
 		case named:
 			m.instead = differs
 		}
