@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -28,6 +29,23 @@ func lostText(out *page, lost []upkeep.LostProtection) {
 			verb = "loses"
 		}
 		fmt.Fprintf(out, "warning: %s %s a protection of the rule for %s: %s\n", who, verb, l.Rule, l.Protection)
+	}
+}
+
+// takeOverText warns of the protections that are lost where a wider rule takes over from a removed one.
+func takeOverText(out *page, before, after api.Rules) {
+	var left []*job.Rule
+	for i := range after.Rules {
+		left = append(left, &after.Rules[i])
+	}
+	for _, old := range before.Rules {
+		next := job.RuleFor(left, old.Tables)
+		if next == nil || slices.ContainsFunc(left, func(r *job.Rule) bool { return r.Tables == old.Tables }) {
+			continue
+		}
+		for _, what := range next.Lacks(&old) {
+			fmt.Fprintf(out, "warning: %s is now under the rule for %s, and loses a protection: %s\n", old.Tables, next.Tables, what)
+		}
 	}
 }
 

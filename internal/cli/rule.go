@@ -179,13 +179,20 @@ func ruleTable(out *page, list api.Rules) {
 func (a *cli) ruleRemoveCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use: "remove TABLES...", SuggestFor: []string{"delete", "drop"},
-		Short: "Remove rules, all of those given or none; the tables stay as they are",
+		Short: "Remove rules, all of those given or none; a wider rule takes over their tables",
 		Long: `Remove rules, all of those given or none. The tables and their indexes stay as they are. From then on nothing is
-done for them by itself, unless another rule fits.`,
+done for them by itself, unless another rule fits. That one applies at once, without the protections of the removed one.`,
 		Example: `  lancemaster rule remove 'lake/**'`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return show(a, func(c *client.Client) (api.Rules, error) { return c.ChangeRules(ctx, api.RulesBody{Remove: args}) }, func(out *page, _ api.Rules) {
+		var before api.Rules
+		return show(a, func(c *client.Client) (_ api.Rules, err error) {
+			if before, err = c.Rules(ctx); err != nil {
+				return before, err
+			}
+			return c.ChangeRules(ctx, api.RulesBody{Remove: args})
+		}, func(out *page, after api.Rules) {
 			fmt.Fprintf(out, "removed the rule for %s\n", strings.Join(args, ", "))
+			takeOverText(out, before, after)
 		})
 	})
 }
