@@ -28,7 +28,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
     upserts = [("upsert", 4)] * maintained  # in older versions they fail by themselves on an indexed key
     mixed = [("append", 1), ("append", 1), ("append", 20), *upserts, ("delete", 10)]
     vector = dice.choice(["IVF_PQ", "IVF_PQ", "IVF_FLAT", *["IVF_SQ", "IVF_RQ"] * current])
-    return [
+    tables = [
         Scenario(
             "wide",
             dice.randrange(2000, 10_000),
@@ -52,10 +52,10 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             mixed,
             indexes={
                 "vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400},
-                "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": maintained},
+                "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": True},
                 "id": {},
             },
-            events=["replace"] * maintained,
+            events=["replace"],
         ),
         Scenario(
             "shared",
@@ -65,3 +65,4 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             events=["clone", "tag"] * maintained + ["branch"] * current,
         ),
     ]
+    return [s for s in tables if maintained or s.name != "tuned"]  # older versions cannot optimize HNSW
