@@ -28,7 +28,7 @@ func (a *cli) optimizeCmd() *cobra.Command {
 		Use:   "optimize TABLE [INDEX]",
 		Short: "Fold new rows into an index, or into all indexes of a table",
 		Long: `Fold the rows that were added since into an index, or into all indexes of the table, one after the other. This costs
-far less than to build them anew. An index with more than 10 segments is merged first.`,
+far less than to build them anew. Beyond 10 segments, the newest of similar size are merged.`,
 		Example: `  lancemaster table optimize lake/items --wait
   lancemaster table optimize lake/items vec_idx`,
 	})
@@ -39,7 +39,8 @@ func (a *cli) compactCmd() *cobra.Command {
 		Use:   "compact TABLE",
 		Short: "Rewrite small fragments into large ones, and drop deleted rows for good",
 		Long: `Rewrite small fragments into large ones, and those with more than 10 % deleted rows. It runs alone: no index of the
-table is changed meanwhile. Fragments that others keep changing are left out.`,
+table is changed meanwhile. Fragments that others keep changing are left out. One job merges one size tier, and may
+reorder rows.`,
 		Example: `  lancemaster table compact lake/items --wait`,
 	})
 }

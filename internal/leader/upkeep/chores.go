@@ -252,7 +252,7 @@ func (t *table) tooMany(c *health.Coverage) bool {
 func (t *table) cleanup(s job.Settings, now time.Time) (list []Chore, overdue bool) {
 	keep := max(t.rule.Keeps(), job.LeastRetention(t.level, s))
 	last := t.last(job.MutationCleanup)
-	if !t.rule.Allows(job.MutationCleanup) || t.version <= 1 || t.clean || !last.IsZero() && t.written.Add(time.Duration(keep)).Before(last) {
+	if !t.rule.Allows(job.MutationCleanup) || t.version <= 1 || t.clean || !last.IsZero() && t.written.Add(time.Duration(keep)).Before(last.Add(-t.cleanupTook)) {
 		return nil, false
 	}
 	every := min(24*time.Hour, time.Duration(keep))

@@ -174,3 +174,13 @@ func TestSearchIndexesAreNeitherShadowedNorTurnedIntoOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestAVersionThatExpiresDuringACleanupGetsAnother(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 10)
+		w.wait(w.took / 2)
+		w.write("t", 10)
+		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.expect(5*hour, "cleanup t", 2)
+	})
+}

@@ -61,6 +61,8 @@ type table struct {
 	setbacks map[string]setback
 	others   map[string]time.Time // what somebody else did, and when it was seen
 
+	cleanupTook time.Duration // the last one; it judged the age of versions when it began
+
 	todo     []Chore
 	dueSince time.Time // since when something could be done
 }
@@ -153,6 +155,8 @@ const quarter = 4
 func (t *table) learn(r *job.Record, s job.Settings, now time.Time) {
 	switch m := r.Spec.Mutation; {
 	case !r.WentWell():
+	case m == job.MutationCleanup:
+		t.cleanupTook = t.last(m).Sub(r.CreatedAt.Time())
 	case m == job.MutationCompact:
 		t.left = counts{t.report.SmallFragments, t.report.WornFragments}
 		if r.State != job.StateCommitted {

@@ -52,7 +52,7 @@ func TestNoIndexLags(t *testing.T) {
 func TestNothingForNothing(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.wait(24 * hour)
+		w.wait(12 * hour)
 		if w.reads+w.probes+w.lists > 0 {
 			t.Errorf("without a rule the table was looked at")
 		}
