@@ -21,6 +21,7 @@ ifeq ($(LANCEMASTER_PYTHON),$(BIN)/python/bin/python3)
 PYLANCE := $(BIN)/python/pylance
 endif
 export LANCEMASTER_PYTHON
+PIP_INSTALL = '$(LANCEMASTER_PYTHON)' -m pip install --quiet --disable-pip-version-check
 
 .PHONY: help
 help: ## Show this list
@@ -40,27 +41,32 @@ pylance: $(PYLANCE) ## Install pylance into bin/python, for the demo and the tes
 $(BIN)/python/pylance: internal/worker/install.go deploy/demo/python.sh
 	@bash deploy/demo/python.sh '$(BIN)/python'
 
+.PHONY: pytest
+pytest: pylance
+	@'$(LANCEMASTER_PYTHON)' -c 'import pytest' 2>/dev/null || $(PIP_INSTALL) pytest==9.2.0
+
 .PHONY: demo-outcomes
 demo-outcomes: build ## See how jobs end and what each end holds, with a simulated backend
 	@bash deploy/demo/outcomes.sh
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
 .PHONY: test
-test: pylance ## Run the unit tests; installs pylance the first time (Python 3.10 or newer)
-	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 4m ./...
+test: pytest ## Run the unit tests; installs pylance and pytest the first time (Python 3.10 or newer)
+	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 10m ./...
 
-# The race detector has nothing to find in packages that start no goroutine. It crashes when two processors fire timers
-# of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one processor. It finds the
-# same races there: it goes by what happens before what.
+# The race detector has nothing to find in packages that start no goroutine, or in the engine's Python. It crashes when
+# two processors fire timers of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one
+# processor. It finds the same races there: it goes by what happens before what.
 NO_GOROUTINES := job|job/jobtest|lance|test/archtest
 LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|leader/upkeep|test/testcluster
 
 .PHONY: race
 race: export CGO_ENABLED := 1
 race: export GOGC := 400
+race: export LANCEMASTER_NEED_PYLANCE := 1
 race: pylance ## Run the unit tests under the race detector (gcc)
 	packages=$$($(GO) list ./internal/... | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
-	$(GO) test -race -p 4 -parallel 8 -timeout 10m $$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages"); \
+	$(GO) test -race -p 4 -parallel 8 -timeout 10m -skip '^TestEngine$$' $$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages"); \
 	$(GO) test -race -p 4 -parallel 8 -timeout 10m -exec 'env GOMAXPROCS=1' $$(grep -E '/($(LONG_BUBBLES))$$' <<<"$$packages")
 
 # The programs of .ci are named, since ./... leaves out folders that begin with a dot.
@@ -194,14 +200,15 @@ nextlevel: ## Test the journal's next feature level
 contracts: $(BIN)/tools/golangci-lint ## Test against the types of Kubernetes, and a listener of the MySQL protocol for Doris
 	for module in .ci/k8stest .ci/doristest; do (cd $$module && '$<' run && $(GO) test -count=1 ./...); done
 
-PYTHON_TOOLS := pytest==9.2.0 ruff==0.17.8 mypy==2.5.0
-
-.PHONY: engine-test
-engine-test: pylance ## Lint all Python and test the worker's engine; installs pytest, ruff and mypy for LANCEMASTER_PYTHON
-	'$(LANCEMASTER_PYTHON)' -m pip install --quiet --disable-pip-version-check $(PYTHON_TOOLS)
+.PHONY: lint-python
+lint-python: pytest ## Check all Python with ruff and mypy, which it installs for LANCEMASTER_PYTHON
+	$(PIP_INSTALL) ruff==0.17.8 mypy==2.5.0
 	'$(LANCEMASTER_PYTHON)' -m ruff check
 	'$(LANCEMASTER_PYTHON)' -m ruff format --check
 	'$(LANCEMASTER_PYTHON)' -m mypy
+
+.PHONY: engine-test
+engine-test: lint-python ## Lint all Python, and run only the engine's part of the unit tests
 	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine
 
 RAY := 2.61.0
