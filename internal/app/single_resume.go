@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -22,10 +23,9 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.propose(ctx, func(l *job.Live) []job.Command {
-		return append(moveWriters(known, from, to), moveFolder(l, from, to)...)
-	}); err != nil {
-		return err
+	copies, removals := moveFacts(known, from, to)
+	if err := s.propose(ctx, func(l *job.Live) []job.Command { return slices.Concat(copies, moveFolder(l, from, to), removals) }); err != nil {
+		return fmt.Errorf("the folder was %s at the last start: %w", from, err)
 	}
 	s.app.log.Warn("the folder has another path than at the last start; its rules and index jobs now apply there", "from", from, "to", to)
 	return nil
@@ -66,20 +66,28 @@ func removeBackends(l *job.Live, moved bool) (commands []job.Command) {
 	return commands
 }
 
-// moveWriters carries over the old writers of the tables in a folder, which their versions may no longer show.
-func moveWriters(known []*job.Care, from, to string) (commands []job.Command) {
+// moveFacts carries over what the tables in a folder may no longer show: their old writers, and indexes that vanished.
+func moveFacts(known []*job.Care, from, to string) (copies, removals []job.Command) {
+	arrived := map[string]bool{}
+	var left []*job.Care
 	for _, c := range known {
-		if locator, inside := job.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers) > 0 {
-			commands = append(commands,
-				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: locator, SetWriters: true, Writers: c.Facts.Writers},
-				job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: c.Locator, SetWriters: true, Gone: true})
+		if locator, inside := job.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers)+len(c.Facts.Creations) > 0 {
+			arrived[locator], left = true, append(left, c)
+			copies = append(copies, job.NoteTable{
+				Header: singleHeader(), Store: c.Store, Locator: locator, SetWriters: true, Writers: c.Facts.Writers, Creations: c.Facts.Creations,
+			})
 		}
 	}
-	return commands
+	for _, c := range left {
+		if !arrived[c.Locator] {
+			removals = append(removals, job.NoteTable{Header: singleHeader(), Store: c.Store, Locator: c.Locator, SetWriters: true, Gone: true})
+		}
+	}
+	return copies, removals
 }
 
 // moveFolder moves the catalogs in a folder. Maintenance jobs do not check that a table is the one they were planned for,
-// so they are cancelled. The catalog local goes last: until then, a start after a crash sees the move and finishes it.
+// so they are cancelled first.
 func moveFolder(l *job.Live, from, to string) (commands []job.Command) {
 	header := singleHeader()
 	for _, r := range l.Jobs() {
@@ -87,16 +95,7 @@ func moveFolder(l *job.Live, from, to string) (commands []job.Command) {
 			commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the table's folder was moved"})
 		}
 	}
-	move := func(c job.Catalog, root string) {
-		c.Root = root
-		commands = append(commands, job.PutCatalog{Header: header, Expected: c.Revision, Catalog: c, Moved: true})
-	}
-	for _, c := range l.Catalogs() {
-		root, inside := job.Rebase(c.Root, from, to)
-		if _, arrived := job.Rebase(c.Root, to, to); inside && !arrived && c.Name != singleCatalog {
-			move(*c, root)
-		}
-	}
-	move(*l.Catalog(singleCatalog), to)
-	return commands
+	local := *l.Catalog(singleCatalog)
+	local.Root = to
+	return append(commands, job.PutCatalog{Header: header, Expected: local.Revision, Catalog: local, Moved: true})
 }

@@ -1,6 +1,7 @@
 package app_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -45,9 +46,15 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 	check(nil, os.RemoveAll(from+"/sub/b.lance"))
 	check(nil, os.CopyFS(from+"/sub/b.lance", os.DirFS(filepath.Join(filepath.Dir(demo(t).Table), "deferred.lance"))))
 	copyAll := func(from, to string) error { return os.CopyFS(to, os.DirFS(from)) }
-	for _, change := range []func(from, to string) error{os.Rename, copyAll, os.Symlink} {
-		to := from + "-next"
-		check(nil, change(from, to))
+	nest := func(from, to string) error {
+		return errors.Join(os.Rename(from, base+"/aside"), os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(base+"/aside", to))
+	}
+	for _, move := range []struct {
+		to     string
+		change func(from, to string) error
+	}{{"moved", os.Rename}, {"moved/sub", nest}, {"outer/inner", nest}, {"outer", copyAll}, {"copy", copyAll}, {"link", os.Symlink}} {
+		to := filepath.Join(base, move.to)
+		check(nil, move.change(from, to))
 		up(to, func(c *client.Client) {
 			if got, err := c.Rules(ctx); err != nil || len(got.Rules) != 2 {
 				t.Errorf("in %s the rules are %+v, %v", to, got, err)

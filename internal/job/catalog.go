@@ -24,7 +24,6 @@ func putCatalog(v View, p Position, c PutCatalog) (Change, *Refusal) {
 		return Change{}, refusal
 	}
 	old := v.Catalog(next.Name)
-	var moved []JobChange
 	if c.Expected == 0 {
 		if old != nil {
 			return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("there is a catalog %q already", next.Name),
@@ -35,13 +34,10 @@ func putCatalog(v View, p Position, c PutCatalog) (Change, *Refusal) {
 		if refusal := catalogAt(old, next.Name, c.Expected); refusal != nil {
 			return Change{}, refusal
 		}
-		var refusal *Refusal
 		if c.Moved {
-			moved, refusal = moveJobs(v, p, c.Header, old, next)
-		} else {
-			refusal = checkMove(v, old, next)
+			return moveCatalog(v, p, c.Header, old, next.Root)
 		}
-		if refusal != nil {
+		if refusal := checkMove(v, old, next); refusal != nil {
 			return Change{}, refusal
 		}
 		if sameCatalog(old, next) {
@@ -54,7 +50,6 @@ func putCatalog(v View, p Position, c PutCatalog) (Change, *Refusal) {
 	}
 	next.UpdatedAt, next.UpdatedBy = c.At, c.Actor
 	return Change{
-		Jobs:    moved,
 		Catalog: &CatalogChange{Name: next.Name, Old: old, New: next},
 		Answer:  Answer{Catalog: next},
 	}, nil

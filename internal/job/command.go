@@ -202,7 +202,8 @@ type PutCatalog struct {
 	Header
 	Expected int64   `cbor:"3,keyasint"`
 	Catalog  Catalog `cbor:"4,keyasint"` // Revision and times are set by the transition
-	// Moved says that the same tables are below the new root, so rules and open jobs follow them.
+	// Moved says that the same tables are below the new root, so rules, open jobs and the catalogs inside follow them.
+	// Nothing but the root changes.
 	Moved bool `cbor:"5,keyasint,omitzero" level:"2"`
 }
 

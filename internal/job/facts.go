@@ -94,6 +94,8 @@ type NoteTable struct {
 	Writers    []Writer `cbor:"6,keyasint,omitzero"`
 	Retained   bool     `cbor:"7,keyasint,omitzero"` // it is under the default retention now
 	Gone       bool     `cbor:"8,keyasint,omitzero"` // it is not there any more
+	// Creations replace the remembered ones, if there are any.
+	Creations []Creation `cbor:"9,keyasint,omitzero"`
 }
 
 // Name is the journal's name of the command.
@@ -107,6 +109,9 @@ func noteTable(v View, c NoteTable) (Change, *Refusal) {
 	change.editFacts(v, TableKey{Store: c.Store, Locator: c.Locator}, func(f *Facts) {
 		if c.SetWriters {
 			f.Writers = slices.Clone(c.Writers)
+		}
+		if len(c.Creations) > 0 {
+			f.Creations = slices.Clone(c.Creations)
 		}
 		if c.Retained {
 			f.RetainedSince = cmp.Or(f.RetainedSince, c.At)

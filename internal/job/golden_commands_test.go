@@ -316,7 +316,7 @@ func (s *scenario) catalog(a args) job.Command {
 	if !a.has("as-given") {
 		slices.SortStableFunc(c.Options, func(a, b job.Option) int { return cmp.Compare(a.Key, b.Key) })
 	}
-	return job.PutCatalog{Header: s.head(), Expected: a.number("rev", 0), Catalog: c}
+	return job.PutCatalog{Header: s.head(), Expected: a.number("rev", 0), Catalog: c, Moved: a.has("moved")}
 }
 
 func (s *scenario) backend(a args) job.Command {

@@ -77,6 +77,9 @@ func (l *Live) Apply(c Change) {
 	if c.Catalog != nil {
 		setEntry(l.catalogs, c.Catalog.Name, c.Catalog.New)
 	}
+	for _, n := range c.Nested {
+		setEntry(l.catalogs, n.Name, n.New)
+	}
 	if c.Backend != nil {
 		l.setBackend(c.Backend.ID, c.Backend.New)
 	}

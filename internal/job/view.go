@@ -62,6 +62,7 @@ type Change struct {
 	Cluster  *Cluster // the new value, nil when unchanged
 	Settings []SettingChange
 	Catalog  *CatalogChange
+	Nested   []CatalogChange // catalogs that move along with Catalog
 	Backend  *BackendChange
 	Members  []MemberChange // sorted by node id
 	Token    *TokenChange

@@ -73,6 +73,9 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 	if v := c.Catalog; v != nil {
 		putEntry(t, bucketCatalogs, []byte(v.Name), v.Name, v.New)
 	}
+	for _, v := range c.Nested {
+		putEntry(t, bucketCatalogs, []byte(v.Name), v.Name, v.New)
+	}
 	if v := c.Backend; v != nil {
 		putEntry(t, bucketBackends, backendKey(v.ID), v.ID, v.New)
 	}
