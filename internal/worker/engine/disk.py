@@ -15,10 +15,13 @@ GB = 1000**3
 
 # The size of an index as a share of its column, by the last word of its type. The other types are small.
 SHARES = {"FLAT": 1, "SQ": 1 / 4, "RQ": 1 / 24, "PQ": 1 / 48, "BTREE": 1, "NGRAM": 1, "INVERTED": 1 / 2}
+PLACES = 16  # where a column is sampled, since a new one is empty in the old rows
 GRAPH = 150  # bytes for each row of an HNSW index
 
-# What file systems and object stores say when they are full.
-FULL = "No space left on device|Dis[ck] quota exceeded|QuotaExceeded|StorageFull|507 Insufficient Storage"
+# What file systems and object stores say when they are full, or when diskwatch.py limits a file.
+FULL = (
+    "No space left on device|File too large|Dis[ck] quota exceeded|QuotaExceeded|StorageFull|507 Insufficient Storage"
+)
 
 
 def local(uri: str) -> Path | None:
@@ -57,12 +60,14 @@ def require_for_index(uri: str, ds: LanceDataset, column: str, kind: str) -> Non
 
 def index_size(ds: LanceDataset, column: str, kind: str) -> int:
     """Estimate the bytes of an index from a sample. diskwatch.py stops a build that needs more than there is."""
+    rows = ds.count_rows()
     try:
-        some = ds.scanner(columns=[column], limit=100).to_table()
+        some = [ds.to_table(columns=[column], offset=at, limit=32) for at in range(0, rows, rows // PLACES + 1)]
     except ValueError:  # Lance builds on a name in another case, but does not read it
         return 0
-    row = some.nbytes / max(1, some.num_rows) * SHARES.get(kind.rpartition("_")[2], 0)
-    return int(ds.count_rows() * (row + (GRAPH if "HNSW" in kind else 0)))
+    row = sum(part.nbytes for part in some) / max(1, sum(map(len, some)))
+    row *= SHARES.get(kind.rpartition("_")[2], 0)
+    return int(rows * (row + (GRAPH if "HNSW" in kind else 0)))
 
 
 def is_full(message: str) -> bool:

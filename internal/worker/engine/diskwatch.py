@@ -9,7 +9,7 @@ import resource
 import shutil
 import stat
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import lance
@@ -28,7 +28,7 @@ def watched(uri: str, since: int) -> Iterator[None]:
     """Watch the work on a table. None of its commits is older than the version since."""
     watch = Watch()
     try:
-        with watch.running():
+        with watch.running(disk.local(uri)):
             yield
     except BaseException as error:  # a panic in Lance is no Exception
         if isinstance(error, Failure) and error.code == UNKNOWN:  # its commit may still land, and need the files
@@ -50,18 +50,21 @@ class Watch:
     def __init__(self) -> None:
         self.written: dict[Inode, int] = {}  # held open, so that no file of the application gets the same inode
         self.stopped = False
+        self._table: Path | None = None
         self._before = set(writing())
         self._limits = resource.getrlimit(resource.RLIMIT_FSIZE)
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        done = threading.Event()
+    def running(self, table: Path | None) -> Iterator[None]:
+        self._table, done = table, threading.Event()
 
         def run() -> None:
             while not done.wait(POLL):
                 with contextlib.suppress(OSError):
                     self.poll()
 
+        with contextlib.suppress(OSError):  # the job says what is wrong with the table
+            self.poll()
         thread = threading.Thread(target=run, daemon=True)
         thread.start()
         try:
@@ -72,27 +75,38 @@ class Watch:
             resource.setrlimit(resource.RLIMIT_FSIZE, self._limits)
 
     def poll(self) -> None:
-        for file, fd in writing().items():
+        growing = writing(but=self.written.values())
+        for file, fd in growing.items():
             if file not in self._before and file not in self.written:
                 copy = os.dup(fd)
                 if writable(copy) == file:  # another thread may have reused the descriptor meanwhile
                     self.written[file] = copy
                 else:
                     os.close(copy)
-        for fd in {device: fd for (device, _), fd in self.written.items()}.values():
-            space = os.fstatvfs(fd)
-            if space.f_bavail * space.f_frsize < disk.reserve(space.f_blocks * space.f_frsize) // 2:
-                # Lance cannot be interrupted. This fails its next write, and it removes the unfinished file.
-                self.stopped = True
-                resource.setrlimit(resource.RLIMIT_FSIZE, (0, self._limits[1]))
+        self.limit(max((os.fstat(self.written[file]).st_size for file in growing if file in self.written), default=0))
         for file, fd in list(self.written.items()):
             if len(self.written) > HELD or not os.fstat(fd).st_nlink:
                 os.close(self.written.pop(file))
 
+    def limit(self, largest: int) -> None:
+        """Let no file grow into the last half of the reserve, however late the next poll is.
 
-def writing() -> dict[Inode, int]:
+        Lance cannot be interrupted. The limit fails its next write, and it removes the unfinished file.
+        """
+        disks = [os.fstatvfs(fd) for fd in {device: fd for (device, _), fd in self.written.items()}.values()]
+        disks += [os.statvfs(self._table)] if self._table else []
+        rooms = [d.f_bavail * d.f_frsize - disk.reserve(d.f_blocks * d.f_frsize) // 2 for d in disks if d.f_blocks]
+        if not rooms:
+            return
+        self.stopped |= min(rooms) < 0 and bool(self.written)
+        most = 0 if self.stopped else max(largest + min(rooms), 0)
+        soft, hard = self._limits
+        resource.setrlimit(resource.RLIMIT_FSIZE, (most if soft == resource.RLIM_INFINITY else min(most, soft), hard))
+
+
+def writing(but: Iterable[int] = ()) -> dict[Inode, int]:
     """Find the files that this process has open for writing, and a descriptor of each."""
-    descriptors = [int(entry.name) for entry in Path("/dev/fd").iterdir()]
+    descriptors = {int(entry.name) for entry in Path("/dev/fd").iterdir()}.difference(but)
     return {file: fd for fd in descriptors if (file := writable(fd))}
 
 

@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import lance
+import pyarrow as pa
 import pytest
 
 import disk
@@ -45,6 +46,21 @@ def test_a_build_needs_room_in_the_table_and_the_temporary_folder(uri, monkeypat
         monkeypatch.setattr(shutil, "disk_usage", lambda path, full=full: (GB, 0, 0 if str(path) == full else GB))
         assert_refused(run(request(uri, column="vector", kind="IVF_FLAT")))
     assert files(uri) == before
+
+
+def test_the_estimate_is_of_all_rows(tmp_path):
+    ds = lance.write_dataset(pa.table({"s": [""] * 1000 + ["x" * 1000] * 1000}), tmp_path)
+    assert disk.index_size(ds, "s", "BTREE") == pytest.approx(MB, rel=0.1)
+
+
+def test_no_file_grows_into_the_reserve_between_two_polls(tmp_path, monkeypatch):
+    uri = str(tmp_path / "table")
+    lance.write_dataset(pa.table({"s": [os.urandom(100).hex() for _ in range(20_000)]}), uri)
+    space = os.statvfs_result((1, 1, 20 * MB, 0, MB + MB // 10, 0, 0, 0, 0, 0))  # 100 kB above half of the reserve
+    monkeypatch.setattr(os, "statvfs", lambda _: space)
+    monkeypatch.setattr(diskwatch, "POLL", 3600)
+    assert_refused(run(request(uri, column="s")))
+    assert max(file.stat().st_size for file in files(uri) if file.parent.name != "data") <= MB // 10
 
 
 @pytest.mark.parametrize("code", [errno.ENOSPC, errno.EDQUOT])
