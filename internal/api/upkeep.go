@@ -37,13 +37,13 @@ type Rules struct {
 }
 
 // ToChange returns the rule with a pattern, for a client to change. If there is none, it is a new one with the protections
-// of those that it overrides. plan finds those whose patterns only overlap with it.
+// of those that it overrides. plan finds those that only overlap with it.
 func (all Rules) ToChange(tables string, plan func(PlanBody) (upkeep.Plan, error)) (job.Rule, error) {
 	if i := slices.IndexFunc(all.Rules, func(r job.Rule) bool { return r.Tables == tables }); i >= 0 {
 		return all.Rules[i], nil
 	}
 	rule := job.NewRule(tables, all.Rules, nil)
-	if !rule.Pattern() || !slices.ContainsFunc(all.Rules, func(r job.Rule) bool { return r.Pattern() && len(rule.Lacks(&r)) > 0 }) {
+	if !slices.ContainsFunc(all.Rules, func(r job.Rule) bool { return rule.MayOverlap(&r) && len(rule.Lacks(&r)) > 0 }) {
 		return rule, nil
 	}
 	p, err := plan(PlanBody{Rules: []job.Rule{rule}})

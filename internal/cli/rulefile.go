@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -18,6 +19,9 @@ import (
 
 // maxRuleFile bounds a file of rules, in bytes.
 const maxRuleFile = 1 << 20
+
+// yaml12 is a directive that the library refuses, although it reads such documents.
+var yaml12 = regexp.MustCompile(`(?m)^(\x{FEFF}?%YAML +)1\.2\b`)
 
 // readRules reads a file of rules. A word that means nothing is an error.
 func (a *cli) readRules(path string) ([]job.Rule, error) {
@@ -34,6 +38,7 @@ func (a *cli) readRules(path string) ([]job.Rule, error) {
 	if len(data) > maxRuleFile {
 		return nil, usagef("%s has more than %d bytes; split it", path, maxRuleFile)
 	}
+	data = yaml12.ReplaceAll(data, []byte("${1}1.1"))
 	var rules []job.Rule
 	for documents := yaml.NewDecoder(bytes.NewReader(data)); ; {
 		var document any

@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // The protections of a rule are what holds maintenance back: the work that it forbids, how long it keeps versions, its
@@ -55,10 +56,32 @@ func NewRule(tables string, rules []Rule, overridden []string) Rule {
 	if next := RuleFor(wider, tables); next != nil {
 		r.Protect(next)
 	}
-	for _, old := range wider {
-		if slices.Contains(overridden, old.Tables) {
-			r.Protect(old)
+	for i := range rules {
+		if slices.Contains(overridden, rules[i].Tables) {
+			r.Protect(&rules[i])
 		}
 	}
 	return r
+}
+
+// MayOverlap reports whether only the tables can tell if two rules are about some of the same: both are patterns, or
+// they name different catalogs, of which one may lie inside the other.
+func (r *Rule) MayOverlap(o *Rule) bool {
+	catalog, _, _ := strings.Cut(r.Tables, "/")
+	return r.Pattern() && o.Pattern() || !strings.HasPrefix(o.Tables, catalog+"/")
+}
+
+// ProtectingRule returns the rule whose protections a table is taken to have, or nil. A catalog inside another one renames
+// its tables, so that the outer rules no longer fit; what they forbid is still meant.
+func ProtectingRule(rules []*Rule, catalogs []*Catalog, locator string) *Rule {
+	for {
+		inner := CatalogAbove(catalogs, locator)
+		if inner == nil {
+			return nil
+		}
+		if rule := RuleFor(rules, TableName(catalogs, locator)); rule != nil {
+			return rule
+		}
+		catalogs = slices.DeleteFunc(slices.Clone(catalogs), func(c *Catalog) bool { return c == inner })
+	}
 }

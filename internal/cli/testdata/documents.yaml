@@ -1,3 +1,4 @@
+%YAML 1.2
 ---
 rules:
   - tables: local/v1names

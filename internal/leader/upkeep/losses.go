@@ -24,8 +24,8 @@ type LostProtection struct {
 // lostProtections compares the rule that each table has with the one that it would get.
 func lostProtections(before, after places, locators []string) (list []LostProtection) {
 	for _, locator := range slices.Sorted(slices.Values(locators)) {
-		_, name, old := before.ruled(locator)
-		_, _, next := after.ruled(locator)
+		old := job.ProtectingRule(before.rules, before.catalogs, locator)
+		_, name, next := after.ruled(locator)
 		if old == nil {
 			continue
 		}
