@@ -93,6 +93,8 @@ func (c *call) checkField(takes fields, name, value string) error {
 		return nil
 	case name == "database":
 		return c.useDatabase(value)
+	case name == "id" && c.samePlace(value):
+		return nil
 	case name == "id":
 		return agree(name, c.r.PathValue("id"), value)
 	case name == "index_name" && c.r.PathValue("name") != "":
@@ -107,6 +109,19 @@ func (c *call) checkField(takes fields, name, value string) error {
 		return invalid("%s cannot be chosen here: calls act on the newest version of the main branch; open the table at its storage for others", name)
 	}
 	return invalid("%.64s cannot be chosen here; leave it out", name)
+}
+
+// samePlace reports whether an id is another spelling of the path's, such as one with its catalog.
+func (c *call) samePlace(id string) bool {
+	if id == c.r.PathValue("id") {
+		return true
+	}
+	catalog, name, err := c.place()
+	if err != nil {
+		return false
+	}
+	otherCatalog, otherName, err := c.placeOf(id)
+	return err == nil && otherCatalog == catalog && otherName == name
 }
 
 // useDatabase makes a database that the request names the call's catalog.

@@ -35,6 +35,8 @@ func TestNoTargetFieldIsIgnored(t *testing.T) {
 
 	// Fields that name the target that is served anyway.
 	c.want("/v1/table/lake$typed/index/list", `{"id":["lake","typed"],"branch":"main","tag":null,"version":1}`, 200, "indexes")
+	c.want("/v1/table/typed/describe", `{"id":["lake","typed"]}`, 200, "location")
+	c.want("/v1/table/lake$typed/describe", `{"id":["typed"]}`, 200, "location")
 	c.want("/v1/table/lake.typed/create_index?delimiter=.", `{"id":["lake","typed"],"branch":"main","column":"id"}`, 200, `"job_id":"1"`)
 	c.want("/v1/namespace/:/list?delimiter=:", "", 200, `["lake"]`)
 }

@@ -50,7 +50,11 @@ func (c *call) catalogs() (names []string, err error) {
 // place returns the catalog and the name below it that the path is about. The catalog is the database that the client has
 // opened, else the first part of the name. If there is only one catalog, it may be left out.
 func (c *call) place() (catalog, name string, err error) {
-	name = strings.Trim(strings.ReplaceAll(c.r.PathValue("id"), c.delimiter(), "/"), "/")
+	return c.placeOf(c.r.PathValue("id"))
+}
+
+func (c *call) placeOf(id string) (catalog, name string, err error) {
+	name = strings.Trim(strings.ReplaceAll(id, c.delimiter(), "/"), "/")
 	all, err := c.catalogs()
 	if err != nil {
 		return "", "", err
