@@ -3,6 +3,7 @@ package release
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -96,6 +97,28 @@ func (a answer) want(t *testing.T, address string, c comparison) {
 		t.Errorf("%s: exit status %d, want %d and JSON\n%s%s", a.Command, status, a.Status, &out, &errs)
 	} else if lost := missing(c.facts("", a.Output), c.facts("", got)); len(lost) > 0 {
 		t.Errorf("%s: no longer true:\n%s\nit prints %s", a.Command, strings.Join(lost, "\n"), &out)
+	}
+}
+
+// wantOverHTTP sends the command, which is a method, a path and a body, to this build.
+func (a answer) wantOverHTTP(t *testing.T, address string) {
+	t.Helper()
+	method, rest, _ := strings.Cut(a.Command, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, strings.NewReader(body))
+	check(t, err)
+	request.Header.Set("Content-Type", "application/json")
+	if strings.HasPrefix(path, "/v1/jobs/") {
+		request.Header.Set("X-Lancedb-Database", "lake")
+	}
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	check(t, err)
+	defer response.Body.Close()
+	var got any
+	_ = json.NewDecoder(response.Body).Decode(&got) // where JSON is due, its fields are missed below
+	if lost := missing(types.facts("", a.Output), types.facts("", got)); len(lost) > 0 || response.StatusCode != a.Status {
+		t.Errorf("%s: status %d, want %d; no longer true: %q; it answers %v", a.Command, response.StatusCode, a.Status, lost, got)
 	}
 }
 

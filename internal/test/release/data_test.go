@@ -96,6 +96,9 @@ func TestDataFolder(t *testing.T) {
 		for _, a := range answers(t, pinned, "calls.jsonl") {
 			a.want(t, address, types)
 		}
+		for _, a := range answers(t, pinned, "requests.jsonl") {
+			a.wantOverHTTP(t, address)
+		}
 	})
 }
 

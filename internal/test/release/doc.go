@@ -5,5 +5,6 @@
 //   - files.tar.gz: a data folder, a snapshot, a configuration, a rules file and tables
 //   - state.jsonl: commands that read that state, with their JSON; the values must stay
 //   - calls.jsonl: more commands; their exit status, JSON fields and types must stay
+//   - requests.jsonl: the same for the HTTP routes that OpenAPI lacks: those of LanceDB, and the probes
 //   - interfaces.txt: commands, flags, metrics, Thrift fields, OpenAPI operations and schemas
 package release

@@ -42,6 +42,19 @@ while rest := rest.lstrip():
     rest = rest[end:]'
 }
 
+# requests does the same for HTTP requests: method, path and body. An answer that is no JSON has only its status.
+requests() {
+  "$python" -c '
+import http.client, json, sys
+for line in sys.stdin.read().splitlines():
+    master = http.client.HTTPConnection(sys.argv[1], timeout=60)
+    database = {"X-Lancedb-Database": "lake"} if " /v1/jobs/" in line else {}
+    master.request(*line.split(" ", 2), headers={"Content-Type": "application/json"} | database)
+    answer = master.getresponse()
+    output = json.load(answer) if "json" in answer.getheader("Content-Type", "") else None
+    print(json.dumps({"command": line, "status": answer.status, "output": output}, separators=(",", ":")))' "$LANCEMASTER_ADDR"
+}
+
 read -r http raft report port heartbeat < <("$python" -c '
 import socket
 sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(5)]
@@ -144,6 +157,8 @@ table show more/items
 index list more/items
 index create more/items vec
 index drop more/items first
+table optimize more/orders --dry-run
+table cleanup more/orders --dry-run
 table compact more/orders
 job explain 9
 job cancel 9
@@ -162,6 +177,27 @@ backend undrain 1
 backend drain 1
 snapshot save again.lms
 snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id $(lancemaster snapshot inspect snapshot.lms -o json | sed -n 's/.*"cluster_id": *\([0-9]*\).*/\1/p')
+EOF
+
+requests >"$out/requests.jsonl" <<'EOF'
+GET /livez
+GET /readyz
+GET /readyz?standbyok
+GET /leader
+GET /metrics
+GET /v1/namespace/$/list
+GET /v1/namespace/more/table/list
+POST /v1/table/more$items/describe {"id":["more","items"]}
+POST /v1/table/more$items/exists {}
+POST /v1/table/more$items/index/list {}
+POST /v1/table/more$items/index/first/stats {}
+POST /v1/table/more$items/index/absent/drop {}
+POST /v1/table/more$items/create_index/ {"column":"vec","index_type":"IVF_PQ","metric_type":"cosine","name":"near"}
+POST /v1/table/more$items/create_scalar_index {"column":"id","index_type":"BTREE","name":"sorted"}
+POST /v1/jobs/describe {"job_id":"4"}
+POST /v1/jobs/list {"database":"lake","table_ref":{"db_name":"lake","table_id":{"table_name":"items"}}}
+POST /v1/jobs/cancel {"job_id":"9"}
+POST /v1/transaction/4/describe {}
 EOF
 
 cd "$here"
