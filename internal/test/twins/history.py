@@ -37,6 +37,7 @@ class History:
         self.next_id = self.revision = 0
         self.references: list[dict[str, str]] = []
         self.peak = 0.0
+        self.own_rewrites = 0  # bytes that the application's optimize added here and not to the twin, until they expire
 
     def run(self, epochs: int) -> str:
         """Play the history, and return a line of what was measured."""
@@ -117,7 +118,10 @@ class History:
         if "text" in self.indexed and self.version < CURRENT:
             # The optimize of old versions breaks a text index that still has deleted rows, as the twin's does.
             self.app("index", self.twin, column="text", **self.scenario.indexes.get("text", {}))
+        before = stored(self.kept) - stored(self.twin)
         self.both("optimize")
+        # It compacts only what is in the same index segments, so here it may rewrite a large fragment one run sooner.
+        self.own_rewrites = max(stored(self.kept) - stored(self.twin) - before, 0)
         now = parameters(self.twin)
         for column, options in self.scenario.indexes.items():
             if now[column] != self.parameters[column]:  # the optimize of old versions resets HNSW parameters
@@ -152,6 +156,7 @@ class History:
         self.master("keep", self.name, "--keep-versions=3s")
         wait(lambda: self.pending(space_excuses=False) or old_versions())
         self.master("keep", self.name, "--keep-versions=")
+        self.own_rewrites = 0
         wait(self.unfinished)
         if self.version >= MAINTAINED and (problems := self.show()["problems"]):
             raise Failed(f"nothing is left to do, but the table has problems: {problems}")
@@ -160,7 +165,7 @@ class History:
         return share
 
     def space(self) -> float:
-        share = stored(self.kept) / (stored(self.twin) + self.head_start)
+        share = (stored(self.kept) - self.own_rewrites) / (stored(self.twin) + self.head_start)
         self.peak = max(self.peak, share)
         if share > SPACE_BOUND:
             raise Failed(f"the table takes {share:.2f} times its twin's space")
