@@ -179,7 +179,7 @@ var indexTypes = []IndexTypeDef{
 		Columns: []ColumnKind{booleans, integers, floats, decimals, texts, dates, timestamps}, Announced: true,
 	},
 	{
-		Name: IndexBloomFilter, Since: Lance(0, 39), Aliases: []string{"BLOOM_FILTER"}, Help: "skips parts of the table by value; small", MinRows: 1, Details: "BloomFilterIndexDetails",
+		Name: IndexBloomFilter, Since: Lance(1, 0), Aliases: []string{"BLOOM_FILTER"}, Help: "skips parts of the table by value; small", MinRows: 1, Details: "BloomFilterIndexDetails",
 		Columns: []ColumnKind{integers, wideFloats, texts, dates, timestamps}, Announced: true,
 	},
 }
