@@ -64,6 +64,11 @@ struct TLanceIndexJobDispatch {
   20009: optional map<string, string> unreadable_index_types
   /** The format of a new full-text index. Absent: that of the old index, or the default. */
   20010: optional i32 text_format_version
+  /**
+   * No commit may set off the table's own cleanup (lance.auto_cleanup), if that
+   * would remove a version that was written since this time.
+   */
+  20011: optional i64 keep_since_ms
 }
 
 /**
@@ -126,7 +131,7 @@ struct TBackendInfo {
   /** What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP. */
   20008: optional list<string> mutations
   /**
-   * 2: it heeds the dispatch's fields up to 20010, and a REPLACE takes from the
+   * 2: it heeds the dispatch's fields up to 20011, and a REPLACE takes from the
    * old index what properties_json leaves out.
    */
   20009: optional i32 protocol

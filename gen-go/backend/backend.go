@@ -61,6 +61,9 @@ var _ = shared.GoUnusedProtection__
 //   - OldestReader: The oldest Lance that uses the table, as "3.0.0". Absent: a current one.
 //   - UnreadableIndexTypes: Types of indexes that this job must not write, each with the newer Lance that it needs.
 //   - TextFormatVersion: The format of a new full-text index. Absent: that of the old index, or the default.
+//   - KeepSinceMs: No commit may set off the table's own cleanup (lance.auto_cleanup), if that
+//
+// would remove a version that was written since this time.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -92,6 +95,7 @@ type TLanceIndexJobDispatch struct {
 	OldestReader         *string           `thrift:"oldest_reader,20008" db:"oldest_reader" json:"oldest_reader,omitempty"`
 	UnreadableIndexTypes map[string]string `thrift:"unreadable_index_types,20009" db:"unreadable_index_types" json:"unreadable_index_types,omitempty"`
 	TextFormatVersion    *int32            `thrift:"text_format_version,20010" db:"text_format_version" json:"text_format_version,omitempty"`
+	KeepSinceMs          *int64            `thrift:"keep_since_ms,20011" db:"keep_since_ms" json:"keep_since_ms,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -289,6 +293,15 @@ func (p *TLanceIndexJobDispatch) GetTextFormatVersion() int32 {
 	}
 	return *p.TextFormatVersion
 }
+
+var TLanceIndexJobDispatch_KeepSinceMs_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetKeepSinceMs() int64 {
+	if !p.IsSetKeepSinceMs() {
+		return TLanceIndexJobDispatch_KeepSinceMs_DEFAULT
+	}
+	return *p.KeepSinceMs
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -355,6 +368,10 @@ func (p *TLanceIndexJobDispatch) IsSetUnreadableIndexTypes() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetTextFormatVersion() bool {
 	return p.TextFormatVersion != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetKeepSinceMs() bool {
+	return p.KeepSinceMs != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -679,6 +696,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20010:
 			if fieldTypeId == thrift.I32 {
 				if err := p.ReadField20010(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20011:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20011(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1050,6 +1077,15 @@ func (p *TLanceIndexJobDispatch) ReadField20010(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20011(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20011: ", err)
+	} else {
+		p.KeepSinceMs = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1140,6 +1176,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20010(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20011(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1593,6 +1632,21 @@ func (p *TLanceIndexJobDispatch) writeField20010(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20011(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetKeepSinceMs() {
+		if err := oprot.WriteFieldBegin(ctx, "keep_since_ms", thrift.I64, 20011); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20011:keep_since_ms: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.KeepSinceMs)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.keep_since_ms (20011) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20011:keep_since_ms: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -1771,6 +1825,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.TextFormatVersion) != (*other.TextFormatVersion) {
+			return false
+		}
+	}
+	if p.KeepSinceMs != other.KeepSinceMs {
+		if p.KeepSinceMs == nil || other.KeepSinceMs == nil {
+			return false
+		}
+		if (*p.KeepSinceMs) != (*other.KeepSinceMs) {
 			return false
 		}
 	}
@@ -2869,7 +2931,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Jobs
 //   - LocalFiles: Whether a path names the same file here as on the masters.
 //   - Mutations: What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP.
-//   - Protocol: 2: it heeds the dispatch's fields up to 20010, and a REPLACE takes from the
+//   - Protocol: 2: it heeds the dispatch's fields up to 20011, and a REPLACE takes from the
 //
 // old index what properties_json leaves out.
 type TBackendInfo struct {

@@ -41,3 +41,11 @@ func (s *Spec) NeedsProtocol() bool {
 	return s.NeedsOldTextFormat() || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
 		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
 }
+
+// CheckProtocol refuses such a job while an older master could lead, which would send it to any worker.
+func (s *Spec) CheckProtocol(level int32) *Refusal {
+	if level < 2 && s.NeedsProtocol() {
+		return aboveLevel("doing this job without harm to the table's indexes", 2, level)
+	}
+	return nil
+}

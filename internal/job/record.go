@@ -102,6 +102,7 @@ type Spec struct {
 	Engine           string    `cbor:"12,keyasint,omitzero" json:"engine,omitzero"`        // that the worker must have; empty: any
 
 	OldestReader LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
+	KeepSince    Millis       `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
 }
 
 // Snapshot is what admission knew of the dataset.

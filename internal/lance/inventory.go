@@ -54,7 +54,8 @@ func (r *Reader) Pinned(ctx context.Context, locator string, options map[string]
 }
 
 // Untagged returns the versions of a dataset that would need a tag, so that Lance itself keeps what clones use.
-func (r *Reader) Untagged(ctx context.Context, locator string, options map[string]string, clones []Clone) ([]int64, error) {
+// newestStays says that the files of the newest version will be in the next one, too.
+func (r *Reader) Untagged(ctx context.Context, locator string, options map[string]string, clones []Clone, newestStays bool) ([]int64, error) {
 	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) ([]int64, error) {
 		tagged, err := referenced(ctx, in, "tags/")
 		if err != nil {
@@ -63,6 +64,9 @@ func (r *Reader) Untagged(ctx context.Context, locator string, options map[strin
 		s, err := takeInventory(ctx, in)
 		if err != nil {
 			return nil, err
+		}
+		if n := len(s.manifests); newestStays && n > 0 {
+			tagged = append(tagged, s.manifests[n-1].version)
 		}
 		lent, err := s.lent(ctx, clones, tagged)
 		return slices.DeleteFunc(lent, func(v int64) bool { return slices.Contains(tagged, v) }), err

@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-//go:embed engine/compaction.py engine/definition.py engine/disk.py engine/diskwatch.py engine/engine.py
+//go:embed engine/autocleanup.py engine/compaction.py engine/definition.py engine/disk.py engine/diskwatch.py engine/engine.py
 //go:embed engine/outcome.py engine/owner.py engine/readers.py engine/retention.py engine/rewrite.py engine/segments.py engine/spread.py
 //go:embed engine/store.py engine/tiers.py engine/upkeep.py
 var engine embed.FS

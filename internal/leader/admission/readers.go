@@ -10,23 +10,22 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// rewrites are the mutations that replace files.
-var rewrites = []job.Mutation{job.MutationReplace, job.MutationOptimize, job.MutationCompact}
-
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
 // dataset is nil if this master cannot read it.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
 	if p.onlyOthers && !p.spec.Mutation.Upkeep() { // they write with a Lance of their own, of which nothing was measured
 		return nil
 	}
+	var rule *job.Rule
+	s.state.Read(func(l *job.Live) { rule = job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), p.target.Locator)) })
 	var writers []job.Writer
 	if d != nil {
 		history, err := s.tables.History(ctx, p.target)
 		if err != nil {
 			return DatasetRefusal(err)
 		}
-		if history.AutoCleanup && slices.Contains(rewrites, p.spec.Mutation) {
-			if err := s.clones.CheckRewrite(ctx, p.target); err != nil {
+		if history.AutoCleanup && p.spec.Mutation != job.MutationCleanup {
+			if err := s.guardAutoCleanup(ctx, p, rule); err != nil {
 				return err
 			}
 		}
@@ -34,8 +33,6 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 			return err
 		}
 	}
-	var rule *job.Rule
-	s.state.Read(func(l *job.Live) { rule = job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), p.target.Locator)) })
 	reader := cmp.Or(p.sub.OldestReader, job.OldestReader(writers, rule))
 	if !reader.Before(job.CurrentLance) {
 		return nil
@@ -48,6 +45,19 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		p.spec.OldestReader = 0
 	}
 	return nil
+}
+
+// guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker
+// knows which versions the job will commit, so it is told what the rule keeps.
+func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *job.Rule) error {
+	if rule != nil && p.level >= 2 {
+		care, err := s.state.Care(p.target.TableKey())
+		if err != nil {
+			return err
+		}
+		p.spec.KeepSince = rule.KeepsSince(care, job.Millis(s.now().UnixMilli()))
+	}
+	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != job.MutationCreate)
 }
 
 // written returns the types of the indexes that a job cannot do without writing. An optimize of all indexes skips those

@@ -34,7 +34,7 @@ type Tables interface {
 
 // Clones knows which tables use files of others, as package spare does.
 type Clones interface {
-	CheckRewrite(context.Context, job.Target) error
+	CheckCommit(ctx context.Context, table job.Target, replaces bool) error
 }
 
 // Service admits index jobs. It keeps no state of its own but its metrics.
@@ -147,6 +147,9 @@ func (s *Service) submit(ctx context.Context, sub job.Submission, hash job.Hash)
 		return job.SubmissionOutcome{Kind: job.SubmissionNoop, Detail: noop}, nil
 	}
 	limits := s.limits(p)
+	if !p.onlyOthers {
+		limits = append(limits, p.spec.CheckProtocol(p.level))
+	}
 	if sub.DryRun {
 		return p.dryRun(append(limits, gate), s.now()), nil
 	}

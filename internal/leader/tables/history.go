@@ -74,12 +74,12 @@ func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []lance.Cl
 }
 
 // Untagged returns the versions that clones need and no tag keeps; see [lance.Reader.Untagged].
-func (r *Reader) Untagged(ctx context.Context, table job.Target, clones []lance.Clone) ([]int64, error) {
+func (r *Reader) Untagged(ctx context.Context, table job.Target, clones []lance.Clone, newestStays bool) ([]int64, error) {
 	_, options, err := r.options(ctx, table)
 	if err != nil {
 		return nil, err
 	}
-	return r.whole.Untagged(ctx, table.Locator, options, clones)
+	return r.whole.Untagged(ctx, table.Locator, options, clones, newestStays)
 }
 
 // Expiring says what a cleanup would remove; see [lance.Reader.Expiring].

@@ -263,8 +263,8 @@ func (t *table) cleanup(s job.Settings, now time.Time) (list []Chore, overdue bo
 	case !t.first.IsZero():
 		c.At = millis(t.first.Add(time.Duration(keep)))
 	}
-	if from := t.cleanupFrom(); from.After(c.At.Time()) {
-		c.At, c.Waits = millis(from), "a table's first cleanup waits a day"
+	if from := t.rule.CleanupFrom(t.care, millis(t.retained)); from > c.At {
+		c.At, c.Waits = from, "a table's first cleanup waits a day"
 	}
 	return []Chore{c}, c.At != 0 && now.Sub(c.At.Time()) > every
 }

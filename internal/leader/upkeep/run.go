@@ -243,7 +243,7 @@ func folders(p places) (list []job.Target) {
 func (r *run) look(t *table, s job.Settings) {
 	r.mu.Lock()
 	young := r.cfg.Now().Sub(t.read) < readEvery
-	audit, retained := t.auditDue(r.cfg.Now()), t.defaultRetention()
+	audit, retained := t.auditDue(r.cfg.Now()), t.rule.DefaultRetention()
 	whole, target, version, scheme := audit || t.changed || t.looked.IsZero() || !young, t.target, t.version, t.scheme
 	ended, segments := t.ended, t.space.segments
 	t.changed, t.ended = false, nil

@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// firstCleanupWait gives people time to object before the default retention removes a table's history.
-	firstCleanupWait = 24 * time.Hour
 	// auditEvery is how often a table's files are listed, to find missing ones. On local disks that costs little.
 	auditEvery, auditLocally = 24 * time.Hour, 10 * time.Minute
 	// auditRequests is what an audit of a small table takes.
@@ -46,28 +44,9 @@ func (t *table) observeSafety(r *reading, now time.Time) {
 	if r.history != nil {
 		t.history = *r.history
 	}
-	if t.retained.IsZero() && t.defaultRetention() {
+	if t.retained.IsZero() && t.rule.DefaultRetention() {
 		t.retained = now
 	}
-}
-
-func (t *table) defaultRetention() bool {
-	return t.rule.KeepVersions == 0 && t.rule.Allows(job.MutationCleanup)
-}
-
-// cleanupFrom is when the table's history may first be removed.
-func (t *table) cleanupFrom() time.Time {
-	if !t.defaultRetention() {
-		return time.Time{}
-	}
-	since := t.retained
-	if noted := t.care.Known().RetainedSince; noted != 0 {
-		since = noted.Time()
-	}
-	if t.last(job.MutationCleanup).IsZero() { // the rule may have forbidden it until it was changed
-		since = later(since, t.rule.UpdatedAt.Time())
-	}
-	return since.Add(firstCleanupWait)
 }
 
 // oldestReader is the oldest Lance that is known to use the table, or 0.

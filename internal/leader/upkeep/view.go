@@ -288,7 +288,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 				work = append(work, s.unnamed(t)...)
 			}
 			for _, c := range work {
-				if c.Mutation == job.MutationCleanup && c.At.Time().Sub(now) <= 2*firstCleanupWait {
+				if c.Mutation == job.MutationCleanup && c.At.Time().Sub(now) <= 2*job.FirstCleanupWait {
 					out.Cleanups = append(out.Cleanups, PlannedCleanup{Table: name, Rule: rule.Tables, Never: rule.Never, At: c.At, target: target, keep: c.submission.OlderThan})
 				}
 				if !c.At.Time().After(rule.Opens(now)) {

@@ -104,7 +104,13 @@ lance.dataset(f"{db}/alias").shallow_clone(os.environ["OTHER"] + "/team/copy.lan
 lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 20, "older_than_seconds": 86400})
 `)
 	tb.says("a clone uses version 1", "table", "compact", tb.name)
+	// A new index replaces nothing, but its commit is as fatal once only an old version has the clone's files.
+	create := []string{"index", "create", tb.name, "id", "--dry-run"}
+	tb.says("CREATE", create...)
+	tb.script(`lance.write_dataset(lance.dataset(uri).to_table(), uri, mode="overwrite", max_rows_per_file=500)`)
+	tb.says("a clone uses version", create...)
 	tb.script(`lance.dataset(uri).tags.create("cloned", 1)`)
+	tb.says("CREATE", create...)
 	tb.says("COMPACT", "table", "compact", tb.name, "--dry-run")
 
 	tb.says("unmounted", "catalog", "create", "unmounted", other+"-absent")
@@ -116,4 +122,21 @@ lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 20, "older_than_sec
 	tb.says("files are missing", "table", "show", tb.name)
 	tb.says("files are missing", "table", "show", "other/team/copy")
 	tb.says("no version was removed", "table", "cleanup", tb.name, "--older-than", "1s", "--wait")
+}
+
+// Under a rule that keeps history, no commit of ours sets off the table's own cleanup.
+func TestAutoCleanupIsNotSetOff(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 1000, nil)
+	tb.up()
+	tb.script(`lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 1, "older_than_seconds": 0})`)
+	create := []string{"index", "create", tb.name, "id", "--wait"}
+	tb.says("true", "settings", "set", "upkeep.paused=true")
+	tb.says("new rule", "keep", tb.name)
+	tb.says("would set off the table's own cleanup", create...)
+	tb.says("changed rule", "keep", tb.name, "--keep-versions", "30d")
+	tb.says("would set off the table's own cleanup", create...)
+	tb.says("removed", "rule", "remove", tb.name)
+	tb.says("COMMITTED", create...)
+	tb.script(`assert lance.dataset(uri).describe_indices()`)
 }

@@ -219,6 +219,9 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	if spec.OldestReader != 0 {
 		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes()
 	}
+	if spec.KeepSince != 0 {
+		d.KeepSinceMs = new(int64(spec.KeepSince))
+	}
 	if spec.NeedsOldTextFormat() {
 		d.TextFormatVersion = new(int32(1))
 	}

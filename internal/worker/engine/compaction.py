@@ -9,6 +9,7 @@ from lance.file import LanceFileSession
 from lance.fragment import FragmentMetadata
 from lance.optimize import Compaction, CompactionTask, RewriteResult
 
+import autocleanup
 import disk
 import tiers
 from engine import Job
@@ -62,6 +63,7 @@ class Run:
         tasks, need = self.batch(ds)
         if not tasks:
             return
+        autocleanup.check(self.job, ds, commits=2)  # the first reserves the ids of the new fragments
         self.job.supervisor.progress("compacting", self.removed, self.removed + sum(map(len, self.groups)), "fragments")
         results: list[RewriteResult] = []
         try:

@@ -26,7 +26,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from outcome import ACCESS, CONFLICT, NOT_FOUND, OK, REJECTED, SCHEMA, STALE, UNKNOWN, Failure, brief
+from outcome import ACCESS, CONFLICT, DENIED, NOT_FOUND, OK, REJECTED, SCHEMA, STALE, UNKNOWN, Failure, brief
 
 OLDEST = 13  # of pylance; what is older was never tried
 NO_PYLANCE = 3  # exit code
@@ -38,6 +38,7 @@ try:
     from lance.commit import CommitConflictError
     from lance.file import LanceFileSession
 
+    import autocleanup
     import definition
     import disk
     import diskwatch
@@ -56,9 +57,6 @@ ROUNDS = 10  # how often a job starts anew when others win the commit
 HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
 PAUSES = (1, 5, 20)  # seconds before the same commit is sent again
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
-
-# What object stores say to somebody who may not do this.
-DENIED = "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
 
 # What Lance says of a build that can never succeed.
 HOPELESS = "already exists with different fields|KMeans cannot train"
@@ -301,11 +299,14 @@ def create(job: Job) -> dict:
             raise Failure(
                 STALE, f"the column or the index {job.index!r} changed since the admission; submit the job again"
             )
+        autocleanup.check(job, ds)
         if not segment or not fits(job, ds, built):
             segment, built = build(job, ds), ds.version
         tx = attempt(job, ds, segment)
         check_files(job, segment)
-        job.check_history(job.open())
+        newest = job.open()
+        job.check_history(newest)
+        autocleanup.check(job, newest)
         job.supervisor.ready()
         if version := job.commit(tx):
             return success("committed", version, tx)
@@ -436,6 +437,7 @@ def drop(job: Job) -> dict:
         segments = job.segments(ds)
         if not segments:
             raise Failure(NOT_FOUND, f"there is no index {job.index!r}")
+        autocleanup.check(job, ds)
         job.supervisor.ready()
         # After a compaction the segments have new ids, and this removes nothing. The next round sees it.
         job.commit(Transaction(ds.version, LanceOperation.CreateIndex([], segments), uuid=job.attempts[-1]))
@@ -463,6 +465,7 @@ def settle(job: Job) -> dict:
         # Under the index's own name the seal would get in the way of a user who creates it.
         seal = LanceOperation.CreateIndex([], [stub(job.guard, f"guard-{job.guard}")])
         job.check_store()
+        autocleanup.check_branches(ds)
         job.commit(Transaction(ds.version, seal, uuid=job.seal))
     raise Failure(UNKNOWN, f"others won each of {ROUNDS} commits of the seal", retry=True)
 

@@ -16,6 +16,9 @@ UNKNOWN = "NATIVE_IO"
 
 KILO = 1000
 
+# What object stores say to somebody who may not do this.
+DENIED = "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
+
 
 class Failure(Exception):
     """Says how a job ends without success. With retry, another attempt may do better."""

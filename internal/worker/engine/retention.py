@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+import os
+import re
 import tempfile
+from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, cast
 
 import lance
 import pyarrow as pa
 from lance import LanceDataset
+from lance.file import LanceFileSession
 
-from outcome import ACCESS, REJECTED, Failure, size
+import disk
+from outcome import ACCESS, DENIED, REJECTED, Failure, size
 
 if TYPE_CHECKING:
     from lance.lance import CleanupStats
 
     from engine import Job
+
+FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices")
 
 
 def clean(job: Job) -> tuple[list[str], str]:
@@ -26,7 +33,7 @@ def clean(job: Job) -> tuple[list[str], str]:
     """
     ds = job.open()
     job.supervisor.progress("cleaning up")
-    if ds.branches.list() and not spares_branches():
+    if ds.branches.list() and not spares_branches(lambda ds: remove(ds, timedelta(0), set(range(ds.version)))):
         raise Failure(
             REJECTED,
             f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
@@ -36,7 +43,10 @@ def clean(job: Job) -> tuple[list[str], str]:
     end = newest_at(ds, datetime.now().astimezone() - age)
     expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
     keep_from, keep = job.request.get("keep_from_version", job.admitted), job.request.get("keep_versions", [])
-    stats = remove(ds, age, {version for version in expired if version < keep_from}.difference(keep))
+    going = {version for version in expired if version < keep_from}.difference(keep)
+    if going:
+        check_deletes(job)
+    stats = remove(ds, age, going)
     job.work["amount"] = stats.bytes_removed
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
     if stats.failed_deletes:
@@ -46,6 +56,25 @@ def clean(job: Job) -> tuple[list[str], str]:
         spared = f"spared {left:,} old versions for tags, branches, clones or jobs"
         return [*done, spared] if done else [], spared
     return done, "nothing is old enough"
+
+
+def check_deletes(job: Job) -> None:
+    """Fail before a version goes whose files would stay: the next cleanup would no longer know of them."""
+    for folder in (f"{job.uri}/{name}" for name in FOLDERS):
+        if denies_deletes(folder, job.options):
+            raise Failure(
+                ACCESS, f"no version was removed, as deletes are denied; allow the worker to delete in {folder}"
+            )
+
+
+def denies_deletes(folder: str, options: dict[str, str] | None) -> bool:
+    if path := disk.local(folder):
+        return path.is_dir() and not os.access(path, os.W_OK | os.X_OK, effective_ids=True)
+    try:
+        LanceFileSession(folder, storage_options=options).delete_file("nothing")
+    except (OSError, ValueError) as error:
+        return re.search(DENIED, str(error)) is not None
+    return False
 
 
 def newest_at(ds: LanceDataset, moment: datetime) -> int:
@@ -63,7 +92,7 @@ def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats
     return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)
 
 
-def spares_branches() -> bool:
+def spares_branches(cleanup: Callable[[LanceDataset], object]) -> bool:
     """Try on a small table whether a branch survives a compaction and a cleanup with this pylance."""
     rows = pa.table({"id": range(4)})
     with tempfile.TemporaryDirectory() as folder:
@@ -71,7 +100,7 @@ def spares_branches() -> bool:
         lance.write_dataset(rows, branch, mode="append")
         ds = lance.dataset(f"file://{folder}")
         ds.optimize.compact_files()
-        remove(ds, timedelta(0), set(range(ds.version)))
+        cleanup(ds)
         try:
             return bool(lance.dataset(folder).checkout_version(("tried", None)).to_table().num_rows == 2 * len(rows))
         except (OSError, ValueError):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from lance import LanceDataset
 
+import autocleanup
 import disk
 import tiers
 from engine import KINDS, ROUNDS, Job
@@ -106,6 +107,7 @@ class Index:
             self.optimize(1)  # segments that were trained apart can still grow
 
     def optimize(self, count: int | None) -> None:
+        autocleanup.check(self.job, self.ds)
         disk.require(self.job.uri, self.need(len(self.segments) if count is None else count))
         options: dict[str, Any] = {} if count is None else {"num_indices_to_merge": count}
         self.ds.optimize.optimize_indices(index_names=[self.name], **options)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from pathlib import Path
 from types import SimpleNamespace
@@ -47,3 +48,11 @@ def test_denied_deletes_fail_the_job(uri, monkeypatch):
     ended = keep(uri, "CLEANUP")
     assert (ended["code"], ended["retry"]) == (engine.ACCESS, False)
     assert ended["message"].startswith("9 files could not be deleted")
+
+
+def test_no_version_goes_whose_files_cannot(uri, monkeypatch):
+    lance.write_dataset(rows(10), uri, mode="overwrite")
+    monkeypatch.setattr(os, "access", lambda path, *_, **__: Path(path).name != "data")  # root may do everything
+    for _ in range(2):
+        ended = keep(uri, "CLEANUP")
+        assert (ended["code"], ended["message"].endswith(f"{uri}/data"), versions(uri)) == (engine.ACCESS, True, [1, 2])

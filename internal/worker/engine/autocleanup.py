@@ -1,0 +1,67 @@
+"""Keeps our commits from setting off a table's own cleanup (lance.auto_cleanup) where that would do harm.
+
+Lance runs it within every n-th commit, whoever makes it, and pylance has no way to skip it.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, cast
+
+import lance
+from lance import LanceDataset
+
+from outcome import REJECTED, Failure
+from retention import spares_branches
+
+if TYPE_CHECKING:
+    from engine import Job
+
+PREFIX = "lance.auto_cleanup."
+SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
+# The application's own writes remove a version soon after it has expired. One that is this overdue is on a quiet table.
+OVERDUE = timedelta(days=1)
+
+
+def settings(ds: LanceDataset) -> dict[str, str]:
+    return {key.removeprefix(PREFIX): value for key, value in ds.config().items() if key.startswith(PREFIX)}
+
+
+def check_branches(ds: LanceDataset) -> None:
+    """Refuse any commit if this pylance's cleanup could take the files of a branch."""
+    if settings(ds) and ds.branches.list() and not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
+        raise Failure(
+            REJECTED,
+            f"the table has branches and cleans up within commits (lance.auto_cleanup), and pylance "
+            f"{lance.__version__} deleted the files of one in the self-test; install pylance 15.0.0 on this worker",
+        )
+
+
+def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
+    """Refuse the next commits if one of them could remove a branch's files, or versions that the table's rule keeps."""
+    check_branches(ds)
+    found = settings(ds)
+    if not found or "keep_since_ms" not in job.request:
+        return
+    interval = int(found["interval"]) if found.get("interval", "").isdigit() else 1
+    if interval and ds.version % interval + commits < interval:
+        return
+    age = duration(found.get("older_than", ""))
+    since = job.request["keep_since_ms"] / 1000
+    until = (datetime.now().astimezone() - age - min(age, OVERDUE)).timestamp()
+    kept = {ds.version, *(tag["version"] for tag in ds.tags.list().values())}
+    written = [cast(datetime, v["timestamp"]).timestamp() for v in ds.versions() if v["version"] not in kept]
+    if count := sum(since <= at < until for at in written):
+        raise Failure(
+            REJECTED,
+            f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
+            "versions that its rule still keeps; allow cleanup with a shorter --keep-versions, or switch the "
+            "table's own off with pylance: dataset.optimize.disable_auto_cleanup()",
+        )
+
+
+def duration(text: str) -> timedelta:
+    """Read a duration such as 14days. What is not understood counts as none, so that every version is in danger."""
+    match = re.fullmatch(r"(\d+)\s*(s|m|mins?|minutes?|h|hours?|d|days?|w|weeks?)", text.strip())
+    return timedelta(seconds=int(match[1]) * SECONDS[match[2][0]] if match else 0)

@@ -1,0 +1,81 @@
+"""Our commits set off a table's own cleanup only where it does no harm."""
+
+from __future__ import annotations
+
+import shutil
+import time
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+import pytest
+
+import autocleanup
+import engine
+from conftest import ROWS, rows
+from test_engine import append, request, run
+from test_upkeep import keep, versions
+
+JOBS = {
+    "create": lambda uri, **more: run(request(uri, column="text", index_name="new", **more)),
+    "replace": lambda uri, **more: run(request(uri, "REPLACE", **more)),
+    "drop": lambda uri, **more: run(request(uri, "DROP", **more)),
+    "optimize": lambda uri, **more: keep(uri, "OPTIMIZE", **more),
+    "compact": lambda uri, **more: keep(uri, "COMPACT", **more),
+}
+
+
+def clean_at(uri, commit):
+    """Have the table remove all old versions in the n-th commit from now."""
+    lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
+    append(uri)
+    ds = lance.dataset(uri)
+    ds.optimize.enable_auto_cleanup({"interval": ds.version + 1 + commit, "older_than_seconds": 0})
+    return versions(uri)
+
+
+@pytest.mark.parametrize("commit", [1, 2, 3])
+@pytest.mark.parametrize("job", JOBS)
+def test_no_job_removes_versions_that_the_rule_keeps(uri, job, commit):
+    before = clean_at(uri, commit)
+    ended = JOBS[job](uri, keep_since_ms=1)
+    assert versions(uri)[: len(before)] == before
+    if commit <= (2 if job == "compact" else 1):
+        assert (ended["code"], "disable_auto_cleanup" in ended["message"]) == (engine.REJECTED, True)
+    else:
+        assert ended["code"] == engine.OK, ended
+
+
+@pytest.mark.parametrize("protection", [{}, {"keep_since_ms": int(1000 * time.time()) + 86_400_000}])
+def test_versions_that_nobody_keeps_may_go(uri, protection):
+    clean_at(uri, 1)
+    assert JOBS["create"](uri, **protection)["code"] == engine.OK
+    assert 1 not in versions(uri)
+
+
+@pytest.mark.parametrize("job", JOBS)
+def test_a_branch_survives_each_job(uri, job):
+    lance.write_dataset(rows(10), lance.dataset(uri).create_branch("dev"), mode="append")
+    lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 3)
+    clean_at(uri, 1)
+    ended = JOBS[job](f"file://{uri}")
+    assert ended["code"] == engine.OK or "self-test" in ended["message"], ended
+    assert lance.dataset(uri).checkout_version(("dev", None)).to_table().num_rows == ROWS + 10
+
+
+def test_a_pylance_that_fails_the_self_test_commits_nothing_beside_branches(uri, monkeypatch):
+    lance.dataset(uri).create_branch("dev")
+    before = clean_at(uri, 9)
+
+    def cleanup(ds, *_):
+        shutil.rmtree(Path(ds.uri.removeprefix("file://"), "data"))
+
+    monkeypatch.setattr(lance.LanceDataset, "cleanup_old_versions", cleanup)
+    for job in JOBS.values():
+        assert "self-test" in job(uri)["message"]
+    assert versions(uri) == before
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("14days", 1209600), ("90s", 90), ("2 h", 7200), ("5ms", 0), ("", 0)])
+def test_durations(text, seconds):
+    assert autocleanup.duration(text) == timedelta(seconds=seconds)
