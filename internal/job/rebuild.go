@@ -38,7 +38,7 @@ const WorkerProtocol = 2
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job.
 func (s *Spec) NeedsProtocol() bool {
 	rewrites := s.Mutation == MutationOptimize || s.Mutation == MutationCompact
-	return s.NeedsOldTextFormat() || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
+	return s.NeedsOldTextFormat() || s.KeepSince != 0 || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
 		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
 }
 

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from engine import Job
 
 PREFIX = "lance.auto_cleanup."
-SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
+SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
+SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 2_630_016, "year": 31_557_600}
 # The application's own writes remove a version soon after it has expired. One that is this overdue is on a quiet table.
 OVERDUE = timedelta(days=1)
 
@@ -50,7 +51,9 @@ def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
     age = duration(found.get("older_than", ""))
     since = job.request["keep_since_ms"] / 1000
     until = (datetime.now().astimezone() - age - min(age, OVERDUE)).timestamp()
-    kept = {ds.version, *(tag["version"] for tag in ds.tags.list().values())}
+    kept = {tag["version"] for tag in ds.tags.list().values()}
+    if commits == 1:  # Lance spares the version that a commit is based on
+        kept.add(ds.version)
     written = [cast(datetime, v["timestamp"]).timestamp() for v in ds.versions() if v["version"] not in kept]
     if count := sum(since <= at < until for at in written):
         raise Failure(
@@ -62,6 +65,6 @@ def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
 
 
 def duration(text: str) -> timedelta:
-    """Read a duration such as 14days. What is not understood counts as none, so that every version is in danger."""
-    match = re.fullmatch(r"(\d+)\s*(s|m|mins?|minutes?|h|hours?|d|days?|w|weeks?)", text.strip())
-    return timedelta(seconds=int(match[1]) * SECONDS[match[2][0]] if match else 0)
+    """Read a duration such as "2months 29days". An unknown term counts as none, which is the safe side."""
+    terms = re.findall(r"(?<![\d.])(\d+)\s*([a-zA-Z]{3,}?(?=s\b)|[a-zA-Z]+)", text)
+    return timedelta(seconds=sum(int(count) * SECONDS.get(unit, 0) for count, unit in terms))

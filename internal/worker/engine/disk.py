@@ -61,8 +61,9 @@ def require_for_index(uri: str, ds: LanceDataset, column: str, kind: str) -> Non
 def index_size(ds: LanceDataset, column: str, kind: str) -> int:
     """Estimate the bytes of an index from a sample. diskwatch.py stops a build that needs more than there is."""
     rows = ds.count_rows()
+    places = 1 if ds.data_storage_version == "0.1" else PLACES  # that format reads all rows before an offset
     try:
-        some = [ds.to_table(columns=[column], offset=at, limit=32) for at in range(0, rows, rows // PLACES + 1)]
+        some = [ds.to_table(columns=[column], offset=at, limit=32) for at in range(0, rows, rows // places + 1)]
     except ValueError:  # Lance builds on a name in another case, but does not read it
         return 0
     row = sum(part.nbytes for part in some) / max(1, sum(map(len, some)))

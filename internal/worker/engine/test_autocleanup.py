@@ -76,6 +76,18 @@ def test_a_pylance_that_fails_the_self_test_commits_nothing_beside_branches(uri,
     assert versions(uri) == before
 
 
-@pytest.mark.parametrize(("text", "seconds"), [("14days", 1209600), ("90s", 90), ("2 h", 7200), ("5ms", 0), ("", 0)])
-def test_durations(text, seconds):
-    assert autocleanup.duration(text) == timedelta(seconds=seconds)
+def test_a_compaction_keeps_the_version_that_it_starts_from(uri):
+    lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 4, "older_than_seconds": 0})
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    assert (JOBS["compact"](uri, keep_since_ms=1)["code"], versions(uri)) == (engine.REJECTED, [2])
+
+
+@pytest.mark.parametrize("seconds", [1, 90, 86_400, 14 * 86_400, 40 * 86_400, 90 * 86_400, 800 * 86_400])
+def test_durations_are_read_as_lance_writes_them(tmp_path, seconds):
+    ds = lance.write_dataset(rows(1), tmp_path, auto_cleanup_options={"interval": 20, "older_than_seconds": seconds})
+    assert autocleanup.duration(autocleanup.settings(ds)["older_than"]) == timedelta(seconds=seconds)
+
+
+@pytest.mark.parametrize("text", ["5ms", "1.5h", "soon", ""])
+def test_other_durations_count_as_none(text):
+    assert not autocleanup.duration(text)
