@@ -63,9 +63,6 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.tasks, d.InvocationID)
-	if w.stopping.Err() != nil && len(w.tasks) == 0 {
-		w.drained()
-	}
 }
 
 // build has a child process do the job, once a slot is free. It returns the report when the child is gone.

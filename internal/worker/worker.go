@@ -55,16 +55,13 @@ type Worker struct {
 	stopping context.Context // done once Stop is called
 	announce context.CancelFunc
 
-	mu      sync.Mutex
-	tasks   map[string]*task // by invocation
-	idle    chan struct{}    // closed by drained
-	drained func()           // when it is stopping and has no task
+	mu    sync.Mutex
+	tasks map[string]*task // by invocation
 }
 
 // New makes a worker. It does nothing until Start.
 func New(cfg Config) (*Worker, error) {
-	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, ready: make(chan *child), calls: make(chan struct{}, 1), tasks: map[string]*task{}, idle: make(chan struct{})}
-	w.drained = sync.OnceFunc(func() { close(w.idle) })
+	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, ready: make(chan *child), calls: make(chan struct{}, 1), tasks: map[string]*task{}}
 	w.stopping, w.announce = context.WithCancel(context.Background())
 	if w.log == nil {
 		w.log = slog.New(slog.DiscardHandler)
@@ -109,21 +106,18 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 func (w *Worker) Stop(ctx context.Context) error {
 	w.mu.Lock()
 	w.announce()
-	if len(w.tasks) == 0 {
-		w.drained()
-	}
 	w.mu.Unlock()
 	w.handBack(func(t *task) bool { return t.pid == 0 })
 	grace := time.NewTimer(w.cfg.Grace)
 	defer grace.Stop()
 	select {
-	case <-w.idle:
+	case <-w.endpoint.Idle():
 	case <-grace.C:
 	case <-ctx.Done():
 	}
 	w.handBack(func(*task) bool { return true })
 	select {
-	case <-w.idle:
+	case <-w.endpoint.Idle():
 	case <-ctx.Done():
 	}
 	err := w.endpoint.Stop(ctx)

@@ -71,6 +71,7 @@ type Endpoint struct {
 	base      context.Context // ends with Stop
 	end       context.CancelFunc
 	running   sync.WaitGroup
+	activity  activity
 
 	mu     sync.Mutex
 	state  process

@@ -110,6 +110,8 @@ func (v service) SubmitLanceIndexJob(ctx context.Context, d *backend.TLanceIndex
 		return nil, errNoArgument
 	}
 	e := v.endpoint
+	e.activity.begin()
+	defer e.activity.end()
 	life, refused := e.check(d)
 	if refused != nil {
 		e.cfg.Logger.Info("refused a dispatch", "job", d.JobID, "status", refused.StatusCode.String())
@@ -164,6 +166,10 @@ func (e *Endpoint) accept(life context.Context, d *backend.TLanceIndexJobDispatc
 	}
 	e.state.accepted[d.InvocationID] = true
 	if work != nil {
-		e.running.Go(func() { work(life, e) })
+		e.activity.begin()
+		e.running.Go(func() {
+			defer e.activity.end()
+			work(life, e)
+		})
 	}
 }
