@@ -136,7 +136,7 @@ func (s *space) chargeFor(d *lance.Dataset, segments map[string]int64, ended []*
 			c.indexed, rewritten = c.written, true
 		case m == job.MutationCompact && r.Result != nil:
 			c.fragments, c.written, rewritten = c.fragments+r.Result.Work.Amount, c.written+r.Result.Work.Wasted, true
-		case m == job.MutationReplace && r.Creator == job.ActorSystem:
+		case m == job.MutationReplace:
 			rewritten = true
 		}
 	}

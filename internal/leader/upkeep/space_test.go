@@ -65,3 +65,13 @@ func TestSteadyDeletesRewriteATableOncePerRetention(t *testing.T) {
 		}
 	})
 }
+
+// A rebuilt index can be several times as large as the application's, and must not raise the budget.
+func TestARebuildOnRequestIsCharged(t *testing.T) {
+	before := space{segments: map[string]int64{"old": segmentBytes}}
+	rebuild := &job.Record{Creator: "ann", Spec: job.Spec{Mutation: job.MutationReplace}}
+	c, charged := before.chargeFor(&lance.Dataset{}, map[string]int64{"new": 3 * segmentBytes}, []*job.Record{rebuild})
+	if !charged || c.written != 3*segmentBytes || c.replaced != segmentBytes {
+		t.Errorf("charged: %t, %+v", charged, c)
+	}
+}
