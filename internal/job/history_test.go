@@ -28,6 +28,15 @@ func TestWhatARuleKeepsFromAutomaticCleanup(t *testing.T) {
 	}
 }
 
+func TestOnlyAWorkerThatKnowsTheGuardGetsAProtectedTable(t *testing.T) {
+	plain := job.Spec{Mutation: job.MutationCreate, IndexType: "BTREE"}
+	guarded := plain
+	guarded.KeepSince = 1
+	if plain.NeedsProtocol() || !guarded.NeedsProtocol() {
+		t.Errorf("needs a new worker: %t, and with protected history %t", plain.NeedsProtocol(), guarded.NeedsProtocol())
+	}
+}
+
 func TestARebuildThatInheritsWaitsForAllMasters(t *testing.T) {
 	spec := job.Spec{Mutation: job.MutationReplace, IndexType: job.IndexInverted, PropertiesJSON: "{}"}
 	if old, now := spec.CheckProtocol(1), spec.CheckProtocol(2); old == nil || old.Code != job.CodeUnsupportedLevel || now != nil {

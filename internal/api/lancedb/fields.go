@@ -89,12 +89,10 @@ func (c *call) delimiter() string { return cmp.Or(c.r.URL.Query().Get("delimiter
 
 func (c *call) checkField(takes fields, name, value string) error {
 	switch {
-	case value == "", name == "branch" && value == "main":
+	case value == "", name == "branch" && value == "main", name == "id" && c.samePlace(value):
 		return nil
 	case name == "database":
 		return c.useDatabase(value)
-	case name == "id" && c.samePlace(value):
-		return nil
 	case name == "id":
 		return agree(name, c.r.PathValue("id"), value)
 	case name == "index_name" && c.r.PathValue("name") != "":
@@ -113,9 +111,6 @@ func (c *call) checkField(takes fields, name, value string) error {
 
 // samePlace reports whether an id is another spelling of the path's, such as one with its catalog.
 func (c *call) samePlace(id string) bool {
-	if id == c.r.PathValue("id") {
-		return true
-	}
 	catalog, name, err := c.place()
 	if err != nil {
 		return false
