@@ -119,7 +119,7 @@ struct TBackendInfo {
   6: optional i64 be_start_time
   /** Index types that this worker builds. Absent: IVF_PQ, BTREE and BITMAP. */
   20001: optional list<string> index_types
-  /** How many jobs it runs at once; more of them wait. */
+  /** How many builds it runs at once; more of them wait. Without short_slots, all jobs count. */
   20002: optional i32 slots
   /** What builds the indexes, as in "pylance 15.0.0". */
   20004: optional string engine
@@ -135,6 +135,8 @@ struct TBackendInfo {
    * old index what properties_json leaves out.
    */
   20009: optional i32 protocol
+  /** How many jobs that build no index it runs beside the builds. */
+  20010: optional i32 short_slots
 }
 
 struct THeartbeatResult {

@@ -2925,7 +2925,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Version
 //   - BeStartTime: UTC milliseconds at which this process started: the process epoch.
 //   - IndexTypes: Index types that this worker builds. Absent: IVF_PQ, BTREE and BITMAP.
-//   - Slots: How many jobs it runs at once; more of them wait.
+//   - Slots: How many builds it runs at once; more of them wait. Without short_slots, all jobs count.
 //   - Engine: What builds the indexes, as in "pylance 15.0.0".
 //   - JobMemoryBytes: How much memory a job may use. Absent: memory is not limited.
 //   - Jobs
@@ -2934,6 +2934,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Protocol: 2: it heeds the dispatch's fields up to 20011, and a REPLACE takes from the
 //
 // old index what properties_json leaves out.
+//   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`
 	HTTPPort    int32   `thrift:"http_port,2,required" db:"http_port" json:"http_port"`
@@ -2951,6 +2952,7 @@ type TBackendInfo struct {
 	LocalFiles     *bool                     `thrift:"local_files,20007" db:"local_files" json:"local_files,omitempty"`
 	Mutations      []string                  `thrift:"mutations,20008" db:"mutations" json:"mutations,omitempty"`
 	Protocol       *int32                    `thrift:"protocol,20009" db:"protocol" json:"protocol,omitempty"`
+	ShortSlots     *int32                    `thrift:"short_slots,20010" db:"short_slots" json:"short_slots,omitempty"`
 }
 
 func NewTBackendInfo() *TBackendInfo {
@@ -3063,6 +3065,15 @@ func (p *TBackendInfo) GetProtocol() int32 {
 	}
 	return *p.Protocol
 }
+
+var TBackendInfo_ShortSlots_DEFAULT int32
+
+func (p *TBackendInfo) GetShortSlots() int32 {
+	if !p.IsSetShortSlots() {
+		return TBackendInfo_ShortSlots_DEFAULT
+	}
+	return *p.ShortSlots
+}
 func (p *TBackendInfo) IsSetBeRPCPort() bool {
 	return p.BeRPCPort != nil
 }
@@ -3109,6 +3120,10 @@ func (p *TBackendInfo) IsSetMutations() bool {
 
 func (p *TBackendInfo) IsSetProtocol() bool {
 	return p.Protocol != nil
+}
+
+func (p *TBackendInfo) IsSetShortSlots() bool {
+	return p.ShortSlots != nil
 }
 
 func (p *TBackendInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -3263,6 +3278,16 @@ func (p *TBackendInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
 		case 20009:
 			if fieldTypeId == thrift.I32 {
 				if err := p.ReadField20009(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20010:
+			if fieldTypeId == thrift.I32 {
+				if err := p.ReadField20010(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -3454,6 +3479,15 @@ func (p *TBackendInfo) ReadField20009(ctx context.Context, iprot thrift.TProtoco
 	return nil
 }
 
+func (p *TBackendInfo) ReadField20010(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI32(ctx); err != nil {
+		return thrift.PrependError("error reading field 20010: ", err)
+	} else {
+		p.ShortSlots = &v
+	}
+	return nil
+}
+
 func (p *TBackendInfo) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TBackendInfo"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -3499,6 +3533,9 @@ func (p *TBackendInfo) Write(ctx context.Context, oprot thrift.TProtocol) error 
 			return err
 		}
 		if err := p.writeField20009(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20010(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -3741,6 +3778,21 @@ func (p *TBackendInfo) writeField20009(ctx context.Context, oprot thrift.TProtoc
 	return err
 }
 
+func (p *TBackendInfo) writeField20010(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetShortSlots() {
+		if err := oprot.WriteFieldBegin(ctx, "short_slots", thrift.I32, 20010); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20010:short_slots: ", p), err)
+		}
+		if err := oprot.WriteI32(ctx, int32(*p.ShortSlots)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.short_slots (20010) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20010:short_slots: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 	if p == other {
 		return true
@@ -3849,6 +3901,14 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 			return false
 		}
 		if (*p.Protocol) != (*other.Protocol) {
+			return false
+		}
+	}
+	if p.ShortSlots != other.ShortSlots {
+		if p.ShortSlots == nil || other.ShortSlots == nil {
+			return false
+		}
+		if (*p.ShortSlots) != (*other.ShortSlots) {
 			return false
 		}
 	}

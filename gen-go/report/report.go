@@ -40,6 +40,8 @@ var _ = shared.GoUnusedProtection__
 //   - HandedBack: The worker stopped before it committed anything. The attempt does not count.
 //   - Amount: What upkeep has done: rows indexed, fragments rewritten, or bytes freed.
 //   - WastedBytes: The size of files that a lost commit has left. They go after 7 days.
+//   - Outcome: What happened, in the words of docs/jobs.md. result_code follows from it.
+//   - Figures: What the job has measured: at most 16 numbers, with names of at most 32 bytes.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -52,13 +54,15 @@ type TLanceIndexJobReport struct {
 	TerminationProof         *shared.TLanceIndexTerminationProof `thrift:"termination_proof,9" db:"termination_proof" json:"termination_proof,omitempty"`
 	InvocationSecret         *string                             `thrift:"invocation_secret,10" db:"invocation_secret" json:"invocation_secret,omitempty"`
 	// unused fields # 11 to 20000
-	MayRetry             *bool   `thrift:"may_retry,20001" db:"may_retry" json:"may_retry,omitempty"`
-	CommittedVersion     *int64  `thrift:"committed_version,20002" db:"committed_version" json:"committed_version,omitempty"`
-	CommittedTransaction *string `thrift:"committed_transaction,20003" db:"committed_transaction" json:"committed_transaction,omitempty"`
-	MemoryBytes          *int64  `thrift:"memory_bytes,20004" db:"memory_bytes" json:"memory_bytes,omitempty"`
-	HandedBack           *bool   `thrift:"handed_back,20005" db:"handed_back" json:"handed_back,omitempty"`
-	Amount               *int64  `thrift:"amount,20006" db:"amount" json:"amount,omitempty"`
-	WastedBytes          *int64  `thrift:"wasted_bytes,20007" db:"wasted_bytes" json:"wasted_bytes,omitempty"`
+	MayRetry             *bool            `thrift:"may_retry,20001" db:"may_retry" json:"may_retry,omitempty"`
+	CommittedVersion     *int64           `thrift:"committed_version,20002" db:"committed_version" json:"committed_version,omitempty"`
+	CommittedTransaction *string          `thrift:"committed_transaction,20003" db:"committed_transaction" json:"committed_transaction,omitempty"`
+	MemoryBytes          *int64           `thrift:"memory_bytes,20004" db:"memory_bytes" json:"memory_bytes,omitempty"`
+	HandedBack           *bool            `thrift:"handed_back,20005" db:"handed_back" json:"handed_back,omitempty"`
+	Amount               *int64           `thrift:"amount,20006" db:"amount" json:"amount,omitempty"`
+	WastedBytes          *int64           `thrift:"wasted_bytes,20007" db:"wasted_bytes" json:"wasted_bytes,omitempty"`
+	Outcome              *string          `thrift:"outcome,20008" db:"outcome" json:"outcome,omitempty"`
+	Figures              map[string]int64 `thrift:"figures,20009" db:"figures" json:"figures,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -192,6 +196,21 @@ func (p *TLanceIndexJobReport) GetWastedBytes() int64 {
 	}
 	return *p.WastedBytes
 }
+
+var TLanceIndexJobReport_Outcome_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetOutcome() string {
+	if !p.IsSetOutcome() {
+		return TLanceIndexJobReport_Outcome_DEFAULT
+	}
+	return *p.Outcome
+}
+
+var TLanceIndexJobReport_Figures_DEFAULT map[string]int64
+
+func (p *TLanceIndexJobReport) GetFigures() map[string]int64 {
+	return p.Figures
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -238,6 +257,14 @@ func (p *TLanceIndexJobReport) IsSetAmount() bool {
 
 func (p *TLanceIndexJobReport) IsSetWastedBytes() bool {
 	return p.WastedBytes != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetOutcome() bool {
+	return p.Outcome != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetFigures() bool {
+	return p.Figures != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -435,6 +462,26 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 					return err
 				}
 			}
+		case 20008:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20008(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20009:
+			if fieldTypeId == thrift.MAP {
+				if err := p.ReadField20009(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
 		default:
 			if err := iprot.Skip(ctx, fieldTypeId); err != nil {
 				return err
@@ -621,6 +668,43 @@ func (p *TLanceIndexJobReport) ReadField20007(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20008(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20008: ", err)
+	} else {
+		p.Outcome = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobReport) ReadField20009(ctx context.Context, iprot thrift.TProtocol) error {
+	_, _, size, err := iprot.ReadMapBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading map begin: ", err)
+	}
+	tMap := make(map[string]int64, size)
+	p.Figures = tMap
+	for i := 0; i < size; i++ {
+		var _key0 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_key0 = v
+		}
+		var _val1 int64
+		if v, err := iprot.ReadI64(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_val1 = v
+		}
+		p.Figures[_key0] = _val1
+	}
+	if err := iprot.ReadMapEnd(ctx); err != nil {
+		return thrift.PrependError("error reading map end: ", err)
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -675,6 +759,12 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20007(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20008(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20009(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -932,6 +1022,47 @@ func (p *TLanceIndexJobReport) writeField20007(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20008(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetOutcome() {
+		if err := oprot.WriteFieldBegin(ctx, "outcome", thrift.STRING, 20008); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20008:outcome: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Outcome)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.outcome (20008) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20008:outcome: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobReport) writeField20009(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetFigures() {
+		if err := oprot.WriteFieldBegin(ctx, "figures", thrift.MAP, 20009); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20009:figures: ", p), err)
+		}
+		if err := oprot.WriteMapBegin(ctx, thrift.STRING, thrift.I64, len(p.Figures)); err != nil {
+			return thrift.PrependError("error writing map begin: ", err)
+		}
+		for k, v := range p.Figures {
+			if err := oprot.WriteString(ctx, string(k)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+			if err := oprot.WriteI64(ctx, int64(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteMapEnd(ctx); err != nil {
+			return thrift.PrependError("error writing map end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20009:figures: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1046,6 +1177,23 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 			return false
 		}
 		if (*p.WastedBytes) != (*other.WastedBytes) {
+			return false
+		}
+	}
+	if p.Outcome != other.Outcome {
+		if p.Outcome == nil || other.Outcome == nil {
+			return false
+		}
+		if (*p.Outcome) != (*other.Outcome) {
+			return false
+		}
+	}
+	if len(p.Figures) != len(other.Figures) {
+		return false
+	}
+	for k, _tgt := range p.Figures {
+		_src2 := other.Figures[k]
+		if _tgt != _src2 {
 			return false
 		}
 	}
@@ -1480,17 +1628,17 @@ func (p *ReportServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, report *TLanceIndexJobReport) (_r *shared.TStatus, _err error) {
-	var _args0 ReportServiceReportLanceIndexJobResultArgs
-	_args0.Report = report
-	var _result2 ReportServiceReportLanceIndexJobResultResult
-	var _meta1 thrift.ResponseMeta
-	_meta1, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args0, &_result2)
-	p.SetLastResponseMeta_(_meta1)
+	var _args3 ReportServiceReportLanceIndexJobResultArgs
+	_args3.Report = report
+	var _result5 ReportServiceReportLanceIndexJobResultResult
+	var _meta4 thrift.ResponseMeta
+	_meta4, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args3, &_result5)
+	p.SetLastResponseMeta_(_meta4)
 	if _err != nil {
 		return
 	}
-	if _ret3 := _result2.GetSuccess(); _ret3 != nil {
-		return _ret3, nil
+	if _ret6 := _result5.GetSuccess(); _ret6 != nil {
+		return _ret6, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobResult failed: unknown result")
 }
@@ -1498,17 +1646,17 @@ func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, re
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context, report *TLanceIndexJobTerminationReport) (_r *shared.TStatus, _err error) {
-	var _args4 ReportServiceReportLanceIndexJobTerminationArgs
-	_args4.Report = report
-	var _result6 ReportServiceReportLanceIndexJobTerminationResult
-	var _meta5 thrift.ResponseMeta
-	_meta5, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args4, &_result6)
-	p.SetLastResponseMeta_(_meta5)
+	var _args7 ReportServiceReportLanceIndexJobTerminationArgs
+	_args7.Report = report
+	var _result9 ReportServiceReportLanceIndexJobTerminationResult
+	var _meta8 thrift.ResponseMeta
+	_meta8, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args7, &_result9)
+	p.SetLastResponseMeta_(_meta8)
 	if _err != nil {
 		return
 	}
-	if _ret7 := _result6.GetSuccess(); _ret7 != nil {
-		return _ret7, nil
+	if _ret10 := _result9.GetSuccess(); _ret10 != nil {
+		return _ret10, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobTermination failed: unknown result")
 }
@@ -1533,10 +1681,10 @@ func (p *ReportServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFunc
 
 func NewReportServiceProcessor(handler ReportService) *ReportServiceProcessor {
 
-	self8 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self8.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
-	self8.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
-	return self8
+	self11 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self11.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
+	self11.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
+	return self11
 }
 
 func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -1549,12 +1697,12 @@ func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrif
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x9 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x12 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x9.Write(ctx, oprot)
+	x12.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x9
+	return false, x12
 
 }
 
@@ -1563,7 +1711,7 @@ type reportServiceProcessorReportLanceIndexJobResult_ struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err10 error
+	var _write_err13 error
 	args := ReportServiceReportLanceIndexJobResultArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -1609,21 +1757,21 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc11 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
+		_exc14 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err10 = thrift.WrapTException(err2)
+			_write_err13 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc11.Write(ctx, oprot); _write_err10 == nil && err2 != nil {
-			_write_err10 = thrift.WrapTException(err2)
+		if err2 := _exc14.Write(ctx, oprot); _write_err13 == nil && err2 != nil {
+			_write_err13 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err10 == nil && err2 != nil {
-			_write_err10 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err13 == nil && err2 != nil {
+			_write_err13 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err10 == nil && err2 != nil {
-			_write_err10 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err13 == nil && err2 != nil {
+			_write_err13 = thrift.WrapTException(err2)
 		}
-		if _write_err10 != nil {
-			return false, thrift.WrapTException(_write_err10)
+		if _write_err13 != nil {
+			return false, thrift.WrapTException(_write_err13)
 		}
 		return true, err
 	} else {
@@ -1631,19 +1779,19 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.REPLY, seqId); err2 != nil {
-		_write_err10 = thrift.WrapTException(err2)
+		_write_err13 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err10 == nil && err2 != nil {
-		_write_err10 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err13 == nil && err2 != nil {
+		_write_err13 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err10 == nil && err2 != nil {
-		_write_err10 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err13 == nil && err2 != nil {
+		_write_err13 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err10 == nil && err2 != nil {
-		_write_err10 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err13 == nil && err2 != nil {
+		_write_err13 = thrift.WrapTException(err2)
 	}
-	if _write_err10 != nil {
-		return false, thrift.WrapTException(_write_err10)
+	if _write_err13 != nil {
+		return false, thrift.WrapTException(_write_err13)
 	}
 	return true, err
 }
@@ -1653,7 +1801,7 @@ type reportServiceProcessorReportLanceIndexJobTermination struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err12 error
+	var _write_err15 error
 	args := ReportServiceReportLanceIndexJobTerminationArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -1699,21 +1847,21 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc13 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
+		_exc16 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err12 = thrift.WrapTException(err2)
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc13.Write(ctx, oprot); _write_err12 == nil && err2 != nil {
-			_write_err12 = thrift.WrapTException(err2)
+		if err2 := _exc16.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err12 == nil && err2 != nil {
-			_write_err12 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err12 == nil && err2 != nil {
-			_write_err12 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if _write_err12 != nil {
-			return false, thrift.WrapTException(_write_err12)
+		if _write_err15 != nil {
+			return false, thrift.WrapTException(_write_err15)
 		}
 		return true, err
 	} else {
@@ -1721,19 +1869,19 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.REPLY, seqId); err2 != nil {
-		_write_err12 = thrift.WrapTException(err2)
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err12 == nil && err2 != nil {
-		_write_err12 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err12 == nil && err2 != nil {
-		_write_err12 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err12 == nil && err2 != nil {
-		_write_err12 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if _write_err12 != nil {
-		return false, thrift.WrapTException(_write_err12)
+	if _write_err15 != nil {
+		return false, thrift.WrapTException(_write_err15)
 	}
 	return true, err
 }

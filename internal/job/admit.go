@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -135,7 +136,7 @@ func checkTarget(t Target, m Mutation) *Refusal {
 			return r
 		}
 	}
-	if m.Upkeep() && (t.IndexName == "" || m != MutationOptimize) {
+	if lock := m.Kind().Lock; lock != LockIndex && (t.IndexName == "" || lock != LockIndexOrTable) {
 		if t.IndexName != "" || t.IndexKey != FenceName(m, "") {
 			return invalid("%s is about no single index", m)
 		}
@@ -182,17 +183,23 @@ func checkSpec(level int32, s Settings, spec Spec) *Refusal {
 	if spec.MaxNumPartitions <= 0 || spec.MaxNumSubVectors <= 0 {
 		return invalid("the bounds on partitions and sub-vectors must be positive")
 	}
-	if r := CheckOlderThan(level, s, spec); r != nil {
+	if r := cmp.Or(CheckKind(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec)); r != nil {
 		return r
 	}
-	if r := CheckEngine(spec); r != nil {
-		return r
-	}
-	if spec.Mutation.Builds() {
-		return checkDefinition(spec)
-	}
-	if spec.IndexType != "" || spec.Column != "" || spec.PropertiesJSON != "" {
+	kind := spec.Mutation.Kind()
+	if !kind.Builds && (spec.IndexType != "" || spec.Column != "" || spec.PropertiesJSON != "") {
 		return invalid("%s takes no index type, column or properties", spec.Mutation)
+	}
+	if kind.Validate != nil {
+		return kind.Validate(level, s, spec)
+	}
+	return nil
+}
+
+// CheckKind refuses a kind of job that not all masters know yet.
+func CheckKind(level int32, m Mutation) *Refusal {
+	if need := m.Kind().Level; need > max(level, 1) {
+		return aboveLevel(m.String(), need, level)
 	}
 	return nil
 }
@@ -205,6 +212,10 @@ func CheckOlderThan(level int32, s Settings, spec Spec) *Refusal {
 		}
 		return nil
 	}
+	return checkRetention(level, s, spec)
+}
+
+func checkRetention(level int32, s Settings, spec Spec) *Refusal {
 	if least := LeastRetention(level, s); spec.OlderThan < least {
 		return refuse(CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
 	}
@@ -222,7 +233,7 @@ func CheckEngine(spec Spec) *Refusal {
 	return nil
 }
 
-func checkDefinition(spec Spec) *Refusal {
+func checkDefinition(_ int32, _ Settings, spec Spec) *Refusal {
 	d, ok := findIndexType(string(spec.IndexType))
 	if !ok || d.Name != spec.IndexType {
 		return invalid("the index type is none of %s", indexTypeNames())
@@ -306,7 +317,7 @@ func CheckFence(v fences, t Target) *Refusal {
 // fenceOwner finds the job that stands in the way of a target. One that needs the whole table waits for all others, and
 // they for it. Only a cleanup runs beside anything.
 func fenceOwner(v fences, t Target) (ID, bool) {
-	if id, held := v.FenceOwner(t.Fence()); held || t.IndexKey == oldHistory {
+	if id, held := v.FenceOwner(t.Fence()); held || t.locksOwnKind() {
 		return id, held
 	}
 	if t.IndexKey != wholeTable {
@@ -314,7 +325,7 @@ func fenceOwner(v fences, t Target) (ID, bool) {
 		return v.FenceOwner(t.Fence())
 	}
 	for _, id := range v.OpenJobs() {
-		if r := v.Job(id); r != nil && r.HoldsFence() && r.Target.TableKey() == t.TableKey() && r.Target.IndexKey != oldHistory {
+		if r := v.Job(id); r != nil && r.HoldsFence() && r.Target.TableKey() == t.TableKey() && !r.Target.locksOwnKind() {
 			return id, true
 		}
 	}

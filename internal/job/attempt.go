@@ -66,6 +66,7 @@ func endAttempt(v View, p Position, c Complete, r *Record) (Change, *Refusal) {
 			r.Result = &Result{
 				Code: c.Code, Reason: outcome.Reason, Message: cut(joined(r.Settling, c.Message), MaxMessage),
 				MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
+				Outcome: c.Outcome, Figures: c.Figures,
 			}
 			r.Settling, r.InDoubt = "", false
 		}

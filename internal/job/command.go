@@ -84,6 +84,9 @@ type Complete struct {
 	Commit     Commit `cbor:"13,keyasint,omitzero"`
 	Memory     int64  `cbor:"14,keyasint,omitzero"` // that was too little, in bytes
 	Work       Work   `cbor:"16,keyasint,omitzero"` // of upkeep
+
+	Outcome WorkerOutcome `cbor:"17,keyasint,omitzero" level:"2"`
+	Figures Figures       `cbor:"18,keyasint,omitzero" level:"2"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.

@@ -57,39 +57,6 @@ func (s RefreshState) Valid() bool { return has(refreshNames, s) }
 // ParseRefreshState reads the name that String returns.
 func ParseRefreshState(name string) (RefreshState, bool) { return parse(refreshNames, name) }
 
-// Mutation is what a job does to a table.
-type Mutation uint8
-
-// The numbers are stored in the journal and never change. The first three are those of the wire contract.
-const (
-	MutationCreate   Mutation = 1
-	MutationReplace  Mutation = 2
-	MutationDrop     Mutation = 3
-	MutationOptimize Mutation = 4 // fold new rows into an index, or into all
-	MutationCompact  Mutation = 5 // rewrite small fragments, and those with deleted rows
-	MutationCleanup  Mutation = 6 // remove old versions
-)
-
-var mutationNames = map[Mutation]string{
-	MutationCreate: "CREATE", MutationReplace: "REPLACE", MutationDrop: "DROP",
-	MutationOptimize: "OPTIMIZE", MutationCompact: "COMPACT", MutationCleanup: "CLEANUP",
-}
-
-// String returns the name the contract uses.
-func (m Mutation) String() string { return nameOf(mutationNames, m) }
-
-// Valid reports whether m is one of the six mutations.
-func (m Mutation) Valid() bool { return has(mutationNames, m) }
-
-// Builds reports whether m builds an index. Only then a job has a column and a guard.
-func (m Mutation) Builds() bool { return m == MutationCreate || m == MutationReplace }
-
-// Upkeep reports whether m keeps a table healthy. To repeat that is harmless, so such a job needs no verdict.
-func (m Mutation) Upkeep() bool { return m >= MutationOptimize }
-
-// ParseMutation reads the name that String returns.
-func ParseMutation(name string) (Mutation, bool) { return parse(mutationNames, name) }
-
 // ResultCode is the typed outcome of an invocation.
 type ResultCode uint8
 

@@ -83,7 +83,8 @@ type HeartbeatReply struct {
 type WorkerInfo struct {
 	IndexTypes []IndexType `json:"index_types"`
 	Mutations  []string    `json:"mutations,omitzero" doc:"what it does to tables"`
-	Slots      int32       `json:"slots" doc:"how many jobs it runs at once"`
+	Slots      int32       `json:"slots" doc:"how many builds it runs at once"`
+	ShortSlots int32       `json:"short_slots,omitzero" doc:"how many other jobs it runs beside them; missing: all jobs share the slots"`
 	Engine     string      `json:"engine"`
 	JobMemory  int64       `json:"job_memory_bytes,omitzero" doc:"how much memory a job may use; missing: it is not limited"`
 	LocalFiles bool        `json:"local_files" doc:"whether it sees the master's files"`

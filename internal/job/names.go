@@ -10,18 +10,15 @@ import (
 // ReservedPrefix begins the names of the indexes that Lance keeps for itself.
 const ReservedPrefix = "__lance_"
 
-// What upkeep keeps to itself in place of an index name. No normalized name has capitals.
-const (
-	wholeTable = "TABLE"
-	oldHistory = "CLEANUP"
-)
+// wholeTable stands in the place of an index name, as does the name of a kind. No normalized name has capitals.
+const wholeTable = "TABLE"
 
-// FenceName returns what a job keeps to itself: an index, the whole table, or the removal of old versions.
+// FenceName returns what a job keeps to itself: an index, the whole table, or its own kind.
 func FenceName(m Mutation, index string) string {
-	switch {
-	case m == MutationCleanup:
-		return oldHistory
-	case m == MutationCompact, m == MutationOptimize && index == "":
+	switch lock := m.Kind().Lock; {
+	case lock == LockOwnKind:
+		return m.String()
+	case lock == LockTable, lock == LockIndexOrTable && index == "":
 		return wholeTable
 	}
 	return NormalizeIndexName(index)
@@ -29,13 +26,19 @@ func FenceName(m Mutation, index string) string {
 
 // Holds says for people what a job with this target keeps to itself.
 func (t Target) Holds() string {
-	switch t.IndexKey {
-	case wholeTable:
+	switch {
+	case t.IndexKey == wholeTable:
 		return "the whole table"
-	case oldHistory:
-		return "the table's cleanup"
+	case t.locksOwnKind():
+		return "the table's " + strings.ToLower(t.IndexKey)
 	}
 	return "the index name " + t.IndexKey
+}
+
+// locksOwnKind reports whether a job with this target runs beside those of all other kinds.
+func (t Target) locksOwnKind() bool {
+	_, is := ParseMutation(t.IndexKey)
+	return is
 }
 
 // NormalizeIndexName returns the spelling under which an index name is fenced: its lower case by Unicode's full

@@ -175,6 +175,9 @@ type Result struct {
 	At               Millis     `cbor:"5,keyasint" json:"at"`
 	Commit           Commit     `cbor:"6,keyasint,omitzero" json:"commit,omitzero"`
 	Work             Work       `cbor:"7,keyasint,omitzero" json:"work,omitzero"`
+
+	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as a lancemaster worker says it; the code follows from it"`
+	Figures Figures       `cbor:"9,keyasint,omitzero" json:"figures,omitzero" level:"2" doc:"what the job has measured"`
 }
 
 // LateResult is an authenticated report that came after the job was UNKNOWN.

@@ -155,7 +155,7 @@ func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
 		return nil
 	}
 	w := &job.WorkerInfo{
-		Slots: info.GetSlots(), Engine: cleanText(info.GetEngine(), maxReplyVersion),
+		Slots: info.GetSlots(), ShortSlots: info.GetShortSlots(), Engine: cleanText(info.GetEngine(), maxReplyVersion),
 		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Protocol: info.GetProtocol(), Jobs: []job.Progress{},
 	}
 	for _, t := range info.IndexTypes {
@@ -206,9 +206,6 @@ func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
 	return r
 }
 
-// wireUpkeep is how far the numbers of upkeep on the wire are from those in the journal.
-const wireUpkeep = shared.TLanceIndexMutationType_OPTIMIZE - shared.TLanceIndexMutationType(job.MutationOptimize)
-
 // addGuards tells a worker what it must leave alone.
 func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	if spared := inv.Spared; spared.From > 0 {
@@ -235,7 +232,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		InvocationID:           inv.InvocationID,
 		BeProcessEpoch:         inv.ProcessEpoch,
 		DeadlineMs:             int64(inv.DeadlineAt),
-		MutationType:           shared.TLanceIndexMutationType(rec.Spec.Mutation),
+		MutationType:           shared.TLanceIndexMutationType(rec.Spec.Mutation.Kind().Wire),
 		IndexName:              rec.Target.IndexName,
 		ColumnName:             rec.Spec.Column,
 		IndexType:              string(rec.Spec.IndexType),
@@ -246,9 +243,6 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		InvocationSecret:       &inv.Secret,
 		MaxNumPartitions:       &rec.Spec.MaxNumPartitions,
 		MaxNumSubVectors:       &rec.Spec.MaxNumSubVectors,
-	}
-	if rec.Spec.Mutation.Upkeep() {
-		d.MutationType += wireUpkeep
 	}
 	if rec.Spec.OlderThan > 0 {
 		d.OlderThanMs = new(time.Duration(rec.Spec.OlderThan).Milliseconds())
