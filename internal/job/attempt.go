@@ -14,6 +14,8 @@ type Attempt struct {
 	EndedAt   Millis     `cbor:"5,keyasint" json:"ended_at"`
 	Code      ResultCode `cbor:"6,keyasint" json:"code"`
 	Message   string     `cbor:"7,keyasint,omitzero" json:"message,omitzero"`
+
+	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as the worker says it"`
 }
 
 // MaxAttempts bounds job.max_attempts, and the attempts that are kept of a job.
@@ -85,7 +87,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome) {
 	r.InDoubt = r.InDoubt || outcome.State == StateUnknown && !d.Settle && !r.Spec.Mutation.Upkeep()
 	ended := Attempt{
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
-		Code: c.Code, Message: c.Message,
+		Code: c.Code, Message: c.Message, Outcome: c.Outcome,
 	}
 	if n := len(r.Attempts); n == MaxAttempts || n > 0 && r.Attempts[n-1].Settle {
 		r.Attempts = r.Attempts[:n-1] // the newest tells enough

@@ -16,6 +16,9 @@ func complete(v View, p Position, c Complete) (Change, *Refusal) {
 	if refusal := checkResult(c.Code, c.Message, c.Proof); refusal != nil {
 		return Change{}, refusal
 	}
+	if refusal := checkOutcome(c.Outcome, c.Figures); refusal != nil {
+		return Change{}, refusal
+	}
 	if c.NotEnqueued && (!c.Code.PreInvocation() || c.Proof != ProofNone) {
 		return Change{}, invalid("proven-not-enqueued goes with a PRE_INVOCATION code and no other proof, not with %s and %s",
 			c.Code, c.Proof)
@@ -124,6 +127,29 @@ func checkResult(code ResultCode, message string, proof Proof) *Refusal {
 		return invalid("the termination proof %s is not of this contract", proof)
 	}
 	return checkText("the result's message", message, MaxMessage)
+}
+
+// OutcomeLevel is the feature level from which results carry an outcome and figures.
+const OutcomeLevel = 2
+
+// ValidFigureName reports whether a figure of this name may be stored.
+func ValidFigureName(name string) bool {
+	return name != "" && checkLine("a figure's name", name, MaxFigureName) == nil
+}
+
+func checkOutcome(outcome WorkerOutcome, figures Figures) *Refusal {
+	if outcome != "" && !outcome.Known() {
+		return invalid("the result's outcome is unknown")
+	}
+	if len(figures) > MaxFigures {
+		return invalid("the result has %d figures; at most %d are allowed", len(figures), MaxFigures)
+	}
+	for i, f := range figures {
+		if !ValidFigureName(f.Name) || i > 0 && figures[i-1].Name >= f.Name {
+			return invalid("figures are given sorted by name, each once, with names of 1 to %d bytes", MaxFigureName)
+		}
+	}
+	return nil
 }
 
 func resultReason(code ResultCode, proof Proof) string {

@@ -11,8 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
-// bucket holds dispatch.max_per_round tokens. An applied MarkRunning takes one, which comes back a dispatch.interval
-// later. So no interval, wherever it begins, sees more of them than the setting allows.
+// bucket holds dispatch.max_per_round tokens. An applied MarkRunning for a backend that is no worker takes one, which
+// comes back a dispatch.interval later. So no interval, wherever it begins, sees more of them than the setting allows.
 type bucket struct{ spent []time.Time }
 
 // left returns the tokens that are there, and when the next one comes back.
@@ -35,6 +35,8 @@ func (b *bucket) spend(now time.Time) { b.spent = append(b.spent, now) }
 // so. It holds nothing durable: MarkRunning decides.
 type reservation struct {
 	backend job.BackendID
+	short   bool
+	token   bool
 	// until ends a reservation that is made while the job's secrets are read. So a slow source of secrets holds up
 	// nobody. Zero: held until released.
 	until time.Time
@@ -45,11 +47,12 @@ type reservation struct {
 func (r *run) release(id job.ID, spent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reservations[id] == nil {
+	res := r.reservations[id]
+	if res == nil {
 		return
 	}
 	delete(r.reservations, id)
-	if spent {
+	if spent && res.token {
 		r.tokens.spend(time.Now())
 	}
 }
@@ -66,17 +69,10 @@ type capacity struct {
 type candidate struct {
 	backend *job.Backend
 	status  backends.Status
-	load    int // slots held and reserved
+	limits  Limits
+	load    Load // slots held and reserved
 	unfit   string
 	doubt   bool // to be asked after those that nothing speaks against
-}
-
-// SlotLimit is how many jobs a backend may hold: what a worker says itself, else the setting. w is what it says.
-func SlotLimit(b *job.Backend, w *job.WorkerInfo, settings job.Settings) int {
-	if b.Worker && w != nil {
-		return int(w.Slots)
-	}
-	return settings.MaxInflightPerBackend
 }
 
 // TooSmall reports whether the job has already failed with as much memory as a worker has.
@@ -133,21 +129,22 @@ func unablePlain(rec *job.Record, settings job.Settings, hidden bool) string {
 // held.
 func (r *run) capacity(s *state, now time.Time) *capacity {
 	c := &capacity{}
-	reserved := make(map[job.BackendID]int)
+	c.tokens, c.nextToken = r.tokens.left(now, s.settings)
 	for id, res := range r.reservations {
 		if !res.until.IsZero() && !now.Before(res.until) {
 			delete(r.reservations, id)
 			continue
 		}
 		c.nextOther = earliest(c.nextOther, res.until)
-		reserved[res.backend]++
+		s.hold(res.backend, res.short)
+		if res.token {
+			c.tokens--
+		}
 	}
-	c.tokens, c.nextToken = r.tokens.left(now, s.settings)
-	c.tokens -= len(r.reservations)
 	for _, b := range s.backends {
 		status, known := r.d.cfg.Liveness.Status(b.ID)
 		c.backends = append(c.backends, candidate{
-			backend: b, status: status, load: s.slots[b.ID] + reserved[b.ID],
+			backend: b, status: status, limits: LimitsOf(b, status.Worker, s.settings), load: s.slots[b.ID],
 			unfit: cmp.Or(s.unauthorized[b.ID], unfit(b, status, known && status.Term == r.term)),
 			doubt: inDoubt(status, r.unreached[b.ID]),
 		})
@@ -169,44 +166,55 @@ func unfit(b *job.Backend, status backends.Status, known bool) string {
 	}
 }
 
-// before reports whether a backend comes before another one of a higher id. last has just failed at the job.
-func (b *candidate) before(other *candidate, last job.BackendID) bool {
+// before reports whether a backend comes before another one of a higher id.
+func (b *candidate) before(other *candidate, rec *job.Record) bool {
+	last := rec.Dispatch.BackendID // has just failed at the job
 	doubt, others := b.doubt || b.backend.ID == last, other.doubt || other.backend.ID == last
 	if doubt != others {
 		return !doubt
 	}
-	return b.load <= other.load
+	held, _ := b.limits.Pool(b.load, rec.Short())
+	theirs, _ := other.limits.Pool(other.load, rec.Short())
+	return held <= theirs
 }
 
 // take chooses an eligible backend and counts the job on it. Backends that are not in doubt come first, then the least
 // loaded, then the lowest id. If there is none, it says why.
 func (c *capacity) take(rec *job.Record, settings job.Settings) (*candidate, hold) {
-	if c.tokens <= 0 {
-		return nil, hold{HoldRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
-	}
 	var best *candidate
+	rated := false
 	for i := range c.backends {
 		b := &c.backends[i]
-		takes := b.unfit == "" && b.load < SlotLimit(b.backend, b.status.Worker, settings) &&
-			Unable(b.status.Worker, rec, settings, len(c.backends) == 1) == ""
-		if takes && (best == nil || !best.before(b, rec.Dispatch.BackendID)) {
+		switch {
+		case !b.backend.Worker && c.tokens <= 0:
+			rated = rated || unablePlain(rec, settings, false) == ""
+		case b.unfit != "" || !b.limits.Free(b.load, rec.Short()) || Unable(b.status.Worker, rec, settings, len(c.backends) == 1) != "":
+		case best == nil || !best.before(b, rec):
 			best = b
 		}
 	}
-	if best == nil {
+	switch {
+	case best != nil:
+	case rated:
+		return nil, hold{HoldRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
+	default:
 		return nil, hold{HoldBackend, c.nobody(rec, settings)}
 	}
-	best.load++
-	c.tokens--
+	best.load.Add(rec.Short(), 1)
+	if !best.backend.Worker {
+		c.tokens--
+	}
 	return best, hold{}
 }
 
-// give takes back what take counted for a reservation on this backend.
-func (c *capacity) give(id job.BackendID) {
-	c.tokens++
+// give takes back what take counted for a reservation.
+func (c *capacity) give(res *reservation) {
+	if res.token {
+		c.tokens++
+	}
 	for i := range c.backends {
-		if c.backends[i].backend.ID == id {
-			c.backends[i].load--
+		if c.backends[i].backend.ID == res.backend {
+			c.backends[i].load.Add(res.short, -1)
 		}
 	}
 }
@@ -230,7 +238,8 @@ func (c *capacity) nobody(rec *job.Record, settings job.Settings) string {
 			reason = Unable(b.status.Worker, rec, settings, len(c.backends) == 1)
 		}
 		if reason == "" {
-			reason = fmt.Sprintf("has %d of %d slots held or reserved", b.load, SlotLimit(b.backend, b.status.Worker, settings))
+			held, limit := b.limits.Pool(b.load, rec.Short())
+			reason = fmt.Sprintf("has %d of %d slots held or reserved", held, limit)
 		}
 		why = append(why, fmt.Sprintf("backend %d %s", b.backend.ID, reason))
 	}

@@ -81,7 +81,7 @@ func TestTakeInOrder(t *testing.T) {
 			d: &Dispatcher{cfg: Config{Liveness: said}}, term: term,
 			reservations: map[job.ID]*reservation{}, unreached: map[job.BackendID]time.Time{},
 		}
-		s := &state{slots: map[job.BackendID]int{}, settings: job.Settings{MaxPerRound: 1000, DispatchInterval: time.Second}}
+		s := &state{slots: map[job.BackendID]Load{}, settings: job.Settings{MaxInflightPerBackend: limit, MaxPerRound: 1000, DispatchInterval: time.Second}}
 		model := make([]rival, 0, 6)
 		for i := range rnd.IntN(7) {
 			id := job.BackendID(i + 1)
@@ -90,7 +90,7 @@ func TestTakeInOrder(t *testing.T) {
 				Backend: id, Term: pick(rnd, uint64(term), term, term, term, term-1), Alive: rnd.IntN(5) > 0,
 				OKAsked: now.Add(-time.Duration(rnd.IntN(3)) * time.Second), LastError: pick(rnd, "", "", "", "EOF"),
 			}
-			said[id], s.slots[id] = status, rnd.IntN(limit+1)
+			said[id], s.slots[id] = status, Load{Builds: rnd.IntN(limit + 1)}
 			failed := now.Add(-time.Duration(rnd.IntN(3)) * time.Second)
 			doubt := status.LastError != ""
 			if rnd.IntN(2) == 0 {
@@ -99,7 +99,7 @@ func TestTakeInOrder(t *testing.T) {
 			}
 			s.backends = append(s.backends, b)
 			model = append(model, rival{
-				id: id, load: s.slots[id], doubt: doubt,
+				id: id, load: s.slots[id].Builds, doubt: doubt,
 				fit: b.State == job.BackendActive && status.Alive && status.Term == term,
 			})
 		}

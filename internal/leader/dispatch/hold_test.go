@@ -29,7 +29,7 @@ func TestLocalRule(t *testing.T) {
 
 // What holds a job up is told to programs too.
 func TestTakeSaysWhatHolds(t *testing.T) {
-	full := []candidate{{backend: &job.Backend{ID: 1, State: job.BackendActive}, status: backends.Status{Alive: true}, load: 2}}
+	full := []candidate{{backend: &job.Backend{ID: 1, State: job.BackendActive}, status: backends.Status{Alive: true}, limits: Limits{Slots: 2}, load: Load{Builds: 2}}}
 	for _, c := range []struct {
 		name string
 		free capacity
@@ -43,6 +43,7 @@ func TestTakeSaysWhatHolds(t *testing.T) {
 			t.Errorf("%s: took %v, held by %+v", c.name, to, why)
 		}
 	}
+	full[0].limits.Slots = 3
 	free := capacity{tokens: 1, backends: full}
 	if to, why := free.take(&job.Record{}, job.Settings{MaxInflightPerBackend: 3}); to == nil || why != (hold{}) {
 		t.Errorf("took %v, held by %+v", to, why)

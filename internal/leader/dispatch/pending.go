@@ -80,17 +80,17 @@ func (r *run) consider(
 		st.prep = nil
 	}
 	if res := r.reservations[rec.ID]; res != nil {
-		free.give(res.backend)
+		free.give(res)
 		delete(r.reservations, rec.ID)
 	}
 	to, reason := free.take(rec, s.settings)
 	if to == nil {
 		return nil, reason, time.Time{}
 	}
-	res := &reservation{backend: to.backend.ID}
+	res := &reservation{backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
 	if !ready && (needsSecrets(catalog) || rec.Spec.Mutation == job.MutationCleanup) {
 		if r.preparing >= maxPreparing {
-			free.give(res.backend)
+			free.give(res)
 			return nil, hold{HoldPreparing, "the secrets of other jobs are being resolved"}, time.Time{}
 		}
 		res.until = now.Add(prepareReserve)
@@ -106,7 +106,7 @@ func (r *run) consider(
 	}
 	st.prep = nil
 	if to.backend.Worker {
-		a.slots = int32(SlotLimit(to.backend, to.status.Worker, s.settings)) //nolint:gosec // as the worker told it
+		a.slots = int32(to.limits.Total()) //nolint:gosec // as the worker told it
 	}
 	return a,
 		hold{HoldSending, "it is being sent"}, time.Time{}

@@ -199,7 +199,7 @@ type state struct {
 	holding    []*job.Record // a slot, in any state
 	refreshing []*job.Record
 	backends   []*job.Backend
-	slots      map[job.BackendID]int
+	slots      map[job.BackendID]Load
 	catalogs   map[string]*job.Catalog // of the waiting and refreshing
 
 	unauthorized map[job.BackendID]string // why a worker gets no job
@@ -207,14 +207,11 @@ type state struct {
 
 // look reads the open jobs, and no history. It forgets what the run remembers of closed jobs and of removed backends.
 func (r *run) look() *state {
-	s := &state{slots: make(map[job.BackendID]int), catalogs: make(map[string]*job.Catalog)}
+	s := &state{slots: make(map[job.BackendID]Load), catalogs: make(map[string]*job.Catalog)}
 	open := make(map[job.ID]*job.Record)
 	r.d.cfg.Reader.Read(func(live *job.Live) {
 		s.settings = live.Settings()
 		s.backends = live.Backends()
-		for _, b := range s.backends {
-			s.slots[b.ID] = live.SlotsHeld(b.ID)
-		}
 		for _, rec := range live.Jobs() {
 			open[rec.ID] = rec
 			s.sort(rec, live)
@@ -241,10 +238,18 @@ func own(rec *job.Record) int {
 	return 0
 }
 
+// hold counts a slot as held.
+func (s *state) hold(id job.BackendID, short bool) {
+	load := s.slots[id]
+	load.Add(short, 1)
+	s.slots[id] = load
+}
+
 // sort puts a record into the lists it belongs to.
 func (s *state) sort(rec *job.Record, live *job.Live) {
 	if rec.HoldsSlot() {
 		s.holding = append(s.holding, rec)
+		s.hold(rec.Dispatch.BackendID, rec.Short())
 	}
 	if rec.State == job.StateRunning {
 		s.running = append(s.running, rec)

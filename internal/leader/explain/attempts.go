@@ -18,7 +18,7 @@ func (x *explanation) attempts() {
 	}
 	if n := len(x.rec.Attempts); n > 0 && x.rec.Attempts[n-1].Message != x.rec.Settling {
 		a := x.rec.Attempts[n-1]
-		x.say(AttemptEnded, "", "attempt %d ended at %s, on worker %d: %s", a.Number, at(a.EndedAt), a.BackendID, a.Message)
+		x.say(AttemptEnded, "", "attempt %d ended at %s, on worker %d%s: %s", a.Number, at(a.EndedAt), a.BackendID, inBrackets(a.Outcome), a.Message)
 	}
 	if x.rec.Waiting() {
 		x.toBeSent()
@@ -31,6 +31,13 @@ func (x *explanation) attempts() {
 		x.say(Deadline, "", "%s are left of its %s, until %s", span(until.Sub(x.now)), x.rec.Spec.ExecuteDeadline, clock(until))
 	}
 	x.say(FenceHeld, x.giveUp(), "it holds %s until it has ended", x.rec.Target.Holds())
+}
+
+func inBrackets(o job.WorkerOutcome) string {
+	if o == "" {
+		return ""
+	}
+	return " (" + string(o) + ")"
 }
 
 func (x *explanation) giveUp() string {

@@ -28,7 +28,7 @@ func (x *explanation) ended() string {
 	if r.Reason.Valid() && r.Reason != job.ReasonNone {
 		what = append(what, r.Reason.String())
 	}
-	text := fmt.Sprintf("%s%s at %s", strings.Join(what, ", "), x.ender(), at(r.At))
+	text := fmt.Sprintf("%s%s%s at %s", strings.Join(what, ", "), inBrackets(r.Outcome), x.ender(), at(r.At))
 	if r.Message != "" {
 		text += ": " + r.Message
 	}

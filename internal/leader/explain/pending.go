@@ -127,7 +127,11 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 		}
 		return Reason{NoEligibleBackend, name + " " + why, next}, false
 	}
-	if held, limit := x.holders[b.ID], dispatch.SlotLimit(b, status.Worker, x.settings); len(held) >= limit {
+	limits, held := dispatch.LimitsOf(b, status.Worker, x.settings), x.holders[b.ID]
+	if limits.Short > 0 { // only the jobs of its own pool are in its way
+		held = slices.DeleteFunc(slices.Clone(held), func(r *job.Record) bool { return r.Short() != x.rec.Short() })
+	}
+	if _, limit := limits.Pool(dispatch.Load{}, x.rec.Short()); len(held) >= limit {
 		by, next := holding(held)
 		if b.Worker {
 			return Reason{SlotsFull, fmt.Sprintf("%s is busy with %s", name, by), ""}, false

@@ -101,11 +101,17 @@ func (s *Reports) header(rec *job.Record) job.Header {
 }
 
 func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verdict, bool, error) {
-	_, err := s.cfg.Journal.Propose(ctx, job.Complete{
+	c := job.Complete{
 		Header: s.header(rec), Identity: e.ID, Code: e.Result.Code, Message: e.Result.Message,
 		MetadataAdvanced: e.Result.Advanced, Proof: e.Proof, MayRetry: e.Result.MayRetry, Commit: e.Result.Commit,
 		Memory: e.Result.Memory, HandedBack: e.Result.Back, Work: e.Result.Work,
-	})
+	}
+	var level int32
+	s.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
+	if rec.Dispatch.Settles && level >= job.OutcomeLevel {
+		c.Outcome, c.Figures = e.Result.Outcome, e.Result.Figures
+	}
+	_, err := s.cfg.Journal.Propose(ctx, c)
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}
 	return s.settle(v, err)
 }

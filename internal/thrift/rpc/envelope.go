@@ -5,6 +5,8 @@ import (
 	"crypto/subtle"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -32,6 +34,9 @@ type Result struct {
 	Memory   int64          `json:"memory_bytes"`
 	Back     bool           `json:"handed_back"`
 	Work     job.Work       `json:"work"`
+
+	Outcome job.WorkerOutcome `json:"outcome,omitzero"`
+	Figures job.Figures       `json:"figures,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -70,7 +75,11 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 			Back:     r.GetHandedBack(),
 			Work:     job.Work{Amount: max(r.GetAmount(), 0), Wasted: max(r.GetWastedBytes(), 0)},
 			Commit:   job.Commit{Version: r.GetCommittedVersion(), Transaction: r.GetCommittedTransaction()},
+			Figures:  figuresOf(r.Figures),
 		},
+	}
+	if outcome := job.WorkerOutcome(r.GetOutcome()); outcome.Known() { // a newer worker's is left to its code
+		e.Result.Outcome = outcome
 	}
 	setSecret(&e, r.InvocationSecret)
 	if r.TerminationProof != nil {
@@ -89,6 +98,16 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 		e.Result.Bad = "the completion reason is none of this contract's"
 	}
 	return e
+}
+
+// figuresOf keeps the figures that are within the bounds. A result is never lost for the sake of a figure.
+func figuresOf(reported map[string]int64) (figures job.Figures) {
+	for _, name := range slices.Sorted(maps.Keys(reported)) {
+		if job.ValidFigureName(name) && len(figures) < job.MaxFigures {
+			figures = append(figures, job.Figure{Name: name, Value: reported[name]})
+		}
+	}
+	return figures
 }
 
 func terminationReport(r *report.TLanceIndexJobTerminationReport) Report {
