@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+	"sync"
 )
 
 // A feature level is what all masters of a cluster can read and write. During an upgrade, masters of two builds apply
@@ -49,8 +50,8 @@ func levelOf(v reflect.Value) int32 {
 			need = max(need, levelOf(v.Index(i)))
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if level := FieldLevel(v.Type().Field(i)); level > need && !v.Field(i).IsZero() {
+		for i, level := range fieldLevels(v.Type()) {
+			if level > need && !v.Field(i).IsZero() {
 				need = level
 			}
 			need = max(need, levelOf(v.Field(i)))
@@ -58,6 +59,21 @@ func levelOf(v reflect.Value) int32 {
 	default:
 	}
 	return need
+}
+
+// knownLevels keeps what fieldLevels has found: each command is checked several times, and parsing tags is slow.
+var knownLevels sync.Map
+
+func fieldLevels(t reflect.Type) (levels []int32) {
+	if known, ok := knownLevels.Load(t); ok {
+		levels, _ = known.([]int32)
+		return levels
+	}
+	for f := range t.Fields() {
+		levels = append(levels, FieldLevel(f))
+	}
+	knownLevels.Store(t, levels)
+	return levels
 }
 
 // LevelDefaults returns the defaults of the settings that came with the levels after above, up to upTo, sorted by name.

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -12,79 +13,139 @@ import (
 // maxList bounds every list.
 const maxList = 256
 
+var validFields, boundedTexts = checker{rule: validField}, checker{rule: boundedText}
+
 // checkValue checks a value against its type: enums must have a known value, and lists are bounded. An enum may be
 // missing if its field is tagged omitzero.
-func checkValue(v any) error { return check(v, validField) }
+func checkValue(v any) error { return validFields.check(v) }
 
 // checkTexts bounds the texts of a command: by a field's tag max, else by job.MaxName. The texts of a record are not
 // bounded: a transition that composes one a little too long must not stop every node.
-func checkTexts(c job.Command) error { return check(c, boundedText) }
+func checkTexts(c job.Command) error { return boundedTexts.check(c) }
 
-// rule says what is wrong with a field, or nothing.
-type rule func(field reflect.Value, tag reflect.StructTag) (fault string)
+// test returns the path and the fault of the first field in a value that breaks a rule. A nil test has nothing to find.
+type test func(reflect.Value) (path, fault string)
 
-func check(v any, r rule) error {
-	if path, fault := walk(reflect.ValueOf(v), "", r); fault != "" {
-		return fmt.Errorf("%s %s", strings.TrimPrefix(path, "."), fault)
+// checker applies a rule to every field, also in nested structs. Reading types and tags costs more than the encoding, so
+// it is done once for each type.
+type checker struct {
+	rule  func(reflect.Type, reflect.StructTag) test
+	tests sync.Map // by reflect.Type
+}
+
+func (c *checker) check(v any) error {
+	t := reflect.TypeOf(v)
+	known, ok := c.tests.Load(t)
+	if !ok {
+		known, _ = c.tests.LoadOrStore(t, c.compile(t, ""))
+	}
+	if run, _ := known.(test); run != nil {
+		if path, fault := run(reflect.ValueOf(v)); fault != "" {
+			return fmt.Errorf("%s %s", strings.TrimPrefix(path, "."), fault)
+		}
 	}
 	return nil
 }
 
-// walk applies a rule to every field, also in nested structs. It returns the path and the fault of the first that
-// breaks it.
-func walk(v reflect.Value, tag reflect.StructTag, r rule) (path, fault string) {
-	if fault := r(v, tag); fault != "" {
-		return "", fault
+// compile makes a type's test. No stored type contains itself.
+func (c *checker) compile(t reflect.Type, tag reflect.StructTag) test {
+	var tests []test
+	if own := c.rule(t, tag); own != nil {
+		tests = append(tests, own)
 	}
-	switch v.Kind() {
-	case reflect.Pointer:
-		if !v.IsNil() {
-			return walk(v.Elem(), tag, r)
-		}
-	case reflect.Slice:
-		for i := range v.Len() {
-			if path, fault := walk(v.Index(i), tag, r); fault != "" {
-				return path, fault
-			}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice:
+		if inner := c.compile(t.Elem(), tag); inner != nil {
+			tests = append(tests, ofElements(inner))
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			field := v.Type().Field(i)
-			if path, fault := walk(v.Field(i), field.Tag, r); fault != "" {
-				return "." + field.Name + path, fault
+		for field := range t.Fields() {
+			if inner := c.compile(field.Type, field.Tag); inner != nil {
+				tests = append(tests, ofField(field, inner))
 			}
 		}
 	default:
 	}
-	return "", ""
+	return all(tests)
 }
 
-func validField(v reflect.Value, tag reflect.StructTag) string {
-	switch v.Kind() {
-	case reflect.Slice:
-		if v.Len() > maxList {
-			return fmt.Sprintf("has %d entries, at most %d are allowed", v.Len(), maxList)
-		}
-	case reflect.Uint8, reflect.String:
-		enum, ok := v.Interface().(interface{ Valid() bool })
-		if ok && !enum.Valid() && (!v.IsZero() || !strings.HasSuffix(tag.Get("cbor"), ",omitzero")) {
-			return fmt.Sprintf("has no value %v", v.Interface())
-		}
-	default:
+func all(tests []test) test {
+	switch len(tests) {
+	case 0:
+		return nil
+	case 1:
+		return tests[0]
 	}
-	return ""
+	return func(v reflect.Value) (path, fault string) {
+		for i := 0; i < len(tests) && fault == ""; i++ {
+			path, fault = tests[i](v)
+		}
+		return path, fault
+	}
 }
 
-func boundedText(v reflect.Value, tag reflect.StructTag) string {
-	if v.Kind() != reflect.String {
-		return ""
+func ofElements(inner test) test {
+	return func(v reflect.Value) (path, fault string) {
+		switch {
+		case v.IsNil():
+		case v.Kind() == reflect.Pointer:
+			return inner(v.Elem())
+		default:
+			for i := 0; i < v.Len() && fault == ""; i++ {
+				path, fault = inner(v.Index(i))
+			}
+		}
+		return path, fault
+	}
+}
+
+func ofField(field reflect.StructField, inner test) test {
+	return func(v reflect.Value) (path, fault string) {
+		if path, fault = inner(v.Field(field.Index[0])); fault != "" {
+			path = "." + field.Name + path
+		}
+		return path, fault
+	}
+}
+
+type validator interface{ Valid() bool }
+
+func validField(t reflect.Type, tag reflect.StructTag) test {
+	switch kind := t.Kind(); {
+	case kind == reflect.Slice:
+		return func(v reflect.Value) (path, fault string) {
+			if v.Len() > maxList {
+				fault = fmt.Sprintf("has %d entries, at most %d are allowed", v.Len(), maxList)
+			}
+			return "", fault
+		}
+	case (kind == reflect.Uint8 || kind == reflect.String) && t.Implements(reflect.TypeFor[validator]()):
+		optional := strings.HasSuffix(tag.Get("cbor"), ",omitzero")
+		return func(v reflect.Value) (path, fault string) {
+			if optional && v.IsZero() {
+				return "", ""
+			}
+			if e, _ := v.Interface().(validator); !e.Valid() {
+				fault = fmt.Sprintf("has no value %v", e)
+			}
+			return "", fault
+		}
+	}
+	return nil
+}
+
+func boundedText(t reflect.Type, tag reflect.StructTag) test {
+	if t.Kind() != reflect.String {
+		return nil
 	}
 	limit := job.MaxName
 	if given := tag.Get("max"); given != "" {
 		limit, _ = strconv.Atoi(given)
 	}
-	if v.Len() > limit {
-		return fmt.Sprintf("is %d bytes long, at most %d are allowed", v.Len(), limit)
+	return func(v reflect.Value) (path, fault string) {
+		if v.Len() > limit {
+			fault = fmt.Sprintf("is %d bytes long, at most %d are allowed", v.Len(), limit)
+		}
+		return "", fault
 	}
-	return ""
 }

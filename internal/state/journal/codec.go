@@ -106,7 +106,7 @@ func DecodeRecord[T any](data []byte) (T, error) {
 }
 
 // nameOf names a record by its type: job.Record.
-func nameOf(v any) string { return fmt.Sprintf("a %T", v) }
+func nameOf(v any) string { return "a " + reflect.TypeOf(v).String() }
 
 func encode(what string, header []byte, v any) ([]byte, error) {
 	if err := checkValue(v); err != nil {
@@ -118,6 +118,9 @@ func encode(what string, header []byte, v any) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, &InvalidError{What: what, Err: err}
+	}
+	if len(header) == 0 {
+		return body, nil
 	}
 	return append(header, body...), nil
 }
@@ -141,7 +144,7 @@ func decode(what string, data []byte, header int, into any) error {
 	if err != nil {
 		return &CorruptError{What: what, Err: err}
 	}
-	again, err := encode(what, bytes.Clone(data[:header]), reflect.ValueOf(into).Elem().Interface())
+	again, err := encode(what, bytes.Clone(data[:header]), into)
 	if err == nil && !bytes.Equal(again, data) {
 		err = errors.New("its bytes are not those that encode its content")
 	}

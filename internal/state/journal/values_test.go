@@ -3,6 +3,7 @@ package journal
 import (
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -71,6 +72,9 @@ func fill(s source, path string, v reflect.Value) {
 				continue
 			}
 			fill(s, name, v.Field(i))
+			if limit, err := strconv.Atoi(v.Type().Field(i).Tag.Get("max")); err == nil && v.Field(i).Kind() == reflect.String && v.Field(i).Len() > limit {
+				v.Field(i).SetString(v.Field(i).String()[:limit])
+			}
 		}
 	case reflect.Pointer:
 		if s.size(path) > 0 {
