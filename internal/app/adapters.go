@@ -158,6 +158,11 @@ func (w watchedFSM) ApplyBatch(entries []*raft.Log) []any {
 	return w.Machine.ApplyBatch(entries)
 }
 
+func (w watchedFSM) Snapshot() (raft.FSMSnapshot, error) {
+	defer w.watch.Begin("flushing the state file")()
+	return w.Machine.Snapshot()
+}
+
 // refreshOnce runs a catalog's refresher for a force release.
 func refreshOnce(registry *refresh.Registry) release.Refresher {
 	return func(ctx context.Context, catalog *job.Catalog, rec *job.Record) error {

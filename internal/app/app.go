@@ -150,6 +150,7 @@ func (a *App) open() (err error) {
 		return err
 	}
 	a.onStop("state machine", func(context.Context) error { return a.machine.Close() })
+	a.startFlushes()
 	if err := a.checkClusterID(); err != nil {
 		return err
 	}

@@ -3,18 +3,20 @@
 //
 // # What it promises
 //
-//   - Each applied batch is one transaction of the state file, which also stores the batch's position. So a crash
-//     leaves the whole state of some position. Raft replays entries at or below it, and they are skipped.
+//   - Each applied batch is one transaction of the store, which also stores the batch's position. So a crash leaves
+//     the whole state of some position. Raft replays entries at or below it, and they are skipped.
+//   - The Raft log makes a command durable. Changes of jobs reach the state file with the next flush; see package
+//     store. Raft cuts its log only behind a snapshot, and Snapshot flushes first.
 //   - A refused command changes nothing and does not undo its neighbours. Its Change is computed before anything is
 //     written, so there is nothing to roll back. Where a batch ends never shows in the state.
-//   - Readers see only what is committed to the state file, and never wait for the disk.
+//   - Readers see only what is committed to the store, and never wait for the disk.
 //   - An entry that cannot be decoded ends in Fatal, and so does a state file that cannot be written. Nothing is
 //     applied after that: the next command could depend on the one that failed.
 //
 // # Two copies in memory
 //
-// Commands of one batch must see each other's effect, but readers must not see it before it is on disk. If the readers'
-// lock were held while the disk syncs, every reader would be as slow as the disk. So there are two job.Live. Only the
+// Commands of one batch must see each other's effect, but readers must not see it before the batch ends. If the readers'
+// lock were held while a batch flushes, every reader would be as slow as the disk. So there are two job.Live. Only the
 // applying goroutine uses ahead, which follows each command at once. Readers see live, which follows when the
 // transaction has been committed. Both share the records, which are immutable. Only the indexes over open jobs exist
 // twice.

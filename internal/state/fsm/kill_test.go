@@ -23,7 +23,7 @@ const victimSeed = 42
 func isVictim() bool { return os.Getenv(victimEnv) != "" }
 
 // victim applies the seeded journal from a few entries before the state file's position. It reports its position after
-// each batch, and runs until it is killed.
+// each flush, and runs until it is killed.
 func victim() {
 	m, err := Open(Config{Path: os.Getenv(victimEnv), Fatal: func(err error) { fmt.Println("fatal", err); os.Exit(3) }})
 	if err != nil {
@@ -49,12 +49,14 @@ func victim() {
 				os.Exit(3)
 			}
 		}
-		fmt.Println("applied", m.Applied().Index)
+		if n%2 == 0 && m.Flush() == nil {
+			fmt.Println("applied", m.Applied().Index)
+		}
 	}
 }
 
 // TestKill kills a process that applies a journal, again and again, at random moments. Everything it reported as
-// applied must still be there. The state must be exactly that of some position.
+// flushed must still be there. The state must be exactly that of some position, from which the journal goes on.
 func TestKill(t *testing.T) {
 	rounds := 15
 	if testing.Short() {

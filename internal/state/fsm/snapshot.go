@@ -28,10 +28,16 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	return s, nil
 }
 
-func (m *Machine) hold() (*snapshot, error) {
-	// No batch is under way, so the transaction sees what Raft thinks is applied.
-	m.applying.Lock()
-	defer m.applying.Unlock()
+func (m *Machine) hold() (s *snapshot, err error) {
+	err = m.flushed(func() error {
+		s, err = m.begin()
+		return err
+	})
+	return s, err
+}
+
+// begin needs applying held. Then no batch is under way, and the transaction sees what Raft thinks is applied.
+func (m *Machine) begin() (*snapshot, error) {
 	h, err := m.acquire()
 	if err != nil {
 		return nil, err

@@ -38,21 +38,17 @@ func (r *Reader) Check() error {
 		return err
 	}
 	var last job.ID
-	err = r.bucket(bucketJobs).ForEach(func(k, v []byte) error {
+	for k, v := range r.bucket(bucketJobs).all() {
 		rec, err := journal.DecodeRecord[*job.Record](v)
 		if err != nil {
 			c.fault("job %x: %w", k, err)
-			return nil
+			continue
 		}
 		if !bytes.Equal(k, jobKey(rec.ID)) {
 			c.fault("job %d is stored under key %x", rec.ID, k)
 		}
 		last = rec.ID
 		c.record(rec)
-		return nil
-	})
-	if err != nil {
-		return err
 	}
 	if last >= cluster.NextJob && last != 0 {
 		c.fault("job %d exists but the next id is %d", last, cluster.NextJob)
@@ -68,13 +64,13 @@ func (c *checkup) record(rec *job.Record) {
 	c.byState[[2]byte(countKey(rec))]++
 	for _, p := range postings(rec) {
 		c.postings++
-		if c.r.bucket(bucketPostings).Get(p.key(positionOf(rec))) == nil {
+		if c.r.bucket(bucketPostings).get(p.key(positionOf(rec))) == nil {
 			c.fault("job %d lacks its posting of kind %d", rec.ID, p.kind)
 		}
 	}
 	if !rec.Open() {
 		c.closed++
-		if c.r.bucket(bucketClosed).Get(closedKey(rec)) == nil {
+		if c.r.bucket(bucketClosed).get(closedKey(rec)) == nil {
 			c.fault("job %d is not open but is not indexed as closed", rec.ID)
 		}
 	}
@@ -122,7 +118,7 @@ func (c *checkup) history(rec *job.Record) {
 		if e.Job != rec.ID || e.Revision != want {
 			c.fault("event %d of job %d is of job %d, revision %d", n, rec.ID, e.Job, e.Revision)
 		}
-		if c.r.bucket(bucketWatch).Get(watchKey(e)) == nil {
+		if c.r.bucket(bucketWatch).get(watchKey(e)) == nil {
 			c.fault("event %d of job %d is not in the watch index", e.Revision, rec.ID)
 		}
 	}
@@ -157,8 +153,8 @@ func (c *checkup) states() {
 
 // counts finds entries that no record accounts for.
 func (c *checkup) counts() {
-	settings, err := counter(c.r.bucket(bucketMeta).Get(metaSettingCount))
-	rules, other := counter(c.r.bucket(bucketMeta).Get(metaRuleCount))
+	settings, err := counter(c.r.bucket(bucketMeta).get(metaSettingCount))
+	rules, other := counter(c.r.bucket(bucketMeta).get(metaRuleCount))
 	if err := errors.Join(err, other); err != nil {
 		c.fault("%w", err)
 	}
@@ -173,8 +169,7 @@ func (c *checkup) counts() {
 			continue
 		}
 		have := 0
-		cursor := c.r.bucket(bucket).Cursor()
-		for k, _ := cursor.First(); k != nil; k, _ = cursor.Next() {
+		for range c.r.bucket(bucket).all() {
 			have++
 		}
 		if have != want {
@@ -193,7 +188,7 @@ func (c *checkup) others() {
 		c.fault("catalogs: %w", err)
 	}
 	for _, v := range catalogs {
-		if c.r.bucket(bucketCatalogs).Get([]byte(v.Name)) == nil {
+		if c.r.bucket(bucketCatalogs).get([]byte(v.Name)) == nil {
 			c.fault("catalog %q is not stored under its name", v.Name)
 		}
 	}
@@ -202,7 +197,7 @@ func (c *checkup) others() {
 		c.fault("backends: %w", err)
 	}
 	for _, v := range backends {
-		if c.r.bucket(bucketBackends).Get(backendKey(v.ID)) == nil {
+		if c.r.bucket(bucketBackends).get(backendKey(v.ID)) == nil {
 			c.fault("backend %d is not stored under its id", v.ID)
 		}
 	}
@@ -240,7 +235,7 @@ func (c *checkup) registry() {
 		c.fault("members: %w", err)
 	}
 	for _, v := range members {
-		if c.r.bucket(bucketMembers).Get([]byte(v.NodeID)) == nil {
+		if c.r.bucket(bucketMembers).get([]byte(v.NodeID)) == nil {
 			c.fault("member %q is not stored under its node id", v.NodeID)
 		}
 	}
@@ -249,7 +244,7 @@ func (c *checkup) registry() {
 		c.fault("tokens: %w", err)
 	}
 	for _, v := range tokens {
-		if c.r.bucket(bucketTokens).Get([]byte(v.Name)) == nil {
+		if c.r.bucket(bucketTokens).get([]byte(v.Name)) == nil {
 			c.fault("token %q is not stored under its name", v.Name)
 		}
 	}

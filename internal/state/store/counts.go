@@ -35,7 +35,7 @@ func (t *Tx) addCount(key []byte, n int64) {
 	if t.err != nil {
 		return
 	}
-	have, err := counter(t.bucket(bucketStates).Get(key))
+	have, err := counter(t.bucket(bucketStates).get(key))
 	t.Fail(err)
 	if have+n == 0 {
 		t.delete(bucketStates, key)
@@ -48,8 +48,7 @@ func (t *Tx) addCount(key []byte, n int64) {
 // without a job are left out.
 func (r *Reader) StateCounts() ([]StateCount, error) {
 	var out []StateCount
-	c := r.bucket(bucketStates).Cursor()
-	for k, v := c.First(); k != nil; k, v = c.Next() {
+	for k, v := range r.bucket(bucketStates).all() {
 		n, err := counter(v)
 		if err != nil {
 			return nil, err

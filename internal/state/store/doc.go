@@ -2,9 +2,10 @@
 //
 // # What it promises
 //
-// Each applied batch is one write transaction, which also stores the Raft index and term it reaches. So after a crash
-// the file is the whole state at exactly that position. What is read is decoded anew each time and belongs to the
-// reader.
+// Each applied batch is one Tx, which also stores the Raft index and term it reaches. Its writes go to a memtable, which
+// readers see on top of the file. A flush moves the memtable to the file in one synced transaction of bbolt. So after a
+// crash the file is the whole state at the position of some batch, and the Raft log has the rest. What is read is
+// decoded anew each time and belongs to the reader.
 //
 // # Buckets
 //
@@ -38,8 +39,13 @@
 // history. A page ends at a position, so paging is stable while jobs come and go. A transition touches only the
 // postings that it changes.
 //
+// # Blocks
+//
+// From feature level 2 on, the buckets that grow with the jobs are written in blocks of neighbouring entries; see
+// block.go. Where blocks end depends on when a node flushed, and never shows in what is read.
+//
 // # bbolt
 //
-// Keys are collected before they are deleted. Deleting through a cursor after a Put in the same transaction can skip or
-// repeat keys. See open.go for the options and their reasons.
+// A flush reads all that it needs of a bucket before it writes to it: a cursor can skip or repeat keys after a Put in
+// the same transaction. See open.go for the options and their reasons.
 package store

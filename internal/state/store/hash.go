@@ -11,30 +11,26 @@ import (
 
 // Hash sums everything that must be equal on every node that has applied the same commands: all buckets in key order.
 // It leaves out the applied position, which also moves with entries that are not commands. It skips empty buckets,
-// since another build may have more or fewer of them.
+// since another build may have more or fewer of them. How entries are packed
+// does not show.
 func (r *Reader) Hash() (job.Hash, error) {
 	sum := sha256.New()
 	for n := range bucketCount {
 		b := r.bucket(n)
-		if first, _ := b.Cursor().First(); first == nil {
+		if b.nearest(search{}).key == nil {
 			continue
 		}
 		addPart(sum, bucketNames[n])
-		err := b.ForEach(func(k, v []byte) error {
-			if n == bucketMeta && bytes.Equal(k, metaApplied) {
-				return nil
+		for k, v := range b.all() {
+			if n != bucketMeta || !bytes.Equal(k, metaApplied) {
+				addPart(sum, k)
+				addPart(sum, v)
 			}
-			addPart(sum, k)
-			addPart(sum, v)
-			return nil
-		})
-		if err != nil {
-			return job.Hash{}, err
 		}
 	}
 	var h job.Hash
 	sum.Sum(h[:0])
-	return h, nil
+	return h, r.err
 }
 
 func addPart(sum hash.Hash, part []byte) {

@@ -5,8 +5,6 @@ import (
 	"encoding/base64"
 	"fmt"
 
-	"go.etcd.io/bbolt"
-
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -163,7 +161,7 @@ func (m *intersection) add(r *Reader, list ...posting) {
 	}
 	var union []*sequence
 	for _, p := range list {
-		union = append(union, &sequence{cursor: r.bucket(bucketPostings).Cursor(), prefix: p.prefix()})
+		union = append(union, &sequence{postings: *r.bucket(bucketPostings), prefix: p.prefix()})
 	}
 	m.unions = append(m.unions, union)
 }
@@ -210,12 +208,12 @@ func (m *intersection) greatest(union []*sequence, at position) (position, bool)
 
 // sequence walks the positions of one posting downwards.
 type sequence struct {
-	cursor *bbolt.Cursor
-	prefix []byte
-	key    []byte
-	at     position
-	valid  bool // at is the greatest position not above the newest target
-	done   bool // nothing is left below
+	postings bucket // a copy, which keeps its own block at hand
+	prefix   []byte
+	key      []byte
+	at       position
+	valid    bool // at is the greatest position not above the newest target
+	done     bool // nothing is left below
 }
 
 // seek moves to the greatest position not above target, and reports whether it had
@@ -225,13 +223,7 @@ func (s *sequence) seek(target position) bool {
 		return false
 	}
 	s.key = append(append(s.key[:0], s.prefix...), target[:]...)
-	k, _ := s.cursor.Seek(s.key)
-	switch {
-	case k == nil:
-		k, _ = s.cursor.Last()
-	case !bytes.Equal(k, s.key):
-		k, _ = s.cursor.Prev()
-	}
+	k := s.postings.nearest(search{from: s.key, down: true}).key
 	if len(k) != len(s.key) || !bytes.HasPrefix(k, s.prefix) {
 		s.valid, s.done = false, true
 		return true

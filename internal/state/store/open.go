@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -35,6 +36,16 @@ const restoreSuffix = ".restore"
 // Store is an open state file.
 type Store struct {
 	db *bbolt.DB
+
+	// mu makes a reader get a memtable and a state of the file that belong together.
+	mu  sync.Mutex
+	mem memtable
+}
+
+func (s *Store) show(mem memtable) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mem = mem
 }
 
 // Open opens or creates the state file, and removes what an interrupted restore
@@ -153,12 +164,13 @@ func checkForeign(tx *bbolt.Tx) error {
 	})
 }
 
-// Close ends the use of the file. No transaction may be open. It writes the list of free pages, so that the next Open
-// need not search the whole file for them.
+// Close flushes, and ends the use of the file. No transaction may be open. It writes the list of free pages, so that the
+// next Open need not search the whole file for them.
 func (s *Store) Close() error {
+	flushing := s.Flush()
 	s.db.NoFreelistSync = false
 	err := s.db.Update(func(*bbolt.Tx) error { return nil })
-	return errors.Join(err, s.db.Close())
+	return errors.Join(flushing, err, s.db.Close())
 }
 
 // syncDir makes a directory's entries durable.

@@ -1,10 +1,10 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -16,16 +16,20 @@ import (
 // Reader reads one consistent state. It is not safe for concurrent use.
 type Reader struct {
 	tx      *bbolt.Tx
-	buckets [bucketCount]*bbolt.Bucket
+	mem     memtable
+	buckets [bucketCount]*bucket
+	err     error // the first fault; what was read since is not to be relied on
 }
 
 // BeginRead begins a read transaction; the caller must Close it.
 func (s *Store) BeginRead() (*Reader, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	tx, err := s.db.Begin(false)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the state file: %w", err)
 	}
-	return &Reader{tx: tx}, nil
+	return &Reader{tx: tx, mem: s.mem}, nil
 }
 
 // Read runs f in a read transaction.
@@ -38,19 +42,19 @@ func (s *Store) Read(f func(*Reader) error) error {
 	return errors.Join(err, r.Close())
 }
 
-// Close ends the read transaction.
-func (r *Reader) Close() error { return r.tx.Rollback() }
+// Close ends the read transaction. It fails if a damaged block was met.
+func (r *Reader) Close() error { return errors.Join(r.err, r.tx.Rollback()) }
 
-func (r *Reader) bucket(n int) *bbolt.Bucket {
+func (r *Reader) bucket(n int) *bucket {
 	if r.buckets[n] == nil {
-		r.buckets[n] = r.tx.Bucket(bucketNames[n])
+		r.buckets[n] = &bucket{r: r, n: n, cursor: r.tx.Bucket(bucketNames[n]).Cursor()}
 	}
 	return r.buckets[n]
 }
 
 // Applied returns the position of the newest applied entry.
 func (r *Reader) Applied() (job.Position, error) {
-	v := r.bucket(bucketMeta).Get(metaApplied)
+	v := r.bucket(bucketMeta).get(metaApplied)
 	switch len(v) {
 	case 0:
 		return job.Position{}, nil
@@ -62,7 +66,7 @@ func (r *Reader) Applied() (job.Position, error) {
 
 // Cluster returns the cluster's record; it is zero before formation.
 func (r *Reader) Cluster() (job.Cluster, error) {
-	v := r.bucket(bucketMeta).Get(metaCluster)
+	v := r.bucket(bucketMeta).get(metaCluster)
 	if v == nil {
 		return job.Cluster{}, nil
 	}
@@ -71,7 +75,7 @@ func (r *Reader) Cluster() (job.Cluster, error) {
 
 // Job returns a job's record, or nil.
 func (r *Reader) Job(id job.ID) (*job.Record, error) {
-	v := r.bucket(bucketJobs).Get(jobKey(id))
+	v := r.bucket(bucketJobs).get(jobKey(id))
 	if v == nil {
 		return nil, nil
 	}
@@ -87,7 +91,7 @@ func (r *Reader) Job(id job.ID) (*job.Record, error) {
 
 // Request returns the job that a creator admitted under a request id.
 func (r *Reader) Request(creator, requestID string) (job.ID, bool, error) {
-	v := r.bucket(bucketRequests).Get(requestKey(creator, requestID))
+	v := r.bucket(bucketRequests).get(requestKey(creator, requestID))
 	switch len(v) {
 	case 0:
 		return 0, false, nil
@@ -100,12 +104,11 @@ func (r *Reader) Request(creator, requestID string) (job.ID, bool, error) {
 // Closed lists up to limit jobs that were closed before a time, oldest first.
 func (r *Reader) Closed(before job.Millis, limit int) ([]job.ID, error) {
 	var ids []job.ID
-	c := r.bucket(bucketClosed).Cursor()
-	for k, _ := c.First(); k != nil && len(ids) < limit; k, _ = c.Next() {
+	for k := range r.bucket(bucketClosed).all() {
 		if len(k) != 16 {
 			return nil, fmt.Errorf("the index of closed jobs holds a key of %d bytes, not 16", len(k))
 		}
-		if job.Millis(readInt64(k)) >= before {
+		if len(ids) >= limit || job.Millis(readInt64(k)) >= before {
 			break
 		}
 		ids = append(ids, readID(k[8:]))
@@ -118,8 +121,7 @@ func (r *Reader) Closed(before job.Millis, limit int) ([]job.ID, error) {
 func (r *Reader) LiveJobs() ([]*job.Record, error) {
 	var ids []job.ID
 	prefix := posting{postLive, ""}.prefix()
-	c := r.bucket(bucketPostings).Cursor()
-	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
+	for k := range r.bucket(bucketPostings).prefixed(prefix) {
 		ids = append(ids, readID(k[len(k)-8:]))
 	}
 	slices.Sort(ids)
@@ -141,15 +143,14 @@ func (r *Reader) LiveJobs() ([]*job.Record, error) {
 func (r *Reader) History(id job.ID) ([]job.Event, int64, error) {
 	var events []job.Event
 	prefix := jobKey(id)
-	c := r.bucket(bucketHistory).Cursor()
-	for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
+	for _, v := range r.bucket(bucketHistory).prefixed(prefix) {
 		e, err := journal.DecodeRecord[job.Event](v)
 		if err != nil {
 			return nil, 0, fmt.Errorf("history of job %d: %w", id, err)
 		}
 		events = append(events, e)
 	}
-	dropped, err := counter(r.bucket(bucketDropped).Get(prefix))
+	dropped, err := counter(r.bucket(bucketDropped).get(prefix))
 	return events, dropped, err
 }
 
@@ -159,18 +160,17 @@ func (r *Reader) History(id job.ID) ([]job.Event, int64, error) {
 func (r *Reader) EventsAfter(after uint64, limit int) ([]job.Event, error) {
 	var events []job.Event
 	history := r.bucket(bucketHistory)
-	c := r.bucket(bucketWatch).Cursor()
 	if after++; after == 0 {
 		return nil, nil
 	}
-	for k, _ := c.Seek(appendUint64(nil, after)); k != nil; k, _ = c.Next() {
+	for k := range r.bucket(bucketWatch).walk(search{from: appendUint64(nil, after)}) {
 		if len(k) != 24 {
 			return nil, fmt.Errorf("the watch index holds a key of %d bytes, not 24", len(k))
 		}
 		if n := len(events); n >= limit && n > 0 && events[n-1].Index != binary.BigEndian.Uint64(k) {
 			break
 		}
-		e, err := journal.DecodeRecord[job.Event](history.Get(k[8:]))
+		e, err := journal.DecodeRecord[job.Event](history.get(k[8:]))
 		if err != nil {
 			return nil, fmt.Errorf("event of job %d: %w", readID(k[8:]), err)
 		}
@@ -209,7 +209,7 @@ func (r *Reader) Cares() ([]*job.Care, error) { return readAll[*job.Care](r.buck
 
 // Care returns what upkeep has done for a table, or nil.
 func (r *Reader) Care(t job.TableKey) (*job.Care, error) {
-	v := r.bucket(bucketCare).Get(careKey(t))
+	v := r.bucket(bucketCare).get(careKey(t))
 	if v == nil {
 		return nil, nil
 	}
@@ -221,17 +221,16 @@ func (r *Reader) Settings() ([]job.SettingChange, error) {
 	return readAll[job.SettingChange](r.bucket(bucketSettings))
 }
 
-func readAll[T any](b *bbolt.Bucket) ([]T, error) {
+func readAll[T any](b *bucket) ([]T, error) {
 	var all []T
-	err := b.ForEach(func(k, v []byte) error {
+	for k, v := range b.all() {
 		one, err := journal.DecodeRecord[T](v)
 		if err != nil {
-			return fmt.Errorf("%q: %w", k, err)
+			return all, fmt.Errorf("%q: %w", k, err)
 		}
 		all = append(all, one)
-		return nil
-	})
-	return all, err
+	}
+	return all, nil
 }
 
 // Entry is one line of a history.
@@ -253,8 +252,10 @@ func (r *Reader) RulesHistory(tables string, limit int) ([]Entry[job.RuleChange]
 
 func newest[T any](r *Reader, bucket, limit int, wanted func(T) bool) ([]Entry[T], error) {
 	var entries []Entry[T]
-	c := r.bucket(bucket).Cursor()
-	for k, v := c.Last(); k != nil && len(entries) < limit; k, v = c.Prev() {
+	for k, v := range r.bucket(bucket).walk(search{from: appendUint64(nil, math.MaxUint64), down: true}) {
+		if len(entries) >= limit {
+			break
+		}
 		change, err := journal.DecodeRecord[T](v)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", bucketNames[bucket], err)

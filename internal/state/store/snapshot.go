@@ -112,8 +112,11 @@ func (r *Reader) Header() (Header, error) {
 	}, nil
 }
 
-// WriteSnapshot streams the state that the reader sees.
+// WriteSnapshot streams the state that the reader sees, which must have been flushed before the reader began.
 func (r *Reader) WriteSnapshot(w io.Writer) error {
+	if r.mem.size > 0 {
+		return errors.New("cannot write the snapshot: the state was not flushed")
+	}
 	h, err := r.Header()
 	if err != nil {
 		return err

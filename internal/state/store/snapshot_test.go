@@ -33,6 +33,7 @@ func sample(t *testing.T) (*writer, []byte) {
 
 func snapshotOf(t *testing.T, s *Store) []byte {
 	t.Helper()
+	flush(t, s)
 	var b bytes.Buffer
 	if err := s.Read(func(r *Reader) error { return r.WriteSnapshot(&b) }); err != nil {
 		t.Fatal(err)
@@ -85,6 +86,7 @@ func TestSnapshotIsOfItsMoment(t *testing.T) {
 		changes = append(changes, admission(pending(id)))
 	}
 	w.write(t, changes...)
+	flush(t, w.s)
 	var b bytes.Buffer
 	if err := errors.Join(r.WriteSnapshot(&b), r.Close()); err != nil {
 		t.Fatal(err)

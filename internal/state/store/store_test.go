@@ -267,7 +267,10 @@ func TestRemovedJobLeavesNothing(t *testing.T) {
 		for n := bucketMeta + 1; n < bucketCount; n++ {
 			keys := 0
 			_ = read(t, w.s, func(rd *Reader) (any, error) {
-				return nil, rd.bucket(n).ForEach(func(_, _ []byte) error { keys++; return nil })
+				for range rd.bucket(n).all() {
+					keys++
+				}
+				return nil, nil
 			})
 			if keys > 0 {
 				fmt.Fprintf(&text, "%s %d, ", bucketNames[n], keys)

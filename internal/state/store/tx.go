@@ -2,9 +2,10 @@ package store
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
@@ -17,17 +18,20 @@ const MaxHistory = 1000
 // check each step.
 type Tx struct {
 	Reader
-	err error
+	store *Store
+	// urgent says that more than jobs and their tables changed. A node acts on members, tokens and settings from its
+	// start, before it has replayed the log.
+	urgent bool
 }
 
-// Begin begins the write transaction; there is one at a time. The caller must end
-// it with Commit or Rollback.
+// Begin begins a write transaction. The caller must end it with Commit or Rollback before it begins another or flushes.
 func (s *Store) Begin() (*Tx, error) {
-	tx, err := s.db.Begin(true)
+	r, err := s.BeginRead()
 	if err != nil {
-		return nil, fmt.Errorf("cannot write the state file: %w", err)
+		return nil, err
 	}
-	return &Tx{Reader: Reader{tx: tx}}, nil
+	r.mem.version++
+	return &Tx{Reader: *r, store: s}, nil
 }
 
 // Fail keeps err, unless an earlier fault is kept already or err is nil.
@@ -43,15 +47,16 @@ func (t *Tx) Err() error { return t.err }
 // Rollback leaves the state as it was.
 func (t *Tx) Rollback() error { return t.tx.Rollback() }
 
-// Commit makes all that was written durable, as the state at pos. After an error
-// nothing of it is to be relied on.
+// Commit shows readers all that was written, as the state at pos. Changes of jobs become durable with a later flush, all
+// others at once. After an error nothing of it is to be relied on.
 func (t *Tx) Commit(pos job.Position) error {
 	t.put(bucketMeta, metaApplied, appendUint64(appendUint64(nil, pos.Index), pos.Term))
-	if t.err != nil {
-		return errors.Join(t.err, t.tx.Rollback())
+	if err := t.Close(); err != nil {
+		return err
 	}
-	if err := t.tx.Commit(); err != nil {
-		return fmt.Errorf("cannot write the state file: %w", err)
+	t.store.show(t.mem)
+	if t.urgent || t.mem.size >= maxMemtable {
+		return t.store.Flush()
 	}
 	return nil
 }
@@ -68,6 +73,7 @@ func (t *Tx) Write(pos job.Position, c job.Change) {
 	}
 	if c.Cluster != nil {
 		t.putRecord(bucketMeta, metaCluster, c.Cluster.ClusterID, c.Cluster)
+		t.urgent = t.urgent || len(c.Jobs) == 0
 	}
 	t.putSettings(pos, c.Settings)
 	if v := c.Catalog; v != nil {
@@ -103,21 +109,22 @@ func putEntry[V any](t *Tx, bucket int, key []byte, what any, v *V) {
 	t.putRecord(bucket, key, what, v)
 }
 
-func (t *Tx) put(bucket int, key, value []byte) {
+func (t *Tx) put(bucket int, key, value []byte) { t.set(bucket, entry{key, present(value)}) }
+
+func (t *Tx) delete(bucket int, key []byte) { t.set(bucket, entry{key: key}) }
+
+// set keeps the entry's bytes. It refuses a key now that the flush would refuse later.
+func (t *Tx) set(bucket int, e entry) {
+	if e.value != nil && (len(e.key) == 0 || len(e.key) > bbolt.MaxKeySize) {
+		t.Fail(fmt.Errorf("cannot write to bucket %s: the key has %d bytes", bucketNames[bucket], len(e.key)))
+	}
 	if t.err == nil {
-		if err := t.bucket(bucket).Put(key, value); err != nil {
-			t.Fail(fmt.Errorf("cannot write to bucket %s: %w", bucketNames[bucket], err))
-		}
+		t.mem.set(bucket, e)
+		t.urgent = t.urgent || slices.Contains(urgentBuckets, bucket)
 	}
 }
 
-func (t *Tx) delete(bucket int, key []byte) {
-	if t.err == nil {
-		if err := t.bucket(bucket).Delete(key); err != nil {
-			t.Fail(fmt.Errorf("cannot delete from bucket %s: %w", bucketNames[bucket], err))
-		}
-	}
-}
+var urgentBuckets = []int{bucketCatalogs, bucketBackends, bucketSettings, bucketMembers, bucketTokens, bucketRules}
 
 // putRecord puts a record; what names it in an error.
 func (t *Tx) putRecord(bucket int, key []byte, what, record any) {
@@ -204,7 +211,7 @@ func (t *Tx) putEvent(e job.Event) {
 		return
 	}
 	key := historyKey(e.Job, middle)
-	v := t.bucket(bucketHistory).Get(key)
+	v := t.bucket(bucketHistory).get(key)
 	if v == nil {
 		return
 	}
@@ -215,7 +222,7 @@ func (t *Tx) putEvent(e job.Event) {
 	}
 	t.delete(bucketHistory, key)
 	t.delete(bucketWatch, watchKey(dropped))
-	n, err := counter(t.bucket(bucketDropped).Get(jobKey(e.Job)))
+	n, err := counter(t.bucket(bucketDropped).get(jobKey(e.Job)))
 	t.Fail(err)
 	t.put(bucketDropped, jobKey(e.Job), appendUint64(nil, uint64(n)+1))
 }
@@ -256,7 +263,7 @@ func putHistory[T any](t *Tx, pos job.Position, history int, count []byte, chang
 	for n, c := range changes {
 		t.putRecord(history, appendUint64(appendUint64(nil, pos.Index), uint64(n)), n, c)
 	}
-	kept, err := counter(t.bucket(bucketMeta).Get(count))
+	kept, err := counter(t.bucket(bucketMeta).get(count))
 	t.Fail(err)
 	kept += int64(len(changes))
 	for _, key := range t.firstKeys(history, kept-MaxHistory) {
@@ -272,9 +279,10 @@ func (t *Tx) firstKeys(bucket int, n int64) [][]byte {
 		return nil
 	}
 	var keys [][]byte
-	c := t.bucket(bucket).Cursor()
-	for k, _ := c.First(); k != nil && int64(len(keys)) < n; k, _ = c.Next() {
-		keys = append(keys, bytes.Clone(k))
+	for k := range t.bucket(bucket).all() {
+		if keys = append(keys, bytes.Clone(k)); int64(len(keys)) == n {
+			break
+		}
 	}
 	return keys
 }

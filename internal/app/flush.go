@@ -1,0 +1,40 @@
+package app
+
+import (
+	"context"
+	"time"
+)
+
+// flushDelay bounds how far the state file is behind the Raft log, and so what a master that has crashed shows to stale
+// reads until it hears from a leader.
+const flushDelay = time.Second
+
+// startFlushes flushes the state a while after each change. The state machine has no clock to do so itself.
+func (a *App) startFlushes() {
+	stop, done := make(chan struct{}), make(chan struct{})
+	changed := a.machine.AppliedChanged()
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-stop:
+				return
+			case <-changed:
+			}
+			select {
+			case <-stop:
+				return
+			case <-time.After(flushDelay):
+			}
+			changed = a.machine.AppliedChanged()
+			end := a.disk.Begin("flushing the state file")
+			_ = a.machine.Flush() // the machine reports its own failure
+			end()
+		}
+	}()
+	a.onStop("flushes", func(context.Context) error {
+		close(stop)
+		<-done // the disk watch bounds a flush
+		return nil
+	})
+}

@@ -1,0 +1,124 @@
+package store
+
+import (
+	"bytes"
+	"iter"
+	"sort"
+
+	"go.etcd.io/bbolt"
+)
+
+// search asks for the key that is nearest to one, in one direction.
+type search struct {
+	from   []byte
+	down   bool
+	strict bool // from itself does not count
+}
+
+// meets reports whether a key lies in the direction of the search.
+func (s search) meets(key []byte) bool {
+	order := bytes.Compare(key, s.from)
+	return order == 0 && !s.strict || order != 0 && order < 0 == s.down
+}
+
+// bucket shows a bucket's entries, whether they are in the memtable or in the file, packed or not. A damaged block ends
+// a search, and fails the Reader.
+type bucket struct {
+	r      *Reader
+	n      int
+	cursor *bbolt.Cursor
+	block  []entry // the one that was read last
+}
+
+// get returns a key's value, or nil.
+func (b *bucket) get(key []byte) []byte {
+	s := search{from: key}
+	if n := b.r.mem.trees[b.n].nearest(s); n != nil && bytes.Equal(n.key, key) {
+		return n.value
+	}
+	if e := b.nearestStored(s); bytes.Equal(e.key, key) {
+		return e.value
+	}
+	return nil
+}
+
+// all yields the entries in the order of their keys.
+func (b *bucket) all() iter.Seq2[[]byte, []byte] { return b.walk(search{}) }
+
+// prefixed yields the entries whose keys begin with a prefix, in order.
+func (b *bucket) prefixed(prefix []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		for k, v := range b.walk(search{from: prefix}) {
+			if !bytes.HasPrefix(k, prefix) || !yield(k, v) {
+				return
+			}
+		}
+	}
+}
+
+// walk yields the entries that a search meets, the nearest first.
+func (b *bucket) walk(s search) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		for e := b.nearest(s); e.key != nil && yield(e.key, e.value); {
+			e = b.nearest(search{from: e.key, down: s.down, strict: true})
+		}
+	}
+}
+
+// nearest returns the first entry that a search meets. Its key is nil if there is none.
+func (b *bucket) nearest(s search) entry {
+	for {
+		stored, n := b.nearestStored(s), b.r.mem.trees[b.n].nearest(s)
+		if n == nil || stored.key != nil && !(search{from: n.key, down: s.down}).meets(stored.key) {
+			return stored
+		}
+		if n.value != nil {
+			return n.entry
+		}
+		s.from, s.strict = n.key, true
+	}
+}
+
+// nearestStored is nearest for the file alone.
+func (b *bucket) nearestStored(s search) entry {
+	if n := len(b.block); n > 0 && bytes.Compare(b.block[0].key, s.from) <= 0 && bytes.Compare(s.from, b.block[n-1].key) <= 0 {
+		if e := nearestOf(b.block, s); e.key != nil {
+			return e
+		}
+	}
+	// Only this block can have s.from. If it has no answer, its neighbour does.
+	key, value := b.cursor.Seek(s.from)
+	if e := b.nearestIn(key, value, s); e.key != nil {
+		return e
+	}
+	switch {
+	case key == nil && s.down:
+		key, value = b.cursor.Last()
+	case s.down:
+		key, value = b.cursor.Prev()
+	case key != nil:
+		key, value = b.cursor.Next()
+	}
+	return b.nearestIn(key, value, s)
+}
+
+func (b *bucket) nearestIn(key, value []byte, s search) entry {
+	if key == nil || b.r.err != nil {
+		return entry{}
+	}
+	if n := len(b.block); n == 0 || !bytes.Equal(b.block[n-1].key, key) {
+		b.block, b.r.err = unpack(b.n, key, value)
+	}
+	return nearestOf(b.block, s)
+}
+
+func nearestOf(sorted []entry, s search) entry {
+	i := sort.Search(len(sorted), func(i int) bool { return s.meets(sorted[i].key) != s.down })
+	if s.down {
+		i--
+	}
+	if i < 0 || i == len(sorted) {
+		return entry{}
+	}
+	return sorted[i]
+}
