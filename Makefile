@@ -215,7 +215,7 @@ RAY := 2.61.0
 
 .PHONY: ray
 ray: build pylance $(BIN)/tools/versitygw $(BIN)/ray/$(RAY) ## Test builds that are spread over a Ray cluster (python3-venv)
-	'$(BIN)/ray/bin/python3' -m pytest -q internal/worker/engine/test_spread.py
+	'$(BIN)/ray/bin/python3' -m pytest -q internal/worker/engine/tests/test_spread.py
 	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_RAY='$(BIN)/ray/bin/python3' $(GO) test -tags real -count=1 -v -timeout 10m -run '^TestRay$$' ./internal/test/real/
 $(BIN)/ray/$(RAY): internal/worker/install.go
 	bash deploy/demo/python.sh '$(BIN)/ray'

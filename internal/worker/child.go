@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,15 +17,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-//go:embed engine/autocleanup.py engine/compaction.py engine/definition.py engine/disk.py engine/diskwatch.py engine/engine.py
-//go:embed engine/outcome.py engine/owner.py engine/readers.py engine/retention.py engine/rewrite.py engine/segments.py engine/spread.py
-//go:embed engine/store.py engine/tiers.py engine/upkeep.py
+//go:embed engine/*.py engine/indexes/*.py engine/maintenance/*.py engine/safety/*.py
 var engine embed.FS
-
-// program is what Python runs, in a folder with the engine.
-const program, rayProgram = "import engine, upkeep; engine.main()", "import engine, upkeep, spread; engine.main()"
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
 var ErrNoPylance = errors.New("pylance is missing")
@@ -34,7 +30,7 @@ var ErrNoPylance = errors.New("pylance is missing")
 // noPylance is the exit code of an engine without pylance.
 const noPylance = 3
 
-// event is a line that a child writes; see the head of engine.py.
+// event is a line that a child writes; see engine/protocol.py.
 type event struct {
 	Event string
 
@@ -45,14 +41,14 @@ type event struct {
 
 	Need int64 // of "memory": bytes, about; 0 is not known
 
-	Code        string // of "result"
+	Figures map[string]int64 // of "figures" and "result"
+
+	Outcome     job.WorkerOutcome // of "result"
 	Message     string
 	Retry       bool
 	Back        bool // the worker stopped
 	Version     int64
 	Transaction string
-	Amount      int64 // see job.Work
-	Wasted      int64
 	Probed      bool // the store has just passed the probe
 
 	Pylance string // of the self-test's "result"
@@ -94,21 +90,17 @@ func (w *Worker) start() (*child, error) {
 }
 
 func (c *child) start(w *Worker, dir string) (err error) {
-	scripts, err := fs.Sub(engine, "engine")
-	if err != nil {
-		return err
-	}
-	if err := os.CopyFS(dir, scripts); err != nil {
+	if err := os.CopyFS(dir, engine); err != nil {
 		return err
 	}
 	if c.group, err = w.limits.group(); err != nil {
 		return err
 	}
-	code := program
+	args := []string{"-E", "-B", "-m", "engine"}
 	if w.cfg.Ray {
-		code = rayProgram
+		args = append(args, "--ray")
 	}
-	cmd := exec.CommandContext(context.Background(), w.python, "-E", "-B", "-c", code) //nolint:gosec // the operator names it, and end kills it
+	cmd := exec.CommandContext(context.Background(), w.python, args...) //nolint:gosec // the operator names it, and end kills it
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(dir), &c.stderr, attributes()
 	cmd.WaitDelay = time.Second
 	if c.in, err = cmd.StdinPipe(); err != nil {
@@ -254,7 +246,7 @@ func (w *Worker) selftest(ctx context.Context) (event, error) {
 	for e := range c.events {
 		switch {
 		case e.Event != "result":
-		case e.Code == "NATIVE_OK":
+		case e.Outcome == job.OutcomeDone:
 			return e, nil
 		default:
 			return event{}, errors.New(e.Message)

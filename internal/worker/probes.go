@@ -14,7 +14,7 @@ import (
 // probeLife is how long a passed probe counts. The server behind an endpoint can be replaced.
 const probeLife = 15 * time.Minute
 
-// probes remembers the stores that have passed the probe of engine/store.py, since a job's process cannot.
+// probes remembers the stores that have passed the probe of engine/safety/store.py, since a job's process cannot.
 type probes struct {
 	mu sync.Mutex
 	at map[storeKey]time.Time

@@ -98,7 +98,7 @@ func TestStoresAreProbed(t *testing.T) {
 	run(ignores.job(w, "build"), rejected, "ignores conditional put")
 	seal := ignores.job(w, "seal")
 	seal.Settle = new(true)
-	run(seal, shared.TLanceIndexResultCode_NATIVE_IO, "ignores conditional put")
+	run(seal, rejected, "ignores conditional put")
 	compact := b.serve("501").job(w, "compact")
 	compact.MutationType = shared.TLanceIndexMutationType_COMPACT
 	run(compact, rejected, "does not implement conditional put")

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +26,8 @@ type task struct {
 	dispatch *backend.TLanceIndexJobDispatch
 	life     context.Context // its end kills the job's process
 	stop     context.CancelCauseFunc
-	probed   bool // its store has passed the probe lately
+	probed   bool             // its store has passed the probe lately
+	figures  map[string]int64 // of what it has committed so far
 
 	mu         sync.Mutex
 	at         backend.TLanceIndexJobProgress
@@ -55,7 +54,7 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 
 	began := time.Now()
 	result := w.build(t)
-	w.log.Info("a job ended", "job", d.JobID, "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
+	w.log.Info("a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
 		"took", time.Since(began).Round(time.Millisecond).String())
 	t.show(0, event{Stage: "reporting"})
 	w.deliver(ctx, to, result)
@@ -106,6 +105,8 @@ func (t *task) follow(c *child) event {
 			t.show(c.pid, e)
 		case "memory":
 			c.need = e.Need
+		case "figures":
+			t.figures = e.Figures
 		case "ready":
 			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")
@@ -176,82 +177,24 @@ func (t *task) progress() *backend.TLanceIndexJobProgress {
 
 // died says how a job ended whose process did not. Without leave to commit, it cannot have committed.
 func (t *task) died(why error) event {
+	end := event{Outcome: job.OutcomeFailed, Figures: t.figures}
 	if t.life.Err() != nil {
-		why = context.Cause(t.life)
+		end.Outcome, why = job.OutcomeStopped, context.Cause(t.life)
 	}
-	retry := !errors.Is(why, errDeadline)
+	end.Retry = !errors.Is(why, errDeadline)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.committing {
-		return event{Code: "NATIVE_IO", Message: fmt.Sprintf("it is not known whether the commit succeeded: %v", why), Retry: retry}
+	switch {
+	case t.committing:
+		end.Outcome, end.Message = job.OutcomeUnknown, fmt.Sprintf("it is not known whether the commit succeeded: %v", why)
+		return end
+	case t.kind().Idempotent:
+		end.Message = fmt.Sprintf("it was not finished: %v", why)
+	default:
+		end.Message = fmt.Sprintf("nothing was committed: %v", why)
 	}
-	what := "nothing was committed"
-	if t.upkeep() {
-		what = "it was not finished"
-	}
-	return event{
-		Code: "PRE_INVOCATION_RESOURCE_REJECTED", Message: fmt.Sprintf("%s: %v", what, why), Retry: retry, Back: errors.Is(why, errStopped),
-	}
+	end.Back = errors.Is(why, errStopped)
+	return end
 }
 
-// upkeep reports whether the job works in steps that each count. It can be stopped at any time.
-func (t *task) upkeep() bool {
-	return t.dispatch.MutationType >= shared.TLanceIndexMutationType_OPTIMIZE
-}
-
-// report makes the report of a job that ended.
-func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *report.TLanceIndexJobReport {
-	code, err := shared.TLanceIndexResultCodeFromString(end.Code)
-	if err != nil {
-		code = shared.TLanceIndexResultCode_NATIVE_INTERNAL
-	}
-	r := endpoint.Result(t.dispatch, code)
-	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, t.dispatch.StorageOptions)), &proof, &end.Retry
-	// The table has changed, so metadata elsewhere may be old.
-	r.ExternalMetadataAdvanced = new(code == shared.TLanceIndexResultCode_PRE_INVOCATION_STALE_ADMISSION || t.upkeep())
-	if end.Back {
-		r.HandedBack = &end.Back
-	}
-	if t.upkeep() {
-		r.Amount, r.WastedBytes = &end.Amount, &end.Wasted
-	}
-	if end.Version > 0 {
-		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
-	}
-	return r
-}
-
-// clean takes secrets out of a text that other programs wrote.
-func clean(text string, options map[string]string) string {
-	for key, value := range options {
-		if job.SecretKey(key) && value != "" {
-			text = strings.NewReplacer(value, "***", url.QueryEscape(value), "***").Replace(text)
-		}
-	}
-	return job.SanitizeMessage(text)
-}
-
-// deliver reports a result. It must not get lost while masters restart, so it is tried for long. Once the worker stops,
-// it is tried for a few seconds more.
-func (w *Worker) deliver(ctx context.Context, to *endpoint.Endpoint, r *report.TLanceIndexJobReport) {
-	const pause, most, atLast = 10 * time.Second, 24 * time.Hour, 3 * time.Second
-	patient, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
-	defer context.AfterFunc(w.stopping, cancel)()
-	for patient.Err() == nil {
-		if to.ReportResult(patient, r) == nil {
-			return
-		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-patient.Done():
-			timer.Stop()
-		}
-	}
-	last, cancel := context.WithTimeout(ctx, atLast)
-	defer cancel()
-	if err := to.ReportResult(last, r); err != nil {
-		w.log.Error("a result could not be reported", "job", r.JobID, "code", r.ResultCode.String(), "error", err.Error())
-	}
-}
+func (t *task) kind() job.Kind { return job.MutationOnWire(int64(t.dispatch.MutationType)).Kind() }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -25,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
@@ -149,7 +151,8 @@ func TestJobs(t *testing.T) {
 
 	workertest.WantStatus(t, w, dispatch(w, "create", uri), shared.TStatusCode_OK)
 	created := wantResult(t, m, "create", shared.TLanceIndexResultCode_NATIVE_OK, "committed", false)
-	if created.GetTerminationProof() != shared.TLanceIndexTerminationProof_CHILD_REAPED || created.GetCommittedVersion() != 2 {
+	if created.GetTerminationProof() != shared.TLanceIndexTerminationProof_CHILD_REAPED || created.GetCommittedVersion() != 2 ||
+		created.GetOutcome() != "done" || created.Figures[job.FigureRows] != 1000 {
 		t.Errorf("reported %v", created)
 	}
 	if got := lance(t, `print([(d.name, d.num_rows_indexed) for d in lance.dataset(sys.argv[1]).describe_indices()])`, uri); got != "[('Idx', 1000)]" {
@@ -293,18 +296,22 @@ func TestSecretsAreNotShown(t *testing.T) {
 	s.await(t)
 	pid := pidOf(w, "hangs")
 	shown := ""
-	for _, pattern := range []string{fmt.Sprintf("/proc/%d/cmdline", pid), fmt.Sprintf("/proc/%d/environ", pid), w.folder.path + "/*/*"} {
-		files, _ := filepath.Glob(pattern)
-		if len(files) == 0 {
-			t.Errorf("there is no %s", pattern)
+	files := []string{fmt.Sprintf("/proc/%d/cmdline", pid), fmt.Sprintf("/proc/%d/environ", pid)}
+	err := filepath.WalkDir(w.folder.path, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files = append(files, path)
 		}
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Error(err)
-			}
-			shown += string(text)
+		return err
+	})
+	if err != nil || len(files) == 2 {
+		t.Errorf("the worker's folder has no files: %v", err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Error(err)
 		}
+		shown += string(text)
 	}
 	stop := *m.Info
 	stop.CancelledInvocations = []string{"hangs"}
@@ -348,12 +355,12 @@ func TestCommitIsThePointOfNoReturn(t *testing.T) {
 		t.Fatal("it may not commit")
 	}
 	tk.cancel(errCancelled)
-	if end := tk.died(errStopped); life.Err() != nil || end.Code != "NATIVE_IO" || !strings.Contains(end.Message, "not known") {
+	if end := tk.died(errStopped); life.Err() != nil || end.Outcome != job.OutcomeUnknown || !strings.Contains(end.Message, "not known") {
 		t.Errorf("it was cancelled, or ended with %+v", end)
 	}
 	tk.again() // the table has shown that nothing was committed
 	tk.cancel(errCancelled)
-	if end := tk.died(nil); tk.mayCommit() || end.Code != "PRE_INVOCATION_RESOURCE_REJECTED" {
+	if end := tk.died(nil); tk.mayCommit() || end.Outcome != job.OutcomeStopped {
 		t.Errorf("it may commit, or ended with %+v", end)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// The worker's policy, which internal/worker/engine/tiers.py explains. testdata/tiers.json holds both to the same answers.
+// The worker's policy, which internal/worker/engine/maintenance/tiers.py explains. testdata/tiers.json holds both to the same answers.
 const (
 	fullRows, fullBytes = 500_000, 1e9
 	leastGrowth         = 1.5

@@ -3,29 +3,51 @@
 from __future__ import annotations
 
 import re
-
-# Result codes of the backend contract. The first four promise that nothing was committed.
-STALE = "PRE_INVOCATION_STALE_ADMISSION"
-SCHEMA = "PRE_INVOCATION_UNSUPPORTED_SCHEMA_CONTRACT"
-ACCESS = "PRE_INVOCATION_CREDENTIAL_EXPIRED"
-REJECTED = "PRE_INVOCATION_RESOURCE_REJECTED"
-OK = "NATIVE_OK"
-CONFLICT = "NATIVE_COMMIT_CONFLICT"
-NOT_FOUND = "NATIVE_NOT_FOUND"
-UNKNOWN = "NATIVE_IO"
+from enum import Enum
 
 KILO = 1000
 
-# What object stores say to somebody who may not do this.
-DENIED = "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
+# What file systems and object stores say to somebody who may not do this.
+DENIED = (
+    "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
+    "|Permission denied|Operation not permitted|Read-only file system"
+)
+# What they say when they are down or overloaded. 501 and 507 do not pass by themselves.
+UNREACHABLE = (
+    r"error sending request|error decoding response body|response body error|dispatch failure|dns error|timed out"
+    r"|[Cc]onnection (refused|reset|closed)|status code: (408|429|5(?!01|07)\d\d) |SlowDown"
+    r"|Transport endpoint is not connected|Host is down"
+)
+
+
+class Outcome(str, Enum):
+    """What happened in an attempt. internal/job/outcome.go explains each."""
+
+    DONE = "done"
+    NOTHING_TO_DO = "nothing_to_do"
+    STALE = "stale"
+    UNSUPPORTED = "unsupported"
+    REFUSED = "refused"
+    DENIED = "denied"
+    DAMAGED = "damaged"
+    UNREACHABLE = "unreachable"
+    CONFLICT = "conflict"
+    FAILED = "failed"
+    UNKNOWN = "unknown"
+    SEALED = "sealed"
+    UNPROVABLE = "unprovable"
 
 
 class Failure(Exception):
     """Says how a job ends without success. With retry, another attempt may do better."""
 
-    def __init__(self, code: str, message: str, retry: bool = False) -> None:
+    def __init__(self, outcome: Outcome, message: str, retry: bool = False) -> None:
         super().__init__(message)
-        self.code, self.retry = code, retry
+        self.outcome, self.retry = outcome, retry
+
+    def after(self, done: list[str]) -> Failure:
+        """Return the same failure, with a message that begins with what the job did before."""
+        return Failure(self.outcome, "; ".join([*done, str(self)]), self.retry)
 
 
 def brief(error: BaseException) -> str:

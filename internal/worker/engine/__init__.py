@@ -1,0 +1,10 @@
+"""Runs the jobs of a lancemaster worker with pylance.
+
+protocol.py      what the worker and this process say to each other
+operations.py    the table of job kinds; a new kind is one module and one line there
+commit.py        how a job commits at most once; settle.py finds out whether it did
+faults.py        what an error of Lance means; damage.py finds the file
+indexes/         index types, and the jobs that create and drop an index
+maintenance/     the idempotent jobs: optimize, compact, clean up
+safety/          checks that keep a job from harming a table or its application
+"""

@@ -1,0 +1,34 @@
+"""Serves the worker that started this process: python -m engine [--ray]."""
+
+from __future__ import annotations
+
+import sys
+
+from engine.protocol import Pipes
+
+OLDEST = 13  # of pylance; what is older was never tried
+MISSING_PACKAGE = 3  # exit code
+
+try:
+    import lance
+
+    if int(lance.__version__.split(".")[0]) < OLDEST:
+        raise ImportError(f"pylance {lance.__version__} is too old")
+
+    from engine import operations, selftest
+    from engine.job import Cluster
+
+    cluster: Cluster | None = None
+    if "--ray" in sys.argv:
+        from engine.indexes.spread import Ray
+
+        cluster = Ray()
+except ImportError as error:
+    package = "ray" if error.name == "ray" else "pylance==15.0.0"
+    print(f"{error}; run: {sys.executable} -m pip install {package}", file=sys.stderr)
+    sys.exit(MISSING_PACKAGE)
+
+worker = Pipes()
+while True:
+    request = worker.request()
+    worker.result(selftest.run(cluster) if "selftest" in request else operations.run(request, worker, cluster))

@@ -1,0 +1,1 @@
+"""Index types, and the jobs that create and drop an index."""

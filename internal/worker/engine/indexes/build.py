@@ -1,0 +1,94 @@
+"""Writes the files of an index."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from lance import Index, LanceDataset
+
+from engine import faults
+from engine.indexes import definition
+from engine.indexes.definition import Definition, Parameters
+from engine.indexes.kinds import KINDS
+from engine.job import Job
+from engine.outcome import Failure, Outcome, brief
+from engine.safety import disk, readers
+
+
+def build(job: Job, ds: LanceDataset) -> Index:
+    """Write the files of an index over all rows. Nobody sees them before the commit."""
+    column, rows, old = job.request["column_name"], ds.count_rows(), definition.replaced(job, ds)
+    name = definition.index_type(job.request, old)
+    if name not in KINDS:
+        raise Failure(Outcome.REFUSED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
+    if rows < KINDS[name].rows:
+        raise Failure(Outcome.REFUSED, f"{name} needs at least {KINDS[name].rows} rows, the table has {rows}")
+    readers.check_build(job, ds, name)
+    disk.require_for_index(job.table.uri, ds, column, name)
+    job.supervisor.memory(memory(ds, name, column, rows))
+    fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
+    settings = parameters(job, name, ds, rows, old)
+    try:
+        segment = job.cluster.build(job, ds, name, settings) if job.cluster else None
+        if not segment:
+            segment = ds.create_index_uncommitted(
+                column,
+                name=job.index,
+                replace=True,
+                fragment_ids=fragments,
+                progress_callback=lambda p: job.supervisor.progress(p.stage, p.completed or 0, p.total or 0, p.unit),
+                **definition.arguments(name, settings),
+            )
+            if name == "INVERTED":  # without this it has no files
+                segment = ds.merge_existing_index_segments([segment])
+    except (KeyError, NotImplementedError, TypeError, ValueError) as error:
+        if faults.about_storage(error):
+            raise
+        raise Failure(Outcome.UNSUPPORTED, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
+    if not set(segment.fragment_ids).issuperset(fragments):
+        raise Failure(Outcome.REFUSED, f"{name} needs at least {KINDS[name].rows} rows where {column!r} is not null")
+    definition.verify(job, segment, name, settings)
+    return segment
+
+
+def column_of(job: Job, ds: LanceDataset) -> Any:  # the stub of LanceField lacks to_arrow
+    column = ds.lance_schema.field_case_insensitive(job.request["column_name"])
+    if column is None:
+        raise Failure(Outcome.STALE, f"the table has no column {job.request['column_name']!r}")
+    return column
+
+
+def memory(ds: LanceDataset, name: str, column: str, rows: int) -> int:
+    """Estimate how many bytes a build needs at its peak."""
+    try:
+        some = ds.scanner(columns=[column], limit=100).to_table()
+    except ValueError:  # Lance builds on a name in another case, but does not read it
+        return 0
+    least, times = KINDS[name].memory
+    return (least << 20) + times * rows * (some.nbytes // max(1, some.num_rows) + 8)
+
+
+def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition | None) -> Parameters:
+    """Read the properties. What they leave out comes from the old index, or else follows from the table."""
+    found: Parameters = {}
+    kind = KINDS[name]
+    for key, text in json.loads(job.request.get("properties_json") or "{}").items():
+        if key.lower() == "index_type":
+            continue
+        try:
+            found[key.lower()] = kind.properties[key.lower()](str(text))
+        except (KeyError, ValueError) as error:
+            raise Failure(Outcome.REFUSED, f"{name} does not take the property {key}={text}") from error
+    if old:
+        found = old.inherited(name, found) | found
+    if name == "INVERTED" and "text_format_version" in job.request:
+        found["format_version"] = job.request["text_format_version"]
+    if kind.partition and "num_partitions" not in found:
+        found |= definition.partitioning(old, name, rows, kind.partition, job.request.get("max_num_partitions", 4096))
+    if "num_sub_vectors" in kind.properties:
+        dimension = getattr(column_of(job, ds).to_arrow().type, "list_size", 1)
+        most = min(-(-dimension // 16), job.request.get("max_num_sub_vectors", 256))
+        # About 16 values in each.
+        found.setdefault("num_sub_vectors", max(n for n in range(1, most + 1) if dimension % n == 0))
+    return found

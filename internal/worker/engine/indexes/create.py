@@ -1,0 +1,90 @@
+"""Creates or replaces an index."""
+
+from __future__ import annotations
+
+import contextlib
+
+from lance import Index, LanceDataset, LanceOperation, Transaction
+
+from engine import figures
+from engine.commit import Guard, added, removed, stub, success
+from engine.indexes.build import build, column_of
+from engine.job import ROUNDS, Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+from engine.safety import autocleanup
+
+# A finished index can be committed after these. After others it could give wrong answers.
+HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
+
+
+def create(job: Job) -> Result:
+    """Create or replace the index. When others win the commit, restart, but build only what has to be built."""
+    guard, segment, built = Guard(job), None, 0
+    for _ in range(ROUNDS):
+        ds = job.table.open()  # before the look at the history: the other order lets two attempts land
+        guard.check_history(ds)
+        if end := guard.end(ds, job.admitted):
+            if added(end[1]):
+                return committed(job, ds, "an earlier attempt has committed the index", *end)
+            raise Failure(Outcome.STALE, "the job was ended before this attempt began")
+        if job.request["mutation_type"] == "CREATE" and guard.segments(ds):
+            raise Failure(Outcome.STALE, f"an index {job.index!r} exists already")
+        if subject(job, ds) != subject(job, ds.checkout_version(job.admitted)):
+            raise Failure(
+                Outcome.STALE,
+                f"the column or the index {job.index!r} changed since the admission; submit the job again",
+            )
+        autocleanup.check(job, ds)
+        if not segment or not fits(guard, ds, built):
+            segment, built = build(job, ds), ds.version
+        tx = attempt(guard, ds, segment)
+        check_files(job, segment)
+        newest = job.table.open()
+        guard.check_history(newest)
+        autocleanup.check(job, newest)
+        job.supervisor.ready()
+        if version := guard.commit(tx):
+            return committed(job, ds, "committed", version, tx)
+        job.supervisor.again()
+    raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
+
+
+def attempt(guard: Guard, ds: LanceDataset, segment: Index) -> Transaction:
+    old = [*guard.segments(ds), stub(guard.id, guard.job.index)]
+    return Transaction(ds.version, LanceOperation.CreateIndex([segment], old), uuid=guard.attempts[-1])
+
+
+def fits(guard: Guard, ds: LanceDataset, built: int) -> bool:
+    """Say whether an index that was built on an older version is right for this one."""
+    commits = guard.commits(ds, built)
+    for tx in commits.values():
+        dropped = {index.name for index in removed(tx)} - {index.name for index in added(tx)}
+        if not isinstance(tx.operation, HARMLESS) or guard.job.index in dropped:
+            return False
+    return len(commits) == ds.version - built  # or one of them cannot be read
+
+
+def subject(job: Job, ds: LanceDataset) -> tuple[object, ...]:
+    """Describe what the request was checked against: the column, and the index of that name with its parameters."""
+    column = column_of(job, ds)
+    index = [(d.index_type, d.fields, dict(d.details or {})) for d in ds.describe_indices() if d.name == job.index]
+    for _, _, details in index:
+        details.pop("runtime_hints", None)
+    return column.id(), str(column.to_arrow().type), index
+
+
+def check_files(job: Job, segment: Index) -> None:
+    """Look for the new files. If a cleanup took them, the commit would succeed, and queries would fail ever after."""
+    paths = [file.path for file in segment.files or []]
+    if missing := [path for path in paths if not job.table.files.contains(f"_indices/{segment.uuid}/{path}")]:
+        raise Failure(Outcome.FAILED, f"a cleanup removed files of the new index: {', '.join(missing)}", retry=True)
+
+
+def committed(job: Job, ds: LanceDataset, message: str, version: int, tx: Transaction) -> Result:
+    """Report the commit of an index, whichever attempt made it."""
+    with contextlib.suppress(OSError, ValueError):  # the commit stands all the same
+        after, covered = ds.checkout_version(version), set(added(tx)[0].fragment_ids)
+        rows = sum(f.count_rows() for f in after.get_fragments() if f.fragment_id in covered)
+        figures.count(job, figures.segments_before(after, figures.segments(ds)), figures.segments(after), rows=rows)
+    return success(message, version, tx)

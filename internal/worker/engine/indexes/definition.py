@@ -1,0 +1,238 @@
+"""Reads how an index was built, so that a rebuild is the same index. What cannot be reproduced is not replaced."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from lance import Index, LanceDataset
+from lance.file import LanceFileSession
+from lance.indices import IndexConfig
+
+from engine import damage
+from engine.job import Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Request
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+Parameters = dict[str, Any]
+
+# The details of a vector index, by the names under which a build takes them.
+VECTOR_DETAILS = {
+    "metric_type": "metric",
+    "hnsw.max_connections": "m",
+    "hnsw.construction_ef": "ef_construction",
+    "hnsw.max_level": "max_level",
+    "compression.num_bits": "num_bits",
+    "compression.num_sub_vectors": "num_sub_vectors",
+    "runtime_hints.lance.ivf.sample_rate": "sample_rate",
+    "runtime_hints.lance.ivf.max_iters": "max_iters",
+}
+# Details that pylance cannot set, with the value that every build has.
+FIXED_DETAILS = {"compression.rotation_type": "fast"}
+GRAPH = ("m", "ef_construction", "max_level")
+CODES = ("num_bits", "num_sub_vectors")
+
+# Scalar indexes keep their parameters in the metadata of a file: its name, and the parameter for each key.
+SCALAR_FILES = {
+    "BTREE": ("page_lookup.lance", {"batch_size": "zone_size"}),
+    "ZONEMAP": ("zonemap.lance", {"rows_per_zone": "rows_per_zone"}),
+    "BLOOMFILTER": (
+        "bloomfilter.lance",
+        {"bloomfilter_item": "number_of_items", "bloomfilter_probability": "probability"},
+    ),
+}
+DEFAULT_ZONE = 4096  # rows in a page of a BTREE
+# Stored with a full-text index, but no parameters of it: the first follows from the column, the others steer a build.
+NO_PARAMETERS = ("lance_tokenizer", "skip_merge", "memory_limit", "num_workers")
+CODE_TOKENIZER = ("split_identifiers", "split_on_numerics", "preserve_original", "index_operators")
+PQ_BITS = 8
+
+
+@dataclass
+class Definition:
+    """An index that is to be replaced."""
+
+    name: str
+    type: str
+    parameters: Parameters = field(default_factory=dict)
+    partitions: int = 0
+    partition_rows: int = 0  # that its builder aimed at
+    obstacle: str = ""  # why no equal index can be built
+
+    def inherited(self, new_type: str, named: Parameters) -> Parameters:
+        """Return the parameters that mean the same for the new index."""
+        if new_type == self.type and self.obstacle:
+            raise irreproducible(self.name, self.obstacle)
+        if new_type != self.type and not (is_vector(new_type) and is_vector(self.type)):
+            return {}
+        unfit: list[str] = []
+        if "HNSW" not in new_type:
+            unfit += GRAPH
+        if new_type.rpartition("_")[2] != self.type.rpartition("_")[2]:
+            unfit += CODES
+        if "base_tokenizer" in named:
+            unfit += CODE_TOKENIZER
+        return {key: value for key, value in self.parameters.items() if key not in unfit}
+
+
+def irreproducible(index: str, why: str) -> Failure:
+    return Failure(Outcome.REFUSED, f"{index} is not replaced: {why}; rebuild it with Lance itself, or drop it first")
+
+
+def is_vector(index_type: str) -> bool:
+    return index_type.startswith("IVF")
+
+
+def type_of(index: IndexDescription) -> str:
+    return str(index.index_type).upper().replace("LABELLIST", "LABEL_LIST")
+
+
+def replaced(job: Job, ds: LanceDataset) -> Definition | None:
+    """Describe the index that a job replaces, if it is on the same column."""
+    column = ds.lance_schema.field_case_insensitive(job.request["column_name"])
+    index = next((d for d in ds.describe_indices() if d.name == job.index), None)
+    if not index or not column or index.fields[0] != column.id():
+        return None
+    old = Definition(index.name, type_of(index))
+    if len(index.fields) > 1:
+        old.obstacle = "it holds further columns"
+    if index.type_url.endswith("VectorIndexDetails") or is_vector(old.type):
+        read_vector(old, ds, index)
+    else:
+        read_scalar(old, job, ds, index)
+    return old
+
+
+def read_vector(old: Definition, ds: LanceDataset, index: IndexDescription) -> None:
+    details = flattened(index.details or {})
+    if "metric_type" not in details:
+        raise irreproducible(old.name, "its metric cannot be read")
+    details.pop("compression.type", None)  # the type of the index says it
+    old.partition_rows = details.pop("target_partition_size", 0)
+    for key, value in details.items():
+        if key in VECTOR_DETAILS:
+            old.parameters[VECTOR_DETAILS[key]] = value.lower() if key == "metric_type" else int(value)
+        elif not key.startswith("runtime_hints.") and value != FIXED_DETAILS.get(key):
+            old.obstacle = f"pylance cannot build one with {key}={value}"
+    try:
+        segments = ds.stats.index_stats(old.name)["indices"]
+    except (OSError, ValueError) as error:
+        if is_damage(error):
+            return
+        raise
+    # An old Lance adds segments with a default graph, so the largest one says what was meant.
+    largest = max(segments, key=lambda s: sum(partition["size"] for partition in s.get("partitions", [])))
+    graph = largest.get("sub_index", {}).get("params", {})
+    old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
+    old.partitions = largest.get("num_partitions", 0)
+
+
+def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:
+    """The files say more than the manifest. If they are damaged, a rebuild from the manifest is the only repair."""
+    segment = index.segments[0]
+    table = job.table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
+    if old.type == "INVERTED":
+        old.parameters = text_parameters(index.details or {}) | {"format_version": max(segment.index_version, 1)}
+        if old.parameters.pop("document_granularity", "row") != "row":
+            old.obstacle = "its documents are not rows"
+    try:
+        old.parameters |= stored(job, f"{table}/_indices/{segment.uuid}", old.type)
+    except (OSError, ValueError) as error:
+        if not is_damage(error):
+            raise
+    if old.type == "INVERTED" and "base_tokenizer" not in old.parameters:
+        old.obstacle = "its tokenizer cannot be read"
+
+
+def stored(job: Job, folder: str, index_type: str) -> Parameters:
+    """Read the parameters in the files of a scalar index segment."""
+    if index_type == "INVERTED":
+        return text_parameters(json.loads(metadata(job, folder, "metadata.lance").get("params", "{}")))
+    if index_type not in SCALAR_FILES:
+        return {}
+    file, names = SCALAR_FILES[index_type]
+    return {names[key]: json.loads(value) for key, value in metadata(job, folder, file).items() if key in names}
+
+
+def text_parameters(found: Parameters) -> Parameters:
+    return {key: value for key, value in found.items() if key not in NO_PARAMETERS}
+
+
+def metadata(job: Job, folder: str, file: str) -> dict[str, str]:
+    files = LanceFileSession(folder, storage_options=job.table.options)
+    for name in files.list():
+        if name.endswith(file):  # that of a part has a prefix
+            found = files.open_reader(name).metadata().schema.metadata or {}
+            return {key.decode(): value.decode() for key, value in found.items()}
+    return {}
+
+
+def is_damage(error: Exception) -> bool:
+    return re.search(f"(?i)not found|{damage.SIGNS}", str(error)) is not None
+
+
+def flattened(details: Parameters, prefix: str = "") -> Parameters:
+    flat: Parameters = {}
+    for key, value in details.items():
+        flat |= flattened(value, f"{prefix}{key}.") if isinstance(value, dict) else {prefix + key: value}
+    return flat
+
+
+def index_type(request: Request, old: Definition | None) -> str:
+    """Return the type to build. If the properties do not repeat that of a vector index, the master only guessed it."""
+    name: str = request["index_type"].upper().replace("FTS", "INVERTED")
+    properties = request.get("properties_json")
+    if old and is_vector(name) and properties and "index_type" not in json.loads(properties):
+        name = old.type
+    return name
+
+
+def partitioning(old: Definition | None, new_type: str, rows: int, usual: int, most: int) -> Parameters:
+    """Choose the partitions of a vector index. They keep their size, so their number follows the table's."""
+    count = rows // usual
+    if old and old.type == new_type:
+        # Lance also notes a size that merely followed from the rows. That of a single partition says nothing.
+        if old.partition_rows and (old.partitions != 1 or old.partition_rows >= min(rows, usual)):
+            count = max(1, round(rows / old.partition_rows))
+            if count <= most:
+                return {"num_partitions": count, "target_partition_size": old.partition_rows}
+        count = min(max(count, old.partitions), rows)
+    return {"num_partitions": max(1, min(count, most))}
+
+
+def configured(index_type: str, parameters: Parameters) -> bool:
+    """Say whether there are parameters that pylance takes only in an IndexConfig."""
+    return index_type in SCALAR_FILES and parameters not in ({}, {"zone_size": DEFAULT_ZONE})
+
+
+def arguments(index_type: str, parameters: Parameters) -> Parameters:
+    """Return what create_index_uncommitted takes."""
+    if configured(index_type, parameters):
+        return {"index_type": IndexConfig(index_type.lower(), parameters)}
+    return {"index_type": index_type, **parameters}
+
+
+def divisible(index_type: str, parameters: Parameters) -> bool:
+    """Say whether a build in parts keeps these parameters."""
+    return not configured(index_type, parameters) and parameters.get("num_bits", PQ_BITS) == PQ_BITS
+
+
+def verify(job: Job, segment: Index, index_type: str, wanted: Parameters) -> None:
+    """Compare a new scalar index with its parameters. Its writer may have had another Lance."""
+    if is_vector(index_type) or not wanted:
+        return
+    built = stored(job, f"{job.table.uri}/_indices/{segment.uuid}", index_type) | {
+        "format_version": segment.index_version
+    }
+    for key, value in wanted.items():
+        if built.get(key) != value:
+            raise Failure(
+                Outcome.REFUSED,
+                f"{job.index} is not committed: it should have {key}={value}, and pylance built it with "
+                f"{built.get(key)}; build it with the application's Lance",
+            )

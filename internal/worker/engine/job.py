@@ -1,0 +1,46 @@
+"""A request while it runs."""
+
+from __future__ import annotations
+
+from typing import Any, Protocol
+
+from lance import Index, LanceDataset
+
+from engine.protocol import Request, Supervisor
+from engine.safety import store
+from engine.table import Table
+
+ROUNDS = 10  # how often a job restarts when others win the commit
+
+
+class Cluster(Protocol):
+    """Other machines, over which a build can be spread."""
+
+    def memory(self) -> int:
+        """Return the bytes that the machines have together."""
+
+    def build(self, job: Job, ds: LanceDataset, index_type: str, settings: dict[str, Any]) -> Index | None:
+        """Write the files of the index, or return None if it is better built in one piece."""
+
+
+class Job:
+    def __init__(self, request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> None:
+        self.request, self.supervisor, self.cluster = request, supervisor, cluster
+        self.table = Table(request["dataset_uri"], request.get("storage_options"))
+        self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
+        self.figures: dict[str, int] = {}
+        self.landed = False  # a guarded commit of this attempt
+        self.probed = False
+
+    def count(self, **more: int) -> None:
+        """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""
+        for name, value in more.items():
+            self.figures[name] = self.figures.get(name, 0) + value
+        self.supervisor.figures(self.figures)
+
+    def check_store(self) -> None:
+        """Probe the store before the first write, unless the supervisor knows that it has passed."""
+        if store.needs_probe(self.table.address) and not (self.request.get("probed") or self.probed):
+            self.table.open()  # nothing is written where no table is
+            store.probe(self.table.uri, self.table.options)
+            self.probed = True

@@ -1,0 +1,97 @@
+"""Removes old versions of a table, and old files that no version has."""
+
+from __future__ import annotations
+
+import os
+import re
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, cast
+
+import lance
+from lance import LanceDataset
+
+from engine.job import Job
+from engine.maintenance.report import report
+from engine.outcome import DENIED, Failure, Outcome, size
+from engine.protocol import Result
+from engine.safety import disk, readers
+from engine.safety.branches import spares_branches
+from engine.table import Table
+
+if TYPE_CHECKING:
+    from lance.lance import CleanupStats
+
+FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices")
+
+
+def cleanup(job: Job) -> Result:
+    ds = job.table.open()
+    readers.check_foreign_indexes(job, "a cleanup would delete it")
+    return report(job, ds, *clean(job, ds))
+
+
+def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
+    """Clean up. Return what was done, and what to say if that is nothing.
+
+    The master names the versions that jobs and clones need. Readers may have opened what was the newest version within
+    the retention, however old it is.
+    """
+    job.supervisor.progress("cleaning up")
+    if ds.branches.list() and not spares_branches(lambda ds: remove(ds, timedelta(0), set(range(ds.version)))):
+        raise Failure(
+            Outcome.REFUSED,
+            f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
+            "no version was removed; install pylance 15.0.0 on this worker",
+        )
+    age = timedelta(milliseconds=job.request["older_than_ms"])
+    end = newest_at(ds, datetime.now().astimezone() - age)
+    expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
+    keep_from, keep = job.request.get("keep_from_version", job.admitted), job.request.get("keep_versions", [])
+    going = {version for version in expired if version < keep_from}.difference(keep)
+    if going:
+        check_deletes(job)
+    stats = remove(ds, age, going)
+    job.count(bytes_freed=stats.bytes_removed)
+    done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
+    if stats.failed_deletes:
+        failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"
+        raise Failure(Outcome.DENIED, "; ".join([*done, failed]))
+    if left := len(expired) - stats.old_versions:
+        spared = f"spared {left:,} old versions for tags, branches, clones or jobs"
+        return [*done, spared] if done else [], spared
+    return done, "nothing is old enough"
+
+
+def check_deletes(job: Job) -> None:
+    """Fail before a version goes whose files would stay: the next cleanup would no longer know of them."""
+    for name in FOLDERS:
+        if denies_deletes(job.table, name):
+            folder = f"{job.table.uri}/{name}"
+            raise Failure(
+                Outcome.DENIED, f"no version was removed, as deletes are denied; allow the worker to delete in {folder}"
+            )
+
+
+def denies_deletes(table: Table, folder: str) -> bool:
+    if path := disk.local(f"{table.uri}/{folder}"):
+        return path.is_dir() and not os.access(path, os.W_OK | os.X_OK, effective_ids=True)
+    try:
+        table.files.delete(f"{folder}/nothing")
+    except (OSError, ValueError) as error:
+        return re.search(DENIED, str(error)) is not None
+    return False
+
+
+def newest_at(ds: LanceDataset, moment: datetime) -> int:
+    written = {v["version"]: cast(datetime, v["timestamp"]).astimezone() for v in ds.versions()}
+    return max((version for version, at in written.items() if at <= moment), default=0)
+
+
+def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
+    """Remove versions, but none that a branch starts from.
+
+    Before 15, pylance overlooks a branch whose writer spelled the table's address in another way.
+    """
+    forks = {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
+    chosen = [0, *versions - forks]  # the list must not be empty; no version has the number 0
+    return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)

@@ -1,0 +1,185 @@
+"""Rewrites the fragments that tiers.py chooses, in small commits: on a busy table one large commit would never land."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from lance import LanceDataset
+from lance.fragment import FragmentMetadata
+from lance.optimize import Compaction, CompactionTask, RewriteResult
+
+from engine import figures
+from engine.job import Job
+from engine.maintenance import tiers
+from engine.maintenance.report import report
+from engine.maintenance.rewrite import live_bytes, lost
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+from engine.safety import autocleanup, disk, readers
+
+IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
+
+
+def compact(job: Job) -> Result:
+    """Compact the table. Fragments that others are changing are left out."""
+    ds = job.table.open()
+    readers.check_foreign_indexes(job, "would point to wrong rows after a compaction")
+    for name, why in readers.unreadable(job.request, ds).items():
+        raise Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {why}")
+    if any(d.name == "__lance_frag_reuse" for d in ds.describe_indices()):
+        raise Failure(
+            Outcome.REFUSED,
+            "somebody compacted with defer_index_remap; replace all indexes, then drop __lance_frag_reuse",
+        )
+    fragments = describe(ds)
+    run = Run(job, ds, [{f.id for f in group} for group in tiers.compaction(fragments)])
+    chosen = set().union(*run.groups)
+    run.leave_out(changed_since(ds, job.admitted) & chosen)
+    while run.groups:
+        run.step()
+    if run.busy and not run.removed:
+        raise Failure(
+            Outcome.CONFLICT, f"others were changing {len(run.busy):,} fragments; try again when the table is less busy"
+        )
+    done = [f"rewrote {run.removed:,} fragments into {run.added:,}"] if run.removed else []
+    if run.busy:
+        done.append(f"left out {len(run.busy):,} that others were changing")
+    if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen for f in fragments)):
+        done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
+    return report(job, run.ds, done, IDLE, run.written)
+
+
+class Run:
+    """The groups of fragment ids that a job has yet to rewrite, and what became of the others."""
+
+    def __init__(self, job: Job, ds: LanceDataset, groups: list[set[int]]) -> None:
+        self.job, self.groups = job, groups
+        self.ds = ds  # the newest version that the job has seen
+        self.written: set[str] = set()  # index segments
+        self.busy: set[int] = set()
+        self.removed = self.added = 0
+
+    def take(self, ids: set[int]) -> None:
+        self.groups = [rest for group in self.groups if (rest := group - ids)]
+
+    def leave_out(self, ids: set[int]) -> None:
+        self.busy |= ids
+        self.take(ids)
+
+    def step(self) -> None:
+        """Make one commit. Whether it lands or not, fewer fragments remain."""
+        ds = self.ds
+        tasks, need = self.batch(ds)
+        if not tasks:
+            return
+        autocleanup.check(self.job, ds, commits=2)  # the first reserves the ids of the new fragments
+        self.job.supervisor.progress("compacting", self.removed, self.removed + sum(map(len, self.groups)), "fragments")
+        results: list[RewriteResult] = []
+        try:
+            for task in tasks:
+                disk.require(self.job.table.uri, need)
+                results.append(task.execute(ds))
+                need -= sum(map(live_bytes, task.fragments))
+            self.ds = self.job.table.open()
+        except BaseException as error:
+            self.discard(results)
+            if not lost(error):
+                raise
+            self.leave_out({f.id for task in tasks for f in task.fragments})
+            self.ds = self.job.table.open()
+        else:
+            self.commit(self.ds, results)
+
+    def batch(self, ds: LanceDataset) -> tuple[list[CompactionTask], int]:
+        """Return the tasks of the next commit, and about how many bytes it writes.
+
+        Each commit rewrites the index segments over its fragments, so it takes tasks until their data outweighs those.
+        """
+        stored = metadata(ds)
+        segments = [(set(s.fragment_ids), s.size_bytes) for d in ds.describe_indices() for s in d.segments]
+        tasks: list[CompactionTask] = []
+        ids: set[int] = set()
+        data = remapped = 0
+        for group in self.groups:
+            planned = Compaction.plan(ds, {"excluded_fragment_ids": list(stored.keys() - group)}).tasks
+            self.take(group - {f.id for task in planned for f in task.fragments})
+            for task in planned:
+                tasks.append(task)
+                ids.update(f.id for f in task.fragments)
+                data += sum(map(live_bytes, task.fragments))
+                sizes = [size for covers, size in segments if covers & ids]
+                remapped = sum(size or 0 for size in sizes)
+                if None not in sizes and data >= remapped:
+                    return tasks, data + remapped
+        return tasks, data + remapped
+
+    def commit(self, ds: LanceDataset, results: list[RewriteResult]) -> None:
+        stored, valid = metadata(ds), []
+        for result in results:
+            if ids := changed(result.original_fragments, stored):
+                self.leave_out(ids)
+                self.discard([result])
+            else:
+                valid.append(result)
+        if not valid:
+            return
+        sources = [f for result in valid for f in result.original_fragments]
+        segments = figures.segments(ds)
+        try:
+            metrics = Compaction.commit(ds, valid)
+        except BaseException as error:
+            if not lost(error):
+                raise
+            # The files stay: after a timeout of the store, Lance can report a conflict with its own commit.
+            self.job.count(bytes_wasted=sum(map(live_bytes, sources)))
+            self.ds = self.job.table.open()
+            self.leave_out(changed(sources, metadata(self.ds)) or {f.id for f in sources})
+        else:
+            self.take({f.id for f in sources})
+            self.removed += metrics.fragments_removed
+            self.added += metrics.fragments_added
+            segments = figures.segments_before(ds, segments)
+            now, new = figures.segments(ds), figures.data(f for result in valid for f in result.new_fragments)
+            self.written.update(path.removeprefix("_indices/") for path in now.keys() - segments)
+            before = segments | figures.data(sources)
+            figures.count(self.job, before, now | new, fragments_rewritten=metrics.fragments_removed)
+
+    def discard(self, results: list[RewriteResult]) -> None:
+        """Delete the files of results that were never offered for a commit. Cleanup would keep them for 7 days."""
+        for result in results:
+            kept = {file.path for f in result.original_fragments for file in f.files}  # a column repack reuses some
+            for file in (file for f in result.new_fragments for file in f.files if file.path not in kept):
+                try:
+                    self.job.table.files.delete(f"data/{file.path}")
+                except (OSError, ValueError):
+                    self.job.count(bytes_wasted=file.file_size_bytes or 0)
+
+
+def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:
+    return {f.fragment_id: f.metadata for f in ds.get_fragments()}
+
+
+def changed(fragments: list[FragmentMetadata], stored: dict[int, FragmentMetadata]) -> set[int]:
+    return {f.id for f in fragments if stored.get(f.id) != f}
+
+
+def changed_since(ds: LanceDataset, version: int) -> set[int]:
+    if version == ds.version or not any(ref["version"] == version for ref in ds.version_refs()):
+        return set()
+    return changed(list(metadata(ds.checkout_version(version)).values()), metadata(ds))
+
+
+def describe(ds: LanceDataset) -> list[tiers.Fragment]:
+    """Describe the fragments for tiers.py. Where an old writer noted no file sizes, rows stand in for bytes."""
+    covering = defaultdict(set)
+    for segment in (s for d in ds.describe_indices() for s in d.segments):
+        for fragment in segment.fragment_ids:
+            covering[fragment].add(segment.uuid)
+    stored = metadata(ds).values()
+    sized = all(file.file_size_bytes for f in stored for file in f.files)
+    return [
+        tiers.Fragment(
+            f.id, f.physical_rows, f.num_deletions, live_bytes(f) if sized else f.num_rows, frozenset(covering[f.id])
+        )
+        for f in stored
+    ]

@@ -1,0 +1,76 @@
+"""Indexes the new rows of a table."""
+
+from __future__ import annotations
+
+from lance import LanceDataset
+
+from engine import damage, faults
+from engine.job import ROUNDS, Job
+from engine.maintenance.rewrite import lost
+from engine.maintenance.segments import Index
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+from engine.safety import disk, readers
+
+SYSTEM = "__lance"  # begins the names of Lance's own indexes
+
+
+def optimize(job: Job) -> Result:
+    """Optimize the index, or each index of the table. One that fails does not keep the others from it."""
+    ds = job.table.open()
+    there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
+    if job.index and job.index not in there:
+        raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
+    names, unsafe = [job.index] if job.index else sorted(there), readers.unreadable(job.request, ds)
+    skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
+    names = [name for name in names if name not in unsafe]
+    done: list[str] = []
+    failures: list[Failure] = []
+    for i, name in enumerate(names):
+        job.supervisor.progress(f"optimizing {name}", i, len(names), "indexes")
+        try:
+            ds, did = update(job, ds, name)
+            done += did
+        except BaseException as error:  # a panic in Lance is no Exception
+            if disk.is_full(str(error)):  # diskwatch.py has to see it
+                raise
+            failure = faults.classify(error, job.table, name)
+            if failure.outcome == Outcome.UNREACHABLE:
+                raise failure.after(done) from error
+            failures.append(Failure(failure.outcome, f"cannot optimize {name}: {failure}", failure.retry))
+            if name != names[-1]:
+                ds = job.table.open()
+    if failures:
+        *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
+        raise last.after([*done, *map(str, others)])
+    if skipped and not done:
+        raise Failure(Outcome.REFUSED, "; ".join(skipped))
+    if not done:
+        return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
+    return {"outcome": Outcome.DONE, "message": "; ".join(done + skipped)}
+
+
+def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:
+    """Optimize one index, again if others win the commit. Return the newest version, and what was done."""
+    damage.check_indexes(job.table, ds, name)
+    for _ in range(ROUNDS):
+        if not any(d.name == name for d in ds.describe_indices()):
+            return ds, []
+        try:
+            return ds, optimized(Index(job, ds, name))
+        except BaseException as error:
+            if not lost(error):
+                raise
+        ds = job.table.open()
+    raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
+
+
+def optimized(index: Index) -> list[str]:
+    before = {s.uuid for s in index.description.segments}
+    index.update()
+    after = {s.uuid for s in index.description.segments}
+    if index.indexed:
+        return [f"indexed {index.indexed:,} rows in {index.name}"]
+    if after != before:
+        return [f"rewrote {index.name}, which had {len(before)} segments and has {len(after)}"]
+    return []

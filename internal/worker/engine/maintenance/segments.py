@@ -1,0 +1,121 @@
+"""Adds new rows to an index, and rewrites only the segments that tiers.py chooses."""
+
+from __future__ import annotations
+
+import os
+from itertools import zip_longest
+from typing import TYPE_CHECKING, Any
+
+from lance import LanceDataset
+
+from engine import figures
+from engine.indexes.kinds import KINDS
+from engine.job import Job
+from engine.maintenance import tiers
+from engine.maintenance.rewrite import live_bytes
+from engine.outcome import Failure, Outcome
+from engine.safety import autocleanup, disk
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+# The first major versions of Lance that handle an index of several segments. Older ones fail to optimize it, and with
+# a scalar index they miss text hits and duplicate rows in upserts.
+VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
+SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
+SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
+
+os.environ.setdefault("LANCE_INCLUDE_VECTOR_CENTROIDS", "false")  # in index statistics
+
+
+class Index:
+    """An index in an open dataset, which follows its own commits."""
+
+    def __init__(self, job: Job, ds: LanceDataset, name: str) -> None:
+        self.job, self.ds, self.name = job, ds, name
+        self.read()
+        self.indexed = 0  # new rows, by its own commits
+
+    def read(self) -> None:
+        self.description: IndexDescription = next(d for d in self.ds.describe_indices() if d.name == self.name)
+        rows = {f.fragment_id: f.count_rows() for f in self.ds.get_fragments()}
+        self.segments = [
+            tiers.Segment(sum(rows.pop(f, 0) for f in s.fragment_ids), s.size_bytes or 0)
+            for s in self.description.segments
+        ]
+        self.new_rows = sum(rows.values())
+
+    def update(self) -> None:
+        if not self.segmented():
+            self.merge(len(self.segments))
+            if not self.new_rows and self.overgrown():  # with new rows Lance might add a segment
+                self.optimize(None)
+        elif self.overgrown():
+            if len(self.segments) + bool(self.new_rows) > tiers.MAX_SEGMENTS:
+                self.merge(len(self.segments))
+            self.optimize(None)
+        else:
+            self.merge(tiers.segments_to_merge(self.segments, self.new_rows))
+
+    def segmented(self) -> bool:
+        """Say whether the index may have several segments."""
+        if reader := self.job.request.get("oldest_reader"):
+            major = int(reader.split(".")[0])
+        else:  # an older master names no reader, so the file format has to show that the application is recent
+            old = self.ds.data_storage_version in ("0.1", "2.0", "2.1")
+            major = VECTOR_SEGMENTS_SINCE if old else SCALAR_SEGMENTS_SINCE
+        if self.description.type_url.endswith("VectorIndexDetails"):
+            return major >= VECTOR_SEGMENTS_SINCE
+        # With stable row ids, only a merge removes the old values of updated rows.
+        known = self.description.index_type in SEGMENTED_SCALARS and not self.ds.has_stable_row_ids
+        return known and major >= SCALAR_SEGMENTS_SINCE
+
+    def overgrown(self) -> bool:
+        """Say whether an IVF partition may need a split, which Lance makes only when it chooses what to merge."""
+        kind = KINDS.get(self.description.index_type)
+        if not kind or not kind.partition or not any(s.rows for s in self.segments):
+            return False
+        target = min(kind.partition, (self.description.details or {}).get("target_partition_size") or kind.partition)
+        if sum(s.rows for s in self.segments) + self.new_rows <= SPLIT_FACTOR * target:  # spares reading the index
+            return False
+        sizes = [[p["size"] for p in s["partitions"]] for s in self.ds.stats.index_stats(self.name)["indices"]]
+        return max(map(sum, zip_longest(*sizes, fillvalue=0)), default=0) + self.new_rows > SPLIT_FACTOR * target
+
+    def merge(self, count: int) -> None:
+        """Merge the new rows with the newest segments."""
+        if not self.new_rows and count <= 1:
+            return
+        try:
+            self.optimize(count)
+        except OSError as error:
+            if "do not share" not in str(error):
+                raise
+            if not self.new_rows:
+                raise Failure(
+                    Outcome.REFUSED,
+                    f"the segments of {self.name} were trained apart and cannot merge; rebuild with --replace",
+                ) from error
+            self.optimize(1)  # segments that were trained apart can still grow
+
+    def optimize(self, count: int | None) -> None:
+        autocleanup.check(self.job, self.ds)
+        disk.require(self.job.table.uri, self.need(len(self.segments) if count is None else count))
+        options: dict[str, Any] = {} if count is None else {"num_indices_to_merge": count}
+        read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
+        self.ds.optimize.optimize_indices(index_names=[self.name], **options)
+        self.read()
+        if self.ds.version > read + 1:
+            before = figures.segments_before(self.ds, before)
+        self.indexed += max(self.description.num_rows_indexed - rows, 0)
+        most = max(self.indexed - self.job.figures.get("rows_indexed", 0), 0)  # the figure is that of one index
+        figures.count(self.job, before, figures.segments(self.ds), rows_indexed=most)
+
+    def need(self, count: int) -> int:
+        """Estimate the bytes that a merge writes. An index of unknown size is taken to be as large as the data."""
+        largest = max(self.segments, key=lambda s: s.rows)
+        if largest.rows and largest.size:
+            per_row = largest.size / largest.rows
+        else:
+            per_row = sum(live_bytes(f.metadata) for f in self.ds.get_fragments()) / max(self.ds.count_rows(), 1)
+        merged = self.segments[len(self.segments) - count :]
+        return int(self.new_rows * per_row + sum(s.size or s.rows * per_row for s in merged))

@@ -1,0 +1,122 @@
+"""What the worker and this process say to each other, one JSON value a line.
+
+Standard input carries a request, later perhaps a line that allows its commit, and after the result the next request.
+When it closes, the worker is gone, and this process ends at once. Each line of standard output has an event: "memory"
+(what the build needs), "progress", "figures" (of what is committed so far), "ready" (asks to commit), "again" (nothing
+was committed, the job restarts), and at last "result".
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import queue
+import sys
+import threading
+import time
+from typing import TypedDict, cast
+
+from engine.outcome import Outcome
+
+PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
+
+
+class Request(TypedDict, total=False):
+    """The fields of the dispatch in idl/backend.thrift that the engine reads, and two of the worker's own."""
+
+    mutation_type: str
+    settle: bool
+    invocation_id: str
+    job_uuid: str
+    attempt: int
+    dataset_uri: str
+    storage_options: dict[str, str]
+    admitted_dataset_version: int
+    admitted_transaction: str
+    index_name: str
+    column_name: str
+    index_type: str
+    properties_json: str
+    max_num_partitions: int
+    max_num_sub_vectors: int
+    text_format_version: int
+    oldest_reader: str
+    unreadable_index_types: dict[str, str]
+    older_than_ms: int
+    keep_from_version: int
+    keep_versions: list[int]
+    keep_since_ms: int
+    probed: bool  # the store has passed the probe lately
+    selftest: bool  # in place of a job
+
+
+class Result(TypedDict, total=False):
+    outcome: Outcome
+    message: str
+    retry: bool  # another attempt may do better
+    version: int  # that the job committed
+    transaction: str
+    figures: dict[str, int]
+    probed: bool  # the store has just passed the probe
+    # Of the self-test.
+    pylance: str
+    types: list[str]
+    does: list[str]
+    memory: int  # of the cluster
+
+
+class Supervisor:
+    """Hears how a job goes. This one ignores it, and allows every commit."""
+
+    def progress(self, stage: str, done: int = 0, total: int = 0, unit: str = "") -> None: ...
+    def memory(self, need: int) -> None: ...
+    def figures(self, figures: dict[str, int]) -> None: ...
+    def ready(self) -> None: ...
+    def again(self) -> None: ...
+
+
+class Pipes(Supervisor):
+    """The worker, at the other end of standard input and output."""
+
+    def __init__(self) -> None:
+        self._out = os.fdopen(os.dup(1), "w", encoding="utf-8")
+        os.dup2(2, 1)  # what a library prints goes to standard error
+        self._lines: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self._shown = ("", 0.0)
+        threading.Thread(target=self._listen, daemon=True).start()
+
+    def _listen(self) -> None:
+        for line in sys.stdin:
+            self._lines.put(line)
+        os._exit(1)
+
+    def _tell(self, event: str, **more: object) -> None:
+        self._out.write(json.dumps({"event": event, **more}) + "\n")
+        self._out.flush()
+
+    def request(self) -> Request:
+        self._shown = ("", 0.0)
+        return cast(Request, json.loads(self._lines.get()))
+
+    def result(self, result: Result) -> None:
+        self._tell("result", **result)
+
+    def progress(self, stage: str, done: int = 0, total: int = 0, unit: str = "") -> None:
+        last, at = self._shown
+        if stage != last or time.monotonic() - at > PROGRESS_PAUSE:
+            self._shown = (stage, time.monotonic())
+            self._tell("progress", stage=stage, done=done, total=total, unit=unit)
+
+    def memory(self, need: int) -> None:
+        self._tell("memory", need=need)
+
+    def figures(self, figures: dict[str, int]) -> None:
+        self._tell("figures", figures=figures)
+
+    def ready(self) -> None:
+        """Wait until the job may commit. One that was cancelled never may: its process is killed."""
+        self._tell("ready")
+        self._lines.get()
+
+    def again(self) -> None:
+        self._tell("again")

@@ -1,0 +1,1 @@
+"""Checks that keep a job from harming a table or its application."""

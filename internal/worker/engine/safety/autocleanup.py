@@ -1,0 +1,68 @@
+"""Keeps our commits from setting off a table's own cleanup (lance.auto_cleanup) where that would do harm.
+
+Lance runs it within every n-th commit, whoever makes it, and pylance has no way to skip it.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime, timedelta
+from typing import cast
+
+import lance
+from lance import LanceDataset
+
+from engine.job import Job
+from engine.outcome import Failure, Outcome
+from engine.safety.branches import spares_branches
+
+PREFIX = "lance.auto_cleanup."
+SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
+SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 2_630_016, "year": 31_557_600}
+# The application's own writes remove a version soon after it has expired. One that is this overdue is on a quiet table.
+OVERDUE = timedelta(days=1)
+
+
+def settings(ds: LanceDataset) -> dict[str, str]:
+    return {key.removeprefix(PREFIX): value for key, value in ds.config().items() if key.startswith(PREFIX)}
+
+
+def check_branches(ds: LanceDataset) -> None:
+    """Refuse any commit if this pylance's cleanup could take the files of a branch."""
+    if settings(ds) and ds.branches.list() and not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
+        raise Failure(
+            Outcome.REFUSED,
+            f"the table has branches and cleans up within commits (lance.auto_cleanup), and pylance "
+            f"{lance.__version__} deleted the files of one in the self-test; install pylance 15.0.0 on this worker",
+        )
+
+
+def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
+    """Refuse the next commits if one of them could remove a branch's files, or versions that the table's rule keeps."""
+    check_branches(ds)
+    found = settings(ds)
+    if not found or "keep_since_ms" not in job.request:
+        return
+    interval = int(found["interval"]) if found.get("interval", "").isdigit() else 1
+    if interval and ds.version % interval + commits < interval:
+        return
+    age = duration(found.get("older_than", ""))
+    since = job.request["keep_since_ms"] / 1000
+    until = (datetime.now().astimezone() - age - min(age, OVERDUE)).timestamp()
+    kept = {tag["version"] for tag in ds.tags.list().values()}
+    if commits == 1:  # Lance spares the version that a commit is based on
+        kept.add(ds.version)
+    written = [cast(datetime, v["timestamp"]).timestamp() for v in ds.versions() if v["version"] not in kept]
+    if count := sum(since <= at < until for at in written):
+        raise Failure(
+            Outcome.REFUSED,
+            f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
+            "versions that its rule still keeps; allow cleanup with a shorter --keep-versions, or switch the "
+            "table's own off with pylance: dataset.optimize.disable_auto_cleanup()",
+        )
+
+
+def duration(text: str) -> timedelta:
+    """Read a duration such as "2months 29days". An unknown term counts as none, which is the safe side."""
+    terms = re.findall(r"(?<![\d.])(\d+)\s*([a-zA-Z]{3,}?(?=s\b)|[a-zA-Z]+)", text)
+    return timedelta(seconds=sum(int(count) * SECONDS.get(unit, 0) for count, unit in terms))

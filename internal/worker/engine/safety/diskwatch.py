@@ -1,0 +1,140 @@
+"""Stops a job that is about to fill a disk although its estimate fitted, and removes what it wrote in vain."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import resource
+import shutil
+import stat
+import threading
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+import lance
+
+from engine.outcome import Failure, Outcome
+from engine.safety import disk
+
+POLL = 0.01  # seconds
+HELD = 100  # files; those of a long job's earlier steps are committed anyway
+
+Inode = tuple[int, int]
+
+
+@contextlib.contextmanager
+def watched(uri: str, since: int) -> Iterator[None]:
+    """Watch the work on a table. None of its commits is older than the version since."""
+    watch = Watch()
+    try:
+        with watch.running(disk.local(uri)):
+            yield
+    except BaseException as error:  # a panic in Lance is no Exception
+        if (
+            isinstance(error, Failure) and error.outcome == Outcome.UNKNOWN
+        ):  # its commit may still land, and need the files
+            raise
+        if not watch.stopped and not disk.is_full(str(error)):
+            raise
+        if table := disk.local(uri):
+            with contextlib.suppress(OSError, ValueError):  # then a cleanup removes them after 7 days
+                discard(table, since, set(watch.written))
+        raise disk.full(uri) from error
+    finally:
+        for fd in watch.written.values():
+            os.close(fd)
+
+
+class Watch:
+    """Follows the files that this process writes, in the table and in the temporary folder."""
+
+    def __init__(self) -> None:
+        self.written: dict[Inode, int] = {}  # held open, so that no file of the application gets the same inode
+        self.stopped = False
+        self._table: Path | None = None
+        self._before = set(writing())
+        self._limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+
+    @contextlib.contextmanager
+    def running(self, table: Path | None) -> Iterator[None]:
+        self._table, done = table, threading.Event()
+
+        def run() -> None:
+            while not done.wait(POLL):
+                with contextlib.suppress(OSError):
+                    self.poll()
+
+        with contextlib.suppress(OSError):  # the job says what is wrong with the table
+            self.poll()
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
+            resource.setrlimit(resource.RLIMIT_FSIZE, self._limits)
+
+    def poll(self) -> None:
+        growing = writing(but=self.written.values())
+        for file, fd in growing.items():
+            if file not in self._before and file not in self.written:
+                copy = os.dup(fd)
+                if writable(copy) == file:  # another thread may have reused the descriptor meanwhile
+                    self.written[file] = copy
+                else:
+                    os.close(copy)
+        self.limit(max((os.fstat(self.written[file]).st_size for file in growing if file in self.written), default=0))
+        for file, fd in list(self.written.items()):
+            if len(self.written) > HELD or not os.fstat(fd).st_nlink:
+                os.close(self.written.pop(file))
+
+    def limit(self, largest: int) -> None:
+        """Let no file grow into the last half of the reserve, however late the next poll is.
+
+        Lance cannot be interrupted. The limit fails its next write, and it removes the unfinished file.
+        """
+        disks = [os.fstatvfs(fd) for fd in {device: fd for (device, _), fd in self.written.items()}.values()]
+        disks += [os.statvfs(self._table)] if self._table else []
+        rooms = [d.f_bavail * d.f_frsize - disk.reserve(d.f_blocks * d.f_frsize) // 2 for d in disks if d.f_blocks]
+        if not rooms:
+            return
+        self.stopped |= min(rooms) < 0 and bool(self.written)
+        most = 0 if self.stopped else max(largest + min(rooms), 0)
+        soft, hard = self._limits
+        resource.setrlimit(resource.RLIMIT_FSIZE, (most if soft == resource.RLIM_INFINITY else min(most, soft), hard))
+
+
+def writing(but: Iterable[int] = ()) -> dict[Inode, int]:
+    """Find the files that this process has open for writing, and a descriptor of each."""
+    descriptors = {int(entry.name) for entry in Path("/dev/fd").iterdir()}.difference(but)
+    return {file: fd for fd in descriptors if (file := writable(fd))}
+
+
+def writable(fd: int) -> Inode | None:
+    with contextlib.suppress(OSError):  # it was closed
+        if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY:
+            file = os.fstat(fd)
+            return inode(file) if stat.S_ISREG(file.st_mode) else None
+    return None
+
+
+def inode(file: os.stat_result) -> Inode:
+    return file.st_dev, file.st_ino
+
+
+def discard(table: Path, since: int, written: set[Inode]) -> None:
+    """Remove the data files and index segments that this process wrote and that no version has."""
+    files = {file.name for file in table.glob("data/*.lance") if inode(file.stat()) in written}
+    segments = {file.parent.name for file in table.glob("_indices/*/[!.]*") if inode(file.stat()) in written}
+    ds = lance.dataset(table)
+    for ref in ds.version_refs():
+        if (files or segments) and ref["version"] >= min(since, ds.version):
+            version = ds.checkout_version(ref["version"])
+            files -= {file.path for fragment in version.get_fragments() for file in fragment.data_files()}
+            segments -= {segment.uuid for index in version.describe_indices() for segment in index.segments}
+    for name in files:
+        (table / "data" / name).unlink()
+    for name in segments:
+        shutil.rmtree(table / "_indices" / name)

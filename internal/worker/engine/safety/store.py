@@ -1,0 +1,99 @@
+"""Makes sure that a commit of ours cannot overwrite one of the application.
+
+Lance commits by creating the next manifest only if it does not exist, or else through DynamoDB. A store that ignores
+the condition lets both writers win, and the rows of one are lost without an error.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import time
+import uuid
+
+import lance
+import pyarrow as pa
+from lance import LanceDataset, LanceOperation, Transaction
+from lance.file import LanceFileSession
+
+from engine.outcome import Failure, Outcome, brief
+
+DYNAMODB = "s3+ddb://"
+FOLDER = "_lancemaster_probe"  # inside the table, since credentials may reach no further
+ABANDONED = 3600  # seconds after which a scratch table is that of a killed job
+UNSUPPORTED = r"(?i)not ?(yet )?(implemented|supported)"
+
+
+def plain(address: str) -> str:
+    """Return where the files of a table are, without the way in which it is committed."""
+    if address.startswith(DYNAMODB):
+        return "s3://" + address.removeprefix(DYNAMODB).partition("?")[0]
+    return address
+
+
+def needs_probe(address: str) -> bool:
+    return "://" in address and not address.startswith(("file://", DYNAMODB))
+
+
+def probe(uri: str, options: dict[str, str] | None) -> None:
+    """Refuse a store that lets one version of a scratch table be committed twice.
+
+    Lance itself commits, so options, variables and proxies count just as they do for the real table.
+    """
+    options = (options or {}) | {"client_max_retries": "3"}  # a 501 would be retried for minutes
+    files = LanceFileSession(f"{uri}/{FOLDER}", storage_options=options)
+    name = f"{int(time.time())}-{uuid.uuid4()}" if may_delete(files) else "kept"
+    try:
+        if overwrites(f"{uri}/{FOLDER}/{name}", options):
+            raise refusal("ignores conditional put (If-None-Match), so a commit could erase one of the application")
+    except (OSError, ValueError) as error:
+        if not re.search(UNSUPPORTED, str(error)):
+            raise
+        why = "does not implement conditional put (If-None-Match), or a storage option turns it off"
+        raise refusal(why, f" ({brief(error)})") from error
+    finally:
+        sweep(files, name)
+
+
+def refusal(why: str, detail: str = "") -> Failure:
+    advice = "use a store that supports it, or commit through DynamoDB with the catalog option ddbTableName"
+    return Failure(Outcome.REFUSED, f"the table was left alone: its store {why}; {advice}{detail}")
+
+
+def overwrites(uri: str, options: dict[str, str]) -> bool:
+    """Commit version 2 although it exists, and say whether the store took it."""
+
+    def commit(version: int, role: str, column: str = "first") -> None:
+        # Without retries Lance does not look for newer versions before an overwrite, so the store alone decides.
+        # With fixed ids, a scratch table that cannot be deleted does not grow.
+        empty = LanceOperation.Overwrite(pa.schema({column: pa.int8()}), [])
+        tx = Transaction(version - 1, empty, uuid=str(uuid.uuid5(uuid.NAMESPACE_OID, role)))
+        LanceDataset.commit(uri, tx, storage_options=options, max_retries=0)
+
+    there = LanceFileSession(uri, storage_options=options).list("_versions")
+    for version in range(sum(file.endswith(".manifest") for file in there), 2):
+        commit(version + 1, f"version-{version}")
+    mark = uuid.uuid4().hex
+    try:
+        commit(2, "late", mark)
+    except OSError as error:
+        if "commit conflict" not in str(error).lower():
+            raise
+    return mark in lance.dataset(uri, version=2, storage_options=options).schema.names
+
+
+def may_delete(files: LanceFileSession) -> bool:
+    try:
+        files.delete_file("nothing")
+    except (OSError, ValueError) as error:
+        return "not found" in str(error).lower()
+    return True
+
+
+def sweep(files: LanceFileSession, own: str) -> None:
+    """Remove this scratch table and abandoned ones. What cannot be removed does no harm."""
+    with contextlib.suppress(OSError, ValueError):
+        for file in files.list():
+            began = re.match(r"\d+", file)
+            if file.startswith(own) or (began and int(began[0]) < time.time() - ABANDONED):
+                files.delete_file(file)

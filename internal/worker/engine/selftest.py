@@ -1,0 +1,90 @@
+"""Tries this pylance before the worker takes jobs."""
+
+from __future__ import annotations
+
+import re
+import sys
+import tempfile
+from typing import Any
+
+import lance
+import pyarrow as pa
+from lance.commit import CommitConflictError
+
+from engine.commit import Guard
+from engine.indexes.build import build
+from engine.indexes.create import attempt, create
+from engine.indexes.kinds import KINDS, NEEDED
+from engine.job import Cluster, Job
+from engine.operations import OPERATIONS
+from engine.outcome import Failure, Outcome, brief
+from engine.protocol import Request, Result, Supervisor
+from engine.settle import settle
+
+Query = tuple[str, dict[str, Any]]  # a column, and a scan that finds one row by its index
+
+EQUAL: Query = ("number", {"filter": "number = 299"})
+NEAREST: Query = ("vector", {"nearest": {"column": "vector", "q": [10.0, 0.0, 5.0, 299.0, 0, 0, 0, 0], "k": 1}})
+QUERIES: dict[str, Query] = {
+    "BTREE": EQUAL,
+    "BITMAP": ("word", {"filter": "word = 'word299'"}),
+    "INVERTED": ("word", {"full_text_query": "word299"}),
+    "LABEL_LIST": ("words", {"filter": "array_has_any(words, ['word299'])"}),
+    "NGRAM": ("word", {"filter": "contains(word, 'word299')"}),
+    "ZONEMAP": EQUAL,
+    "BLOOMFILTER": EQUAL,
+}
+
+
+def run(cluster: Cluster | None = None) -> Result:
+    """Say what this worker can do."""
+    try:
+        memory = cluster.memory() if cluster else 0
+        with tempfile.TemporaryDirectory() as folder:
+            types = [name for name in KINDS if works(f"{folder}/{name}", name)]
+            check_seal(f"{folder}/sealed")
+    except BaseException as error:  # a panic in Lance is no Exception
+        return {"outcome": Outcome.FAILED, "message": brief(error)}
+    does = list(OPERATIONS)
+    return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": types, "does": does, "memory": memory}
+
+
+def job_on_new_table(uri: str, column: str, index_type: str) -> Job:
+    vectors = pa.array([[i % 17, i % 13, i % 7, i, 0, 0, 0, 0] for i in range(300)], pa.list_(pa.float32(), 8))
+    words = [f"word{i}" for i in range(300)]
+    table = pa.table({"number": range(300), "word": words, "words": [[word] for word in words], "vector": vectors})
+    request: Request = {
+        "mutation_type": "CREATE",
+        "invocation_id": uri,
+        "dataset_uri": uri,
+        "admitted_dataset_version": lance.write_dataset(table, uri).version,
+        "index_name": "tried",
+        "column_name": column,
+        "index_type": index_type,
+    }
+    return Job(request, Supervisor())
+
+
+def works(uri: str, index_type: str) -> bool:
+    """Build, commit and query an index on a small table."""
+    column, query = QUERIES.get(index_type, NEAREST)
+    try:
+        create(job_on_new_table(uri, column, index_type))
+        scanner = lance.dataset(uri).scanner(**query)
+        if scanner.to_table().num_rows != 1 or not re.search(r"tried|\bMatchQuery", scanner.explain_plan()):
+            raise Failure(Outcome.FAILED, f"pylance {lance.__version__}: a query does not use {index_type}")
+    except BaseException as error:  # a panic in Lance is no Exception
+        if index_type in NEEDED:
+            raise
+        print(f"this worker builds no {index_type}: {brief(error)}", file=sys.stderr)
+        return False
+    return True
+
+
+def check_seal(uri: str) -> None:
+    """See whether this Lance refuses an attempt of a sealed job."""
+    job = job_on_new_table(uri, "number", "BTREE")
+    guard, ds = Guard(job), job.table.open()
+    late = attempt(guard, ds, build(job, ds))
+    if settle(job)["outcome"] != Outcome.SEALED or not isinstance(guard.send(late), CommitConflictError):
+        raise Failure(Outcome.FAILED, f"pylance {lance.__version__} commits a job that was ended; install 15.0.0")

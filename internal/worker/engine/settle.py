@@ -1,0 +1,51 @@
+"""Ends a job whose commit is in doubt."""
+
+from __future__ import annotations
+
+from lance import LanceDataset, LanceOperation, Transaction
+from lance.commit import CommitConflictError
+
+from engine.commit import Guard, added, stub, success
+from engine.indexes.create import committed
+from engine.job import ROUNDS, Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+from engine.safety import autocleanup
+
+
+def settle(job: Job) -> Result:
+    """End the job for good, wherever its workers are, and find out whether one of them committed."""
+    guard = Guard(job)
+    for _ in range(ROUNDS):
+        ds = job.table.open()
+        end = guard.end(ds, job.admitted)
+        gap = guard.gap(ds)  # after the look: what is there now was there then
+        if gap and not end:
+            end = guard.end(ds, 0)
+        if end and job.request["mutation_type"] == "DROP":
+            return dropped(guard, ds)
+        if end and added(end[1]):
+            return committed(job, ds, "committed", *end)
+        if end and gap:
+            raise Failure(
+                Outcome.UNPROVABLE, f"no attempt can commit any more, but whether one did is not known: {gap}"
+            )
+        if end:
+            return {"outcome": Outcome.SEALED, "message": "not committed, and it never will be"}
+        # Under the index's own name the seal would get in the way of a user who creates it.
+        seal = LanceOperation.CreateIndex([], [stub(guard.id, f"guard-{guard.id}")])
+        job.check_store()
+        autocleanup.check_branches(ds)
+        # A seal that lands late does no harm, so its error is reported at once. The master asks again.
+        error = guard.send(Transaction(ds.version, seal, uuid=guard.seal))
+        if error and not isinstance(error, CommitConflictError):
+            raise error
+    raise Failure(Outcome.UNKNOWN, f"others won each of {ROUNDS} commits of the seal", retry=True)
+
+
+def dropped(guard: Guard, ds: LanceDataset) -> Result:
+    """Say what became of a sealed drop. One that is on its way names the old index, so it cannot touch a newer one."""
+    commits = guard.commits(ds, guard.admitted)
+    if version := guard.gone(ds, commits):
+        return success("dropped", version, commits[version])
+    raise Failure(Outcome.UNPROVABLE, "no attempt begins any more, but one may still be on its way to the table")

@@ -1,0 +1,130 @@
+"""Opens a table and its files. A client of an object store costs as much CPU as a small job, so jobs share them."""
+
+from __future__ import annotations
+
+import functools
+import queue
+import re
+import threading
+from collections.abc import Callable
+from pathlib import Path
+
+import lance
+from lance import LanceDataset
+from lance.file import LanceFileSession
+
+from engine.outcome import Failure, Outcome, brief
+from engine.safety import disk, store
+
+OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
+
+
+class Sessions:
+    """Lends one Lance session, with its connections, to the jobs of this process.
+
+    A session also caches metadata by table and version, which is wrong once a table is re-created. So none serves the
+    same table in two jobs.
+    """
+
+    def __init__(self) -> None:
+        self._session = lance.Session()
+        self._served: set[str] = set()
+        self.last: LanceDataset | None = None  # a session drops a client that no dataset uses
+
+    def lend(self, uri: str) -> lance.Session:
+        if uri in self._served:
+            self._session, self._served, self.last = lance.Session(), set(), None
+        self._served.add(uri)
+        return self._session
+
+
+SESSIONS = Sessions()
+
+
+class Table:
+    def __init__(self, address: str, options: dict[str, str] | None) -> None:
+        self.address = address.rstrip("/")  # to open and commit
+        self.uri = store.plain(self.address)  # of its files
+        self.options = options
+        self._session: lance.Session | None = None
+
+    def cache(self) -> None:
+        """Let the opens of this job share what they read. A job that proves something from the history must not."""
+        self._session = SESSIONS.lend(self.uri)
+
+    def open(self) -> LanceDataset:
+        """Open the newest version."""
+        read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=self._session)
+        path = disk.local(self.uri)
+        try:
+            ds = read() if path else self._bounded(read)
+        except (OSError, ValueError) as error:
+            # Without the folder around it, a disk may be missing.
+            if re.search("was not found|NoSuchBucket", str(error)) and (not path or listable(path)):
+                raise Failure(Outcome.STALE, f"the table is gone: {brief(error)}") from error
+            raise
+        if self._session:
+            SESSIONS.last = ds
+        return ds
+
+    def _bounded(self, read: Callable[[], LanceDataset]) -> LanceDataset:
+        answers: queue.SimpleQueue[LanceDataset | BaseException] = queue.SimpleQueue()
+
+        def ask() -> None:
+            try:
+                answers.put(read())
+            except BaseException as error:  # a panic in Lance is no Exception
+                answers.put(error)
+
+        threading.Thread(target=ask, daemon=True).start()
+        try:
+            answer = answers.get(timeout=OPEN_TIMEOUT)
+        except queue.Empty:
+            raise TimeoutError(f"opening the table timed out after {OPEN_TIMEOUT} s") from None
+        if isinstance(answer, BaseException):
+            raise answer
+        return answer
+
+    @functools.cached_property
+    def files(self) -> Files:
+        parent, _, name = self.uri.rpartition("/")
+        # Lance escapes other characters differently in a URI and in a path below it.
+        if "://" in parent and not disk.local(self.uri) and re.fullmatch(r"[\w.-]+", name, re.ASCII):
+            return Files(client(parent, tuple((self.options or {}).items())), f"{name}/")
+        return Files(LanceFileSession(self.uri, storage_options=self.options), "")
+
+
+def listable(path: Path) -> bool:
+    """Say whether the folder around a table exists. Lance calls a table that it may not read missing; this raises."""
+    try:
+        next((path / "_versions").iterdir(), None)
+    except (FileNotFoundError, NotADirectoryError):
+        return path.parent.is_dir()
+    return True
+
+
+@functools.lru_cache(maxsize=8)
+def client(folder: str, options: tuple[tuple[str, str], ...]) -> LanceFileSession:
+    return LanceFileSession(folder, storage_options=dict(options))
+
+
+class Files:
+    """The files of a table, by their paths in it."""
+
+    def __init__(self, session: LanceFileSession, prefix: str) -> None:
+        self._session, self._prefix = session, prefix
+
+    def under(self, folder: str) -> list[str]:
+        return [path.removeprefix(self._prefix) for path in self._session.list(self._prefix + folder)]
+
+    def contains(self, path: str) -> bool:
+        return self._session.contains(self._prefix + path)
+
+    def size(self, path: str) -> int:
+        return self._session.size(self._prefix + path)
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        return self._session.read_range(self._prefix + path, offset, length)
+
+    def delete(self, path: str) -> None:
+        self._session.delete_file(self._prefix + path)

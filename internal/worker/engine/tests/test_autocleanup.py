@@ -1,0 +1,93 @@
+"""Our commits set off a table's own cleanup only where it does no harm."""
+
+from __future__ import annotations
+
+import shutil
+import time
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+import pytest
+
+from engine.outcome import Outcome
+from engine.safety import autocleanup
+from engine.tests.conftest import ROWS, rows
+from engine.tests.test_engine import append, request, run
+from engine.tests.test_maintenance import keep, versions
+
+JOBS = {
+    "create": lambda uri, **more: run(request(uri, column="text", index_name="new", **more)),
+    "replace": lambda uri, **more: run(request(uri, "REPLACE", **more)),
+    "drop": lambda uri, **more: run(request(uri, "DROP", **more)),
+    "optimize": lambda uri, **more: keep(uri, "OPTIMIZE", **more),
+    "compact": lambda uri, **more: keep(uri, "COMPACT", **more),
+}
+
+
+def clean_at(uri, commit):
+    """Have the table remove all old versions in the n-th commit from now."""
+    lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
+    append(uri)
+    ds = lance.dataset(uri)
+    ds.optimize.enable_auto_cleanup({"interval": ds.version + 1 + commit, "older_than_seconds": 0})
+    return versions(uri)
+
+
+@pytest.mark.parametrize("commit", [1, 2, 3])
+@pytest.mark.parametrize("job", JOBS)
+def test_no_job_removes_versions_that_the_rule_keeps(uri, job, commit):
+    before = clean_at(uri, commit)
+    ended = JOBS[job](uri, keep_since_ms=1)
+    assert versions(uri)[: len(before)] == before
+    if commit <= (2 if job == "compact" else 1):
+        assert (ended["outcome"], "disable_auto_cleanup" in ended["message"]) == (Outcome.REFUSED, True)
+    else:
+        assert ended["outcome"] == Outcome.DONE, ended
+
+
+@pytest.mark.parametrize("protection", [{}, {"keep_since_ms": int(1000 * time.time()) + 86_400_000}])
+def test_versions_that_nobody_keeps_may_go(uri, protection):
+    clean_at(uri, 1)
+    assert JOBS["create"](uri, **protection)["outcome"] == Outcome.DONE
+    assert 1 not in versions(uri)
+
+
+@pytest.mark.parametrize("job", JOBS)
+def test_a_branch_survives_each_job(uri, job):
+    lance.write_dataset(rows(10), lance.dataset(uri).create_branch("dev"), mode="append")
+    lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 3)
+    clean_at(uri, 1)
+    ended = JOBS[job](f"file://{uri}")
+    assert ended["outcome"] == Outcome.DONE or "self-test" in ended["message"], ended
+    assert lance.dataset(uri).checkout_version(("dev", None)).to_table().num_rows == ROWS + 10
+
+
+def test_a_pylance_that_fails_the_self_test_commits_nothing_beside_branches(uri, monkeypatch):
+    lance.dataset(uri).create_branch("dev")
+    before = clean_at(uri, 9)
+
+    def cleanup(ds, *_):
+        shutil.rmtree(Path(ds.uri.removeprefix("file://"), "data"))
+
+    monkeypatch.setattr(lance.LanceDataset, "cleanup_old_versions", cleanup)
+    for job in JOBS.values():
+        assert "self-test" in job(uri)["message"]
+    assert versions(uri) == before
+
+
+def test_a_compaction_keeps_the_version_that_it_starts_from(uri):
+    lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 4, "older_than_seconds": 0})
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    assert (JOBS["compact"](uri, keep_since_ms=1)["outcome"], versions(uri)) == (Outcome.REFUSED, [2])
+
+
+@pytest.mark.parametrize("seconds", [1, 90, 86_400, 14 * 86_400, 40 * 86_400, 90 * 86_400, 800 * 86_400])
+def test_durations_are_read_as_lance_writes_them(tmp_path, seconds):
+    ds = lance.write_dataset(rows(1), tmp_path, auto_cleanup_options={"interval": 20, "older_than_seconds": seconds})
+    assert autocleanup.duration(autocleanup.settings(ds)["older_than"]) == timedelta(seconds=seconds)
+
+
+@pytest.mark.parametrize("text", ["5ms", "1.5h", "soon", ""])
+def test_other_durations_count_as_none(text):
+    assert not autocleanup.duration(text)

@@ -1,0 +1,56 @@
+"""A job counts the bytes that it has committed and replaced, and none of others."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import lance
+import pytest
+
+from engine import figures, operations
+from engine.outcome import Outcome
+from engine.protocol import Supervisor
+from engine.tests.conftest import ROWS
+from engine.tests.test_engine import append, request, run
+from engine.tests.test_maintenance import build
+
+
+def live(uri: str) -> set[Path]:
+    """List the data and index files of the newest version."""
+    ds = lance.dataset(uri)
+    segments = [Path(uri, "_indices", s.uuid) for d in ds.describe_indices() for s in d.segments]
+    data = {Path(uri, "data", file.path) for f in ds.get_fragments() for file in f.data_files()}
+    return data.union(*(folder.iterdir() for folder in segments))
+
+
+@pytest.mark.parametrize("old_writer", [False, True])
+@pytest.mark.parametrize("mutation", ["OPTIMIZE", "COMPACT", "REPLACE"])
+def test_the_bytes_are_those_on_disk_beside_other_writers(uri, monkeypatch, mutation, old_writer):
+    build(uri)
+    append(uri)
+    if old_writer:
+        for name in ("segments", "data"):
+            real = getattr(figures, name)
+            monkeypatch.setattr(figures, name, lambda of, real=real: dict.fromkeys(real(of)))
+    before, theirs = live(uri), set()
+
+    class Busy(Supervisor):
+        def progress(self, *_: object) -> None:
+            if not theirs:
+                append(uri)
+                if mutation != "COMPACT":  # which would lose to it
+                    lance.dataset(uri).create_scalar_index("text", "BITMAP")
+                theirs.update(live(uri) - before)
+
+        ready = progress
+
+    name = "idx" if mutation == "REPLACE" else ""
+    ended = operations.run(request(uri, mutation, index_name=name, oldest_reader="3.0.0"), Busy())
+    after = live(uri) - theirs
+    written, replaced = (sum(file.stat().st_size for file in files) for files in (after - before, before - after))
+    assert (ended["outcome"], bool(theirs and written and replaced)) == (Outcome.DONE, True), ended
+    assert (ended["figures"]["bytes_written"], ended["figures"]["bytes_replaced"]) == (written, replaced)
+
+
+def test_a_build_counts_the_rows_that_it_read(uri):
+    assert run(request(uri), lambda: append(uri))["figures"]["rows"] == ROWS

@@ -1,0 +1,115 @@
+"""Tests that compaction and optimize rewrite little, and leave indexes that every reader can use."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pyarrow.compute as pc
+import pytest
+
+from engine.maintenance import tiers
+from engine.outcome import Outcome
+from engine.tests.conftest import ROWS, rows
+from engine.tests.test_engine import append
+from engine.tests.test_maintenance import build, keep
+
+CASES = json.loads((Path(__file__).parents[4] / "testdata/tiers.json").read_text())
+
+
+def segments(uri: str) -> dict[str, list[str]]:
+    return {d.name: [s.uuid for s in d.segments] for d in lance.dataset(uri).describe_indices()}
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
+def test_compaction_is_what_the_master_predicts(case):
+    runs = [{"deleted": 0, "segment": ""} | run for run in case["runs"] for _ in range(run["count"])]
+    fragments = [
+        tiers.Fragment(i, 100, r["deleted"], r["bytes"] * (100 - r["deleted"]) // 100, frozenset(r["segment"]))
+        for i, r in enumerate(runs)
+    ]
+    assert sum(f.size for group in tiers.compaction(fragments) for f in group) == case["bytes"]
+
+
+@pytest.mark.parametrize(("overhead", "most"), [(0, tiers.MAX_SEGMENTS), (400_000, 3)])
+def test_segments_stay_few_and_are_rarely_rewritten(overhead, most):
+    index, written = [tiers.Segment(100_000, overhead + 2_400_000)], 0
+    for _ in range(500):
+        kept = len(index) - tiers.segments_to_merge(index, 20)
+        merged = 20 + sum(s.rows for s in index[kept:])
+        index[kept:] = [tiers.Segment(merged, overhead + 24 * merged)]
+        written += index[-1].size
+        assert 0 < kept < most
+    assert written < 500 * (1.5 * overhead + 5 * 24 * 20)  # no more than five times for each row
+
+
+def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
+    uri = str(tmp_path / "table")
+    lance.write_dataset(rows(5000), uri).create_scalar_index("text", "INVERTED")
+    build(uri)
+    first = segments(uri)
+    for i in range(12):
+        lance.write_dataset(rows(1, 10_010 + i), uri, mode="append")
+        assert keep(uri, "COMPACT" if i % 6 == 4 else "OPTIMIZE", oldest_reader="8.0.0")["outcome"] == Outcome.DONE
+    ds = lance.dataset(uri)
+    assert {name: ids[:-1] for name, ids in segments(uri).items()} == first
+    assert [d.num_rows_indexed for d in ds.describe_indices()] == [5012] * 3
+    assert (ds.get_fragments()[0].fragment_id, ds.count_rows("id > 10000")) == (0, 12)
+    assert ds.to_table(full_text_query="word10015")["id"].to_pylist() == [10_015]
+
+
+@pytest.mark.parametrize(
+    ("reader", "table", "scalar", "vector"),
+    [
+        ("0.39.0", {}, 1, 1),
+        ("7.0.0", {}, 1, 2),
+        ("12.0.0", {}, 2, 2),
+        ("12.0.0", {"enable_stable_row_ids": True}, 1, 2),
+        (None, {"data_storage_version": "2.1"}, 1, 2),
+        (None, {"data_storage_version": "2.2"}, 2, 2),
+    ],
+)
+def test_only_readers_that_handle_them_get_several_segments(tmp_path, reader, table, scalar, vector):
+    uri = str(tmp_path / "table")
+    lance.write_dataset(rows(ROWS), uri, **table)
+    build(uri)
+    append(uri)
+    assert keep(uri, "OPTIMIZE", oldest_reader=reader)["figures"]["rows_indexed"] == 50
+    assert {name: len(ids) for name, ids in segments(uri).items()} == {"idx": scalar, "vectors": vector}
+
+
+@pytest.mark.parametrize("reader", ["0.39.0", None])
+def test_an_overgrown_partition_is_split(tmp_path, reader):
+    def points(offset: int) -> pa.Table:
+        values = pc.add(pc.random(8 * 6000, initializer=offset), offset).cast("float32")
+        return pa.table({"vector": pa.FixedSizeListArray.from_arrays(values, 8)})
+
+    uri = str(tmp_path / "table")
+    lance.write_dataset(points(0), uri).create_index("vector", "IVF_FLAT", name="idx", num_partitions=2)
+    for offset in (10, 11, 12):
+        lance.write_dataset(points(offset), uri, mode="append")
+        assert keep(uri, "OPTIMIZE", oldest_reader=reader)["figures"]["rows_indexed"] == 6000
+    assert lance.dataset(uri).stats.index_stats("idx")["indices"][0]["num_partitions"] > 2
+
+
+def test_tasks_share_the_rewrite_of_a_large_index(tmp_path):
+    uri = str(tmp_path / "table")
+    for i, count in enumerate((1, 1, 9000, 1, 1)):
+        lance.write_dataset(rows(count, 10_000 * i), uri, mode="append")
+    lance.dataset(uri).create_scalar_index("text", "INVERTED")
+    assert keep(uri, "COMPACT")["message"] == "rewrote 4 fragments into 2"
+    assert len(list(Path(uri, "_indices").iterdir())) == 2
+
+
+@pytest.mark.parametrize("mutation", ["COMPACT", "OPTIMIZE"])
+def test_nothing_is_written_to_a_full_disk(uri, monkeypatch, mutation):
+    build(uri)
+    append(uri)
+    before = set(Path(uri).rglob("*"))
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: (1000, 890, 110))
+    ended = keep(uri, mutation)
+    assert ("not enough disk space" in ended["message"], ended["retry"]) == (True, False)
+    assert set(Path(uri).rglob("*")) == before

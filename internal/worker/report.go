@@ -1,0 +1,73 @@
+package worker
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/gen-go/report"
+	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
+)
+
+// amounts names the figure that the report's field amount repeats, for masters that read no figures.
+var amounts = map[job.Mutation]string{
+	job.MutationOptimize: "rows_indexed", job.MutationCompact: "fragments_rewritten", job.MutationCleanup: "bytes_freed",
+}
+
+// report makes the report of a job that ended.
+func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *report.TLanceIndexJobReport {
+	kind := t.kind()
+	r := endpoint.Result(t.dispatch, shared.TLanceIndexResultCode(end.Outcome.Code()))
+	r.Outcome, r.Figures = new(string(end.Outcome)), end.Figures
+	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, t.dispatch.StorageOptions)), &proof, &end.Retry
+	// The table has changed, so metadata elsewhere may be old.
+	r.ExternalMetadataAdvanced = new(end.Outcome == job.OutcomeStale || kind.Idempotent)
+	if end.Back {
+		r.HandedBack = &end.Back
+	}
+	if kind.Idempotent {
+		r.Amount, r.WastedBytes = new(end.Figures[amounts[kind.Mutation]]), new(end.Figures["bytes_wasted"])
+	}
+	if end.Version > 0 {
+		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
+	}
+	return r
+}
+
+// clean takes secrets out of a text that other programs wrote.
+func clean(text string, options map[string]string) string {
+	for key, value := range options {
+		if job.SecretKey(key) && value != "" {
+			text = strings.NewReplacer(value, "***", url.QueryEscape(value), "***").Replace(text)
+		}
+	}
+	return job.SanitizeMessage(text)
+}
+
+// deliver reports a result. It must not get lost while masters restart, so it is tried for long. Once the worker stops,
+// it is tried for a few seconds more.
+func (w *Worker) deliver(ctx context.Context, to *endpoint.Endpoint, r *report.TLanceIndexJobReport) {
+	const pause, most, atLast = 10 * time.Second, 24 * time.Hour, 3 * time.Second
+	patient, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	defer context.AfterFunc(w.stopping, cancel)()
+	for patient.Err() == nil {
+		if to.ReportResult(patient, r) == nil {
+			return
+		}
+		timer := time.NewTimer(pause)
+		select {
+		case <-timer.C:
+		case <-patient.Done():
+			timer.Stop()
+		}
+	}
+	last, cancel := context.WithTimeout(ctx, atLast)
+	defer cancel()
+	if err := to.ReportResult(last, r); err != nil {
+		w.log.Error("a result could not be reported", "job", r.JobID, "code", r.ResultCode.String(), "error", err.Error())
+	}
+}
