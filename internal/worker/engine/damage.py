@@ -45,6 +45,7 @@ def find(table: Table, index: str, error: BaseException) -> str | None:
         found = first(suspects, lambda file: flaw(table, file))
         if not found and (re.search(SIGNS, str(error)) or not isinstance(error, Exception)):
             found = named(suspects, error) or first(reversed(ds.get_fragments()), undecodable)
+            found = found or first([file for file in suspects if file.index], lambda file: unreadable(table, file))
         if not found:
             return None
         file, why = found
@@ -114,6 +115,17 @@ def undecodable(fragment: LanceFragment) -> tuple[File, str] | None:
     except BaseException as error:  # a panic in Lance is no Exception
         if not re.search(f"{DENIED}|{UNREACHABLE}", str(error)) and (own := files_of(fragment.metadata)):
             return next((file for file in own if file.path in str(error)), own[0]), brief(error)
+    return None
+
+
+def unreadable(table: Table, file: File) -> tuple[File, str] | None:
+    """Decode an index file. Those in formats that this reader does not know pass."""
+    try:
+        for _ in table.files.reader(file.path).read_all().to_batches():
+            pass
+    except BaseException as error:  # a panic in Lance is no Exception
+        if re.search(UNDECODABLE, str(error)) and file.path.rpartition(".")[2] in ENDINGS:
+            return file, brief(error)
     return None
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import lance
 from lance import LanceDataset
-from lance.file import LanceFileSession
+from lance.file import LanceFileReader, LanceFileSession
 
 from engine.outcome import Failure, Outcome, brief
 from engine.safety import disk, store
@@ -125,6 +125,9 @@ class Files:
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         return self._session.read_range(self._prefix + path, offset, length)
+
+    def reader(self, path: str) -> LanceFileReader:
+        return self._session.open_reader(self._prefix + path)
 
     def delete(self, path: str) -> None:
         self._session.delete_file(self._prefix + path)

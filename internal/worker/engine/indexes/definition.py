@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
-import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -102,13 +103,13 @@ def replaced(job: Job, ds: LanceDataset) -> Definition | None:
     if len(index.fields) > 1:
         old.obstacle = "it holds further columns"
     if index.type_url.endswith("VectorIndexDetails") or is_vector(old.type):
-        read_vector(old, ds, index)
+        read_vector(old, job, ds, index)
     else:
         read_scalar(old, job, ds, index)
     return old
 
 
-def read_vector(old: Definition, ds: LanceDataset, index: IndexDescription) -> None:
+def read_vector(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:
     details = flattened(index.details or {})
     if "metric_type" not in details:
         raise irreproducible(old.name, "its metric cannot be read")
@@ -119,32 +120,25 @@ def read_vector(old: Definition, ds: LanceDataset, index: IndexDescription) -> N
             old.parameters[VECTOR_DETAILS[key]] = value.lower() if key == "metric_type" else int(value)
         elif not key.startswith("runtime_hints.") and value != FIXED_DETAILS.get(key):
             old.obstacle = f"pylance cannot build one with {key}={value}"
-    try:
+    with unless_damaged(job, old.name):
         segments = ds.stats.index_stats(old.name)["indices"]
-    except (OSError, ValueError) as error:
-        if is_damage(error):
-            return
-        raise
-    # An old Lance adds segments with a default graph, so the largest one says what was meant.
-    largest = max(segments, key=lambda s: sum(partition["size"] for partition in s.get("partitions", [])))
-    graph = largest.get("sub_index", {}).get("params", {})
-    old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
-    old.partitions = largest.get("num_partitions", 0)
+        # An old Lance adds segments with a default graph, so the largest one says what was meant.
+        largest = max(segments, key=lambda s: sum(partition["size"] for partition in s.get("partitions", [])))
+        graph = largest.get("sub_index", {}).get("params", {})
+        old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
+        old.partitions = largest.get("num_partitions", 0)
 
 
 def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:
-    """The files say more than the manifest. If they are damaged, a rebuild from the manifest is the only repair."""
+    """The files say more than the manifest."""
     segment = index.segments[0]
     table = job.table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
     if old.type == "INVERTED":
         old.parameters = text_parameters(index.details or {}) | {"format_version": max(segment.index_version, 1)}
         if old.parameters.pop("document_granularity", "row") != "row":
             old.obstacle = "its documents are not rows"
-    try:
+    with unless_damaged(job, old.name):
         old.parameters |= stored(job, f"{table}/_indices/{segment.uuid}", old.type)
-    except (OSError, ValueError) as error:
-        if not is_damage(error):
-            raise
     if old.type == "INVERTED" and "base_tokenizer" not in old.parameters:
         old.obstacle = "its tokenizer cannot be read"
 
@@ -172,8 +166,14 @@ def metadata(job: Job, folder: str, file: str) -> dict[str, str]:
     return {}
 
 
-def is_damage(error: Exception) -> bool:
-    return re.search(f"(?i)not found|{damage.SIGNS}", str(error)) is not None
+@contextlib.contextmanager
+def unless_damaged(job: Job, index: str) -> Iterator[None]:
+    """Go on without what a damaged index cannot tell: a rebuild from the manifest is its only repair."""
+    try:
+        yield
+    except BaseException as error:  # a panic in Lance is no Exception
+        if "not found" not in str(error).lower() and not damage.find(job.table, index, error):
+            raise
 
 
 def flattened(details: Parameters, prefix: str = "") -> Parameters:
