@@ -34,6 +34,7 @@ type up struct {
 	data, listen, python, level string
 	stub                        bool
 	memory                      int64 // MB
+	slots, shortSlots           int
 }
 
 func (a *cli) upCmd() *cobra.Command {
@@ -75,7 +76,8 @@ Exit status: 0 stopped as told, 1 failed or could not start, 2 wrong usage.`,
 	f.StringVar(&o.data, "data", "", "folder of the journal and the state; default: DIR/.lancemaster")
 	f.StringVar(&o.listen, "listen", defaultAddress, "host:port of the API, which the other commands call")
 	f.StringVar(&o.python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
-	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: half of what there is")
+	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: half of what there is, divided by the slots")
+	slotFlags(cmd, &o.slots, &o.shortSlots)
 	f.BoolVar(&o.stub, "stub", false, "run a stub in place of the worker: it builds nothing, and every job ends NOT_COMMITTED")
 	a.logLevelFlag(cmd, &o.level, "warn")
 	cmd.MarkFlagsMutuallyExclusive("python", "stub")
@@ -123,6 +125,7 @@ func (a *cli) up(ctx context.Context, o up, folder string) error {
 			} else {
 				options.Backend, err = a.localWorker(ctx, o, worker.Config{
 					Endpoint: services, Python: o.python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare,
+					Slots: o.slots, ShortSlots: o.shortSlots,
 				})
 			}
 			if err != nil {

@@ -67,7 +67,7 @@ Exit status: 0 stopped as told, 1 failed or could not start, 2 wrong usage.`,
 	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
 	a.complete(cmd, "engine", enginePylance, engineRay)
 	f.StringVar(&o.Folder, "folder", "", "where temporary files go, which can be as large as an index; default: TMPDIR, else /tmp")
-	f.IntVar(&o.Slots, "slots", 1, "how many jobs run at once")
+	slotFlags(cmd, &o.Slots, &o.ShortSlots)
 	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: 80 % of what there is, divided by the slots")
 	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use, with cgroup v2; default: all")
 	f.DurationVar(&o.Grace, "grace", 10*time.Second, "time that jobs have to finish once the worker is told to stop")
@@ -129,6 +129,11 @@ func (a *cli) worker(ctx context.Context, o workerOptions) error {
 		return fmt.Errorf("%w; for another worker on this machine give: --port 0 --heartbeat-port 0", err)
 	}
 	return err
+}
+
+func slotFlags(cmd *cobra.Command, builds, short *int) {
+	cmd.Flags().IntVar(builds, "slots", 0, "how many index builds run at once; default: one for each 16 processors and 64 GB for jobs, at least 1")
+	cmd.Flags().IntVar(short, "short-slots", 0, "how many other jobs run beside them; default: 8 for each processor, as memory allows, at most 32")
 }
 
 // jobMemory returns the bytes that --job-memory stands for.

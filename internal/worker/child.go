@@ -57,7 +57,7 @@ type event struct {
 	Memory  int64    // of the Ray cluster
 }
 
-// child is a process that has loaded pylance, and runs one job.
+// child is a process that has loaded pylance, and runs one job at a time.
 type child struct {
 	pid    int
 	events chan event    // closed when it writes no more
@@ -66,6 +66,8 @@ type child struct {
 	group  *group // nil: no cgroup
 	limit  int64  // of memory
 	need   int64  // of memory, as the engine says
+	temp   string // its TMPDIR
+	jobs   int    // that it was given
 
 	// How it ended; read after gone.
 	state   *os.ProcessState
@@ -77,31 +79,31 @@ type child struct {
 }
 
 // start starts a child, with a folder and a group of its own.
-func (w *Worker) start() (*child, error) {
+func (w *Worker) start(ray bool) (*child, error) {
 	dir, err := os.MkdirTemp(w.folder.path, "job-")
 	if err != nil {
 		return nil, err
 	}
-	c := &child{events: make(chan event), gone: make(chan struct{}), limit: w.memory}
-	if err := c.start(w, dir); err != nil {
+	c := &child{events: make(chan event), gone: make(chan struct{}), limit: w.sizes.memory, temp: filepath.Join(dir, "tmp")}
+	if err := c.start(w, dir, ray); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot start %s: %w", w.python, err), c.group.remove(), os.RemoveAll(dir)) //nolint:gosec // made above
 	}
 	return c, nil
 }
 
-func (c *child) start(w *Worker, dir string) (err error) {
-	if err := os.CopyFS(dir, engine); err != nil {
+func (c *child) start(w *Worker, dir string, ray bool) (err error) {
+	if err := errors.Join(os.CopyFS(dir, engine), os.Mkdir(c.temp, 0o700)); err != nil {
 		return err
 	}
 	if c.group, err = w.limits.group(); err != nil {
 		return err
 	}
 	args := []string{"-E", "-B", "-m", "engine"}
-	if w.cfg.Ray {
+	if ray {
 		args = append(args, "--ray")
 	}
 	cmd := exec.CommandContext(context.Background(), w.python, args...) //nolint:gosec // the operator names it, and end kills it
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(dir), &c.stderr, attributes()
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(c.temp), &c.stderr, attributes()
 	cmd.WaitDelay = time.Second
 	if c.in, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -175,20 +177,34 @@ func (c *child) death() error {
 	}
 	switch {
 	case c.starved.Load():
-		return fmt.Errorf("the build needed more memory than its limit of %d MB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
+		return fmt.Errorf("the job needed more memory than its limit of %d MB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
 	case !c.state.Exited():
-		return fmt.Errorf("the build process was killed (%s); most often the machine has too little memory then%s", c.state, need)
+		return fmt.Errorf("the job's process was killed (%s); most often the machine has too little memory then%s", c.state, need)
 	}
-	return fmt.Errorf("the build process ended with %s: %s", c.state, &c.stderr)
+	return fmt.Errorf("the job's process ended with %s: %s", c.state, &c.stderr)
 }
 
 // kill kills the process and its descendants.
-func (c *child) kill() {
+func (c *child) kill() { c.signal(syscall.SIGKILL) }
+
+func (c *child) signal(s syscall.Signal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.reaped {
-		_ = syscall.Kill(-c.pid, syscall.SIGKILL) // the process group that it leads
+		_ = syscall.Kill(-c.pid, s) // the process group that it leads
 	}
+}
+
+func (c *child) alive() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.reaped
+}
+
+// spent reports whether the process must not run another job: it has run many, has grown, or has left temporary files.
+func (c *child) spent() bool {
+	left, err := os.ReadDir(c.temp)
+	return c.jobs >= warmJobs || err != nil || len(left) > 0 || memoryOf(c.pid) > min(warmMemory, c.limit)
 }
 
 // end kills the child and waits until it is gone.
@@ -206,37 +222,9 @@ func (c *child) send(line any) {
 	}
 }
 
-// slot keeps a child ready for the next job, until ctx ends.
-func (w *Worker) slot(ctx context.Context) {
-	const pause = 10 * time.Second // between two children that do not live to see a job
-	for ctx.Err() == nil {
-		began := time.Now()
-		c, err := w.start()
-		if err == nil {
-			select {
-			case w.ready <- c:
-				<-c.gone // the job ends it
-				continue
-			case <-ctx.Done():
-				c.end()
-				return
-			case <-c.gone:
-				err = c.death()
-			}
-		}
-		w.log.Error("a build process did not start", "error", err.Error(), "next_try", max(0, pause-time.Since(began)).Round(time.Second).String())
-		timer := time.NewTimer(pause - time.Since(began))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-		}
-	}
-}
-
 // selftest has pylance build, commit and query an index of each type.
 func (w *Worker) selftest(ctx context.Context) (event, error) {
-	c, err := w.start()
+	c, err := w.start(w.cfg.Ray)
 	if err != nil {
 		return event{}, err
 	}

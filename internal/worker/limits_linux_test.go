@@ -17,8 +17,8 @@ func TestMemoryIsLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &Worker{python: python(t, "lance"), folder: folder, limits: limits, memory: limits.memory}
-	c, err := w.start()
+	w := &Worker{python: python(t, "lance"), folder: folder, limits: limits, sizes: sizes{memory: limits.memory}}
+	c, err := w.start(false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,13 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"os/exec"
+	"runtime"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -19,25 +20,17 @@ const (
 	largestShare = 90 // for one job; above it the kernel would kill first, and perhaps another process
 )
 
-// memoryLimit returns how many of total bytes one job may use.
-func (c Config) memoryLimit(total int64) int64 {
-	if c.JobMemory > 0 {
-		return min(c.JobMemory, total*largestShare/100)
-	}
-	return total * cmp.Or(c.MemoryShare, defaultShare) / 100 / int64(c.slots())
-}
-
-// setLimits decides what a job may use. The worker enforces the memory limit itself where it cannot have a cgroup.
+// setLimits decides how many jobs run, and what each may use. The worker enforces the memory limit itself where it cannot have a cgroup.
 func (w *Worker) setLimits() error {
 	total, err := totalMemory()
 	if err != nil {
 		return fmt.Errorf("cannot tell how much memory this machine has: %w", err)
 	}
-	w.memory = w.cfg.memoryLimit(total)
-	if w.memory < w.cfg.JobMemory {
-		w.log.Warn("--job-memory was lowered to fit this machine or its cgroup", "job_memory", w.memory, "total", total)
+	w.resize(w.cfg.sizes(runtime.GOMAXPROCS(0), total)) // which follows the cgroup's limit
+	if w.sizes.memory < w.cfg.JobMemory {
+		w.log.Warn("--job-memory was lowered to fit this machine or its cgroup", "job_memory", w.sizes.memory, "total", total)
 	}
-	if w.limits, err = newLimits(w.memory, w.cfg.JobCPUs); err != nil {
+	if w.limits, err = newLimits(w.sizes.memory, w.cfg.JobCPUs); err != nil {
 		w.log.Info("jobs get no cgroup, so their memory is limited by polling", "reason", err.Error())
 		if w.cfg.JobCPUs > 0 {
 			w.log.Warn("--job-cpus has no effect without a cgroup", "reason", err.Error())
@@ -54,7 +47,9 @@ func (t *task) watch(c *child) iter.Seq[event] {
 		for {
 			select {
 			case <-poll.C:
-				t.checkMemory(c)
+				if t.checkMemory(c) {
+					t.grow(c)
+				}
 			case e, open := <-c.events:
 				if !open || !yield(e) {
 					return
@@ -65,7 +60,8 @@ func (t *task) watch(c *child) iter.Seq[event] {
 }
 
 // checkMemory measures a job, and kills it above its limit. A commit is spared: it is short, and its outcome would be unknown.
-func (t *task) checkMemory(c *child) {
+// It reports whether a short job has outgrown its share.
+func (t *task) checkMemory(c *child) (outgrown bool) {
 	used := memoryOf(c.pid)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -73,6 +69,30 @@ func (t *task) checkMemory(c *child) {
 	if used > c.limit && c.group == nil && !t.committing {
 		c.starved.Store(true)
 		c.kill()
+		return false
+	}
+	return t.large != nil && used > t.share && !t.grown && !t.committing
+}
+
+// grow lets a short job use all of its limit. Only one does so at a time, or together they would exhaust the machine.
+// The others are suspended until their turn, so that they lose no work.
+func (t *task) grow(c *child) {
+	select {
+	case t.large <- struct{}{}:
+		t.grown = true
+	default:
+		at := t.progress()
+		c.signal(syscall.SIGSTOP)
+		t.show(c.pid, event{Stage: "waiting for memory"})
+		t.grown = t.large.acquire(t.life)
+		t.show(c.pid, event{Stage: at.Stage, Done: at.GetDone(), Total: at.GetTotal(), Unit: at.GetUnit()})
+		c.signal(syscall.SIGCONT)
+	}
+}
+
+func (t *task) shrink() {
+	if t.grown {
+		t.large.release()
 	}
 }
 

@@ -2,14 +2,18 @@ package worker
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
+	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -20,8 +24,9 @@ func TestMemoryIsLimitedWithoutACgroup(t *testing.T) {
 	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	w := &Worker{python: script, folder: &folder{path: t.TempDir()}, memory: 80 << 20, ready: make(chan *child, 1)}
-	c, err := w.start()
+	w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
+	w.resize(Config{JobMemory: 80 << 20}.sizes(1, 1<<30))
+	c, err := w.start(false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,13 +39,50 @@ func TestMemoryIsLimitedWithoutACgroup(t *testing.T) {
 	if (&task{committing: true}).checkMemory(c); c.starved.Load() {
 		t.Error("a commit was killed")
 	}
-	w.ready <- c
-	life, cancel := context.WithTimeout(t.Context(), workertest.Bound)
-	defer cancel()
-	r := w.build(&task{dispatch: &backend.TLanceIndexJobDispatch{}, life: life})
-	if !strings.Contains(r.GetSanitizedMessage(), "more memory than its limit of 80 MB") || r.GetMemoryBytes() != w.memory {
-		t.Errorf("reported %q with %d bytes", r.GetSanitizedMessage(), r.GetMemoryBytes())
+	w.pool.take(credentialsOf(nil))
+	w.pool.give(credentialsOf(nil), c)
+	for _, kind := range []shared.TLanceIndexMutationType{shared.TLanceIndexMutationType_COMPACT, shared.TLanceIndexMutationType_CREATE} {
+		life, cancel := context.WithTimeout(t.Context(), workertest.Bound)
+		r := w.perform(&task{dispatch: &backend.TLanceIndexJobDispatch{MutationType: kind}, life: life})
+		cancel()
+		if !strings.Contains(r.GetSanitizedMessage(), "more memory than its limit of 80 MB") || r.GetMemoryBytes() != 80<<20 {
+			t.Errorf("%s reported %q with %d bytes", kind, r.GetSanitizedMessage(), r.GetMemoryBytes())
+		}
 	}
+	if c.alive() {
+		t.Error("the warm process was not used")
+	}
+}
+
+func TestShortJobsTakeTurnsAboveTheirShareOfMemory(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "python")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\nread request; read never\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
+	w.resize(sizes{short: 2, cpus: 2, memory: 1 << 30, share: 1})
+	var running sync.WaitGroup
+	defer running.Wait()
+	launch := func() *task {
+		tk := &task{dispatch: &backend.TLanceIndexJobDispatch{MutationType: shared.TLanceIndexMutationType_COMPACT}}
+		tk.life, tk.stop = context.WithCancelCause(t.Context())
+		running.Go(func() { w.perform(tk) })
+		return tk
+	}
+	suspended := func(tk *task) bool {
+		tk.mu.Lock()
+		defer tk.mu.Unlock()
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", tk.pid))
+		return strings.Contains(string(text), ") T ")
+	}
+	first := launch()
+	defer first.cancel(errCancelled)
+	await.Until(t, workertest.Bound, "the turn of the first job", func() bool { return len(w.slots.large) == 1 })
+	second := launch()
+	defer second.cancel(errCancelled)
+	await.Until(t, workertest.Bound, "the second job to wait", func() bool { return suspended(second) })
+	first.cancel(errCancelled)
+	await.Until(t, workertest.Bound, "the turn of the second job", func() bool { return !suspended(second) && len(w.slots.large) == 1 })
 }
 
 func TestCgroupMemory(t *testing.T) {
@@ -61,14 +103,6 @@ func TestCgroupMemory(t *testing.T) {
 		}
 		if got := cgroupMemory(root); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
-		}
-	}
-}
-
-func TestMemoryLimit(t *testing.T) {
-	for want, cfg := range map[int64]Config{800: {}, 200: {Slots: 4}, 500: {MemoryShare: 50}, 300: {JobMemory: 300}, 900: {JobMemory: 5000}} {
-		if got := cfg.memoryLimit(1000); got != want {
-			t.Errorf("got %d, want %d", got, want)
 		}
 	}
 }

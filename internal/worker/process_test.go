@@ -139,7 +139,7 @@ func TestDescendantsEndWithTheirProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
-		c, err := w.start()
+		c, err := w.start(false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,6 +28,9 @@ type task struct {
 	stop     context.CancelCauseFunc
 	probed   bool             // its store has passed the probe lately
 	figures  map[string]int64 // of what it has committed so far
+	share    int64            // of memory, for a short job; to use more it must hold large
+	large    semaphore
+	grown    bool // it holds large
 
 	mu         sync.Mutex
 	at         backend.TLanceIndexJobProgress
@@ -53,7 +56,7 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	w.mu.Unlock()
 
 	began := time.Now()
-	result := w.build(t)
+	result := w.perform(t)
 	w.log.Info("a job ended", "job", d.JobID, "outcome", result.GetOutcome(), "code", result.ResultCode.String(), "message", result.GetSanitizedMessage(),
 		"took", time.Since(began).Round(time.Millisecond).String())
 	t.show(0, event{Stage: "reporting"})
@@ -64,28 +67,52 @@ func (w *Worker) run(ctx context.Context, d *backend.TLanceIndexJobDispatch, to 
 	delete(w.tasks, d.InvocationID)
 }
 
-// build has a child process do the job, once a slot is free. It returns the report when the child is gone.
-func (w *Worker) build(t *task) *report.TLanceIndexJobReport {
-	select {
-	case c := <-w.ready:
-		store := storeOf(t.dispatch)
-		t.probed = w.probes.passed(store)
-		end := t.follow(c)
-		if end.Probed {
-			w.probes.pass(store)
-		}
-		c.end()
-		if end.Event == "" {
-			end = t.died(c.death())
-		}
-		r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
-		if c.starved.Load() {
-			r.MemoryBytes = new(c.limit) // what the child had, whatever a cluster has
-		}
-		return r
-	case <-t.life.Done():
+// perform has a child process do the job, once a slot is free. It returns the report when no process works on it any more.
+func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
+	release := w.slots.acquire(t)
+	if release == nil {
 		return t.report(t.died(nil), shared.TLanceIndexTerminationProof_NEVER_LAUNCHED)
 	}
+	defer release()
+	var c, kept *child
+	if t.short() {
+		key := credentialsOf(t.dispatch.StorageOptions)
+		c = w.pool.take(key)
+		defer func() { w.pool.give(key, kept) }()
+		t.share, t.large = w.sizes.share, w.slots.large
+		defer t.shrink()
+	}
+	if c == nil {
+		var err error
+		if c, err = w.start(w.cfg.Ray && !t.short()); err != nil {
+			return t.report(t.died(err), shared.TLanceIndexTerminationProof_NEVER_LAUNCHED)
+		}
+	}
+	store := storeOf(t.dispatch)
+	t.probed = w.probes.passed(store)
+	end := t.follow(c)
+	if end.Probed {
+		w.probes.pass(store)
+	}
+	if t.short() && t.endedCleanly(c, end) && !c.spent() {
+		kept = c
+	} else {
+		c.end()
+	}
+	if end.Event == "" {
+		end = t.died(c.death())
+	}
+	r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
+	if c.starved.Load() {
+		r.MemoryBytes = new(c.limit) // what the child had, whatever a cluster has
+	}
+	return r
+}
+
+// endedCleanly reports whether nothing of the job is left in its process. After an error, Lance may still be writing.
+func (t *task) endedCleanly(c *child, end event) bool {
+	orderly := end.Outcome == job.OutcomeDone || end.Outcome == job.OutcomeNothingToDo || end.Outcome == job.OutcomeSealed
+	return orderly && t.life.Err() == nil && !c.starved.Load()
 }
 
 // follow gives the job to a child and returns its result, or nothing if it ended without one.
@@ -98,6 +125,7 @@ func (t *task) follow(c *child) event {
 	}{*t.dispatch, t.probed}
 	request.InvocationSecret = nil // it is for the report alone
 	t.checkMemory(c)
+	c.jobs++
 	c.send(&request)
 	for e := range t.watch(c) {
 		switch e.Event {
@@ -196,5 +224,8 @@ func (t *task) died(why error) event {
 	end.Back = errors.Is(why, errStopped)
 	return end
 }
+
+// short reports whether the job takes a short slot and a warm process.
+func (t *task) short() bool { return t.dispatch.GetSettle() || !t.kind().Builds }
 
 func (t *task) kind() job.Kind { return job.MutationOnWire(int64(t.dispatch.MutationType)).Kind() }

@@ -17,24 +17,20 @@ import (
 
 // Config says how a worker works. All of it has a default.
 type Config struct {
-	Endpoint  endpoint.Config // addresses, TLS and logger; the worker sets its behaviour
-	Python    string          // default: python3 beside this program, else in PATH
-	Folder    string          // for temporary files, which can get as large as an index; default: os.TempDir()
-	Slots     int             // jobs that run at once; default 1
-	JobMemory int64           // bytes that a job may use; default: MemoryShare, divided by the slots
-	JobCPUs   float64         // processors that a job may use; default: all
-	Grace     time.Duration   // that jobs have to finish once the worker is told to stop
-	Ray       bool            // spread large builds over the Ray cluster at RAY_ADDRESS
+	Endpoint   endpoint.Config // addresses, TLS and logger; the worker sets its behaviour
+	Python     string          // default: python3 beside this program, else in PATH
+	Folder     string          // for temporary files, which can get as large as an index; default: os.TempDir()
+	Slots      int             // builds that run at once; default: by the machine
+	ShortSlots int             // other jobs that run beside them; default: by the machine
+	JobMemory  int64           // bytes that a job may use; default: MemoryShare, divided by the slots
+	JobCPUs    float64         // processors that a job may use; default: all
+	Grace      time.Duration   // that jobs have to finish once the worker is told to stop
+	Ray        bool            // spread large builds over the Ray cluster at RAY_ADDRESS
 	// LocalFiles says that a path names the same file here as on the masters.
 	LocalFiles bool
 	// MemoryShare is the percentage of this machine's or container's memory that is for jobs; default 80.
 	MemoryShare int64
 }
-
-func (c Config) slots() int32 { return int32(max(1, min(c.Slots, maxJobs))) }
-
-// maxJobs is how many jobs a worker takes, most of them to wait.
-const maxJobs = 64
 
 // Worker is a running worker.
 type Worker struct {
@@ -43,14 +39,13 @@ type Worker struct {
 	endpoint *endpoint.Endpoint
 	python   string
 	folder   *folder
-	limits   *limits       // nil: no cgroups
-	memory   int64         // bytes that a job may use
+	limits   *limits // nil: no cgroups
+	sizes    sizes
 	found    event         // by the self-test
-	ready    chan *child   // a slot's process, for the next job
 	calls    chan struct{} // from masters
 	probes   probes
-	slots    sync.WaitGroup
-	end      context.CancelFunc // of the slots
+	slots    slots
+	pool     pool
 
 	stopping context.Context // done once Stop is called
 	announce context.CancelFunc
@@ -61,7 +56,8 @@ type Worker struct {
 
 // New makes a worker. It does nothing until Start.
 func New(cfg Config) (*Worker, error) {
-	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, ready: make(chan *child), calls: make(chan struct{}, 1), tasks: map[string]*task{}}
+	w := &Worker{cfg: cfg, log: cfg.Endpoint.Logger, calls: make(chan struct{}, 1), tasks: map[string]*task{}}
+	w.resize(cfg.sizes(1, 0)) // until Start has looked at the machine
 	w.stopping, w.announce = context.WithCancel(context.Background())
 	if w.log == nil {
 		w.log = slog.New(slog.DiscardHandler)
@@ -72,6 +68,8 @@ func New(cfg Config) (*Worker, error) {
 	w.endpoint, err = endpoint.New(own)
 	return w, err
 }
+
+func (w *Worker) resize(s sizes) { w.sizes, w.slots, w.pool.size = s, newSlots(s), s.short }
 
 // Start tests pylance, and then takes jobs. Its error says what is missing and how to install it.
 func (w *Worker) Start(ctx context.Context) (err error) {
@@ -90,14 +88,9 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, w.folder.remove())
 	}
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
-	w.end = end
 	about := w.Status()
-	for range about.GetSlots() {
-		w.slots.Go(func() { w.slot(life) })
-	}
 	w.log.Info("the worker takes jobs", "python", w.python, "engine", about.GetEngine(), "slots", about.GetSlots(),
-		"job_memory", about.GetJobMemoryBytes())
+		"short_slots", about.GetShortSlots(), "job_memory", about.GetJobMemoryBytes())
 	return nil
 }
 
@@ -121,12 +114,11 @@ func (w *Worker) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	err := w.endpoint.Stop(ctx)
-	if w.end == nil {
+	if w.folder == nil {
 		return err // it never started
 	}
-	w.end()
 	done := make(chan struct{})
-	go func() { w.slots.Wait(); close(done) }()
+	go func() { <-w.endpoint.Idle(); w.pool.drain(); close(done) }()
 	select {
 	case <-done:
 		return errors.Join(err, w.folder.remove())
@@ -171,11 +163,12 @@ func (w *Worker) describe(info *backend.TBackendInfo) {
 	if w.cfg.Ray {
 		*info.Engine += ", ray"
 	}
-	info.Slots, info.JobMemoryBytes, info.LocalFiles = new(w.cfg.slots()), new(w.jobMemory()), &w.cfg.LocalFiles
+	info.Slots, info.ShortSlots = new(int32(w.sizes.builds)), new(int32(w.sizes.short)) //nolint:gosec // at most maxSlots
+	info.JobMemoryBytes, info.LocalFiles = new(w.jobMemory()), &w.cfg.LocalFiles
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopping.Err() != nil {
-		info.Slots = new(int32(0)) // send no more
+		info.Slots, info.ShortSlots = new(int32(0)), new(int32(0)) // send no more
 	}
 	for _, t := range w.tasks {
 		info.Jobs = append(info.Jobs, t.progress())
@@ -183,7 +176,7 @@ func (w *Worker) describe(info *backend.TBackendInfo) {
 }
 
 // jobMemory is what a job may use, here or spread over a cluster.
-func (w *Worker) jobMemory() int64 { return max(w.memory, w.found.Memory) }
+func (w *Worker) jobMemory() int64 { return max(w.sizes.memory, w.found.Memory) }
 
 // heard takes in a heartbeat, and adds to the answer.
 func (w *Worker) heard(m *backend.TMasterInfo, answer *backend.TBackendInfo) {
@@ -208,7 +201,7 @@ func (w *Worker) Dispatched(_ context.Context, d *backend.TLanceIndexJobDispatch
 	switch {
 	case w.stopping.Err() != nil:
 		return &shared.TStatus{StatusCode: shared.TStatusCode_CANCELLED, ErrorMsgs: []string{"this worker stops"}}, nil, nil
-	case len(w.tasks) >= maxJobs:
+	case len(w.tasks) >= w.sizes.capacity():
 		text := fmt.Sprintf("%d jobs wait here already", len(w.tasks))
 		return &shared.TStatus{StatusCode: shared.TStatusCode_TOO_MANY_TASKS, ErrorMsgs: []string{text}}, nil, nil
 	}

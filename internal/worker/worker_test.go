@@ -99,7 +99,7 @@ func lance(t *testing.T, line string, args ...string) string {
 }
 
 func config(folder, python string, log io.Writer) Config {
-	return Config{Python: python, Folder: folder, Endpoint: endpoint.Config{
+	return Config{Python: python, Folder: folder, Slots: 1, ShortSlots: 1, Endpoint: endpoint.Config{
 		Listen: "127.0.0.1:0", HeartbeatListen: "127.0.0.1:0", RetryPause: time.Millisecond, Logger: slog.New(slog.NewTextHandler(log, nil)),
 	}}
 }
@@ -107,7 +107,12 @@ func config(folder, python string, log io.Writer) Config {
 // start starts a worker that a master knows.
 func start(t *testing.T, log io.Writer) (*Worker, *workertest.Master) {
 	t.Helper()
-	w, err := New(config(t.TempDir(), python(t, "lance"), log))
+	return startWith(t, config(t.TempDir(), python(t, "lance"), log))
+}
+
+func startWith(t *testing.T, cfg Config) (*Worker, *workertest.Master) {
+	t.Helper()
+	w, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +150,7 @@ func TestJobs(t *testing.T) {
 	uri := table(t)
 	w, m := start(t, io.Discard)
 	info := workertest.Beat(t, w, m.Info).BackendInfo
-	if len(info.IndexTypes) < 14 || len(info.Mutations) != 6 || info.GetSlots() != 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
+	if len(info.IndexTypes) < 14 || len(info.Mutations) != 6 || info.GetSlots() < 1 || info.GetShortSlots() < 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
 		t.Errorf("the worker says of itself %v", info)
 	}
 
@@ -237,22 +242,61 @@ func pidOf(w *Worker, invocation string) int {
 	return t.pid
 }
 
+// inBothKindsOfProcess runs a test with builds, and with short jobs that get a process which has run another job.
+func inBothKindsOfProcess(t *testing.T, test func(*testing.T, *rig)) {
+	for name, short := range map[string]bool{"build": false, "warm": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &rig{t: t, short: short}
+			r.w, r.m = start(t, &r.log)
+			if short {
+				r.table = table(t)
+			}
+			test(t, r)
+		})
+	}
+}
+
+type rig struct {
+	t     *testing.T
+	w     *Worker
+	m     *workertest.Master
+	log   buffer
+	short bool
+	table string
+}
+
+// job returns a job on a store. For a short one, a process with its credentials is waiting.
+func (r *rig) job(s *store, invocation string) *backend.TLanceIndexJobDispatch {
+	r.t.Helper()
+	d := s.job(r.w, invocation)
+	if r.short {
+		d.MutationType = shared.TLanceIndexMutationType_DROP
+		warmUp(r.t, r.w, r.m, "before "+invocation, r.table, d.StorageOptions)
+	}
+	return d
+}
+
 func TestJobsThatDoNotEndByThemselves(t *testing.T) {
 	t.Parallel()
-	s := newStore(t, hang)
-	w, m := start(t, io.Discard)
+	inBothKindsOfProcess(t, checkJobsThatDoNotEnd)
+}
+
+func checkJobsThatDoNotEnd(t *testing.T, on *rig) {
+	s, w, m := newStore(t, hang), on.w, on.m
 	const rejected = shared.TLanceIndexResultCode_PRE_INVOCATION_RESOURCE_REJECTED
 
-	workertest.WantStatus(t, w, s.job(w, "killed"), shared.TStatusCode_OK)
+	workertest.WantStatus(t, w, on.job(s, "killed"), shared.TStatusCode_OK)
 	s.await(t)
 	if err := syscall.Kill(pidOf(w, "killed"), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	wantResult(t, m, "killed", rejected, "nothing was committed: the build process was killed", true)
+	wantResult(t, m, "killed", rejected, "nothing was committed: the job's process was killed", true)
 
-	workertest.WantStatus(t, w, s.job(w, "cancelled"), shared.TStatusCode_OK)
+	waiting := on.job(s, "waiting")
+	workertest.WantStatus(t, w, on.job(s, "cancelled"), shared.TStatusCode_OK)
 	s.await(t)
-	workertest.WantStatus(t, w, s.job(w, "waiting"), shared.TStatusCode_OK)
+	workertest.WantStatus(t, w, waiting, shared.TStatusCode_OK)
 	await.Until(t, workertest.Bound, "two jobs in the heartbeat", func() bool { return len(workertest.Beat(t, w, m.Info).BackendInfo.Jobs) == 2 })
 	for _, at := range workertest.Beat(t, w, m.Info).BackendInfo.Jobs {
 		if (at.Stage == "waiting") != (at.InvocationID == "waiting") || (at.GetMemoryBytes() > 0) != (at.InvocationID == "cancelled") {
@@ -267,7 +311,7 @@ func TestJobsThatDoNotEndByThemselves(t *testing.T) {
 		t.Errorf("reported %v", r)
 	}
 
-	late := s.job(w, "late")
+	late := on.job(s, "late")
 	const soon = 3 * time.Second // not before the job has arrived, even on a busy machine
 	late.DeadlineMs = time.Now().Add(soon).UnixMilli()
 	workertest.WantStatus(t, w, late, shared.TStatusCode_OK)
@@ -278,7 +322,7 @@ func TestJobsThatDoNotEndByThemselves(t *testing.T) {
 	workertest.WantStatus(t, w, settle, shared.TStatusCode_OK)
 	wantResult(t, m, "settle", shared.TLanceIndexResultCode_NATIVE_IO, "not known", false)
 
-	workertest.WantStatus(t, w, s.job(w, "stopped"), shared.TStatusCode_OK)
+	workertest.WantStatus(t, w, on.job(s, "stopped"), shared.TStatusCode_OK)
 	workertest.Stop(t, w)
 	wantResult(t, m, "stopped", rejected, "nothing was committed: the worker stopped", true)
 	if left, err := os.ReadDir(w.cfg.Folder); err != nil || len(left) > 0 {
@@ -289,10 +333,12 @@ func TestJobsThatDoNotEndByThemselves(t *testing.T) {
 // Secrets reach the child only by its standard input. If a store's text repeats them, it is not passed on.
 func TestSecretsAreNotShown(t *testing.T) {
 	t.Parallel()
-	var log buffer
-	s := newStore(t, hang)
-	w, m := start(t, &log)
-	workertest.WantStatus(t, w, s.job(w, "hangs"), shared.TStatusCode_OK)
+	inBothKindsOfProcess(t, checkSecrets)
+}
+
+func checkSecrets(t *testing.T, on *rig) {
+	s, w, m := newStore(t, hang), on.w, on.m
+	workertest.WantStatus(t, w, on.job(s, "hangs"), shared.TStatusCode_OK)
 	s.await(t)
 	pid := pidOf(w, "hangs")
 	shown := ""
@@ -316,13 +362,14 @@ func TestSecretsAreNotShown(t *testing.T) {
 	stop := *m.Info
 	stop.CancelledInvocations = []string{"hangs"}
 	workertest.WantBeat(t, w, &stop, shared.TStatusCode_OK)
+	m.ResultOf(t, "hangs")
 	refuses := newStore(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.WriteString(w, "the secret is not "+canary)
 	})
-	workertest.WantStatus(t, w, refuses.job(w, "refused"), shared.TStatusCode_OK)
+	workertest.WantStatus(t, w, on.job(refuses, "refused"), shared.TStatusCode_OK)
 	r := wantResult(t, m, "refused", shared.TLanceIndexResultCode_PRE_INVOCATION_CREDENTIAL_EXPIRED, "the secret is not ***", false)
-	shown += r.GetSanitizedMessage() + log.String()
+	shown += r.GetSanitizedMessage() + on.log.String()
 	for _, secret := range []string{canary, workertest.Secret, "canary-token"} {
 		if strings.Contains(shown, secret) {
 			t.Errorf("%q is shown", secret)
@@ -404,6 +451,7 @@ func TestStop(t *testing.T) {
 		if n := w.Status().GetSlots(); n != 1 {
 			t.Errorf("%d slots", n)
 		}
+		w.slots.builds.acquire(t.Context())
 		for invocation, left := range map[string]time.Duration{"reporting": time.Second, "waiting": time.Hour} {
 			d := workertest.Dispatch(w, time.Now().Add(left))
 			d.InvocationID = invocation
@@ -419,7 +467,7 @@ func TestStop(t *testing.T) {
 		if err := w.Stop(ctx); err != nil || time.Since(began) > 5*time.Second {
 			t.Errorf("the stop took %s: %v", time.Since(began), err)
 		}
-		if n := w.Status().GetSlots(); n != 0 {
+		if n := w.Status().GetSlots() + w.Status().GetShortSlots(); n != 0 {
 			t.Errorf("%d slots while it stops", n)
 		}
 	})
@@ -430,7 +478,7 @@ func TestAWorkerWithRayOffersTheMemoryOfItsCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.memory = 8
+	w.sizes.memory = 8
 	for cluster, want := range map[int64]int64{0: 8, 64: 64} {
 		w.found.Memory = cluster
 		if got := w.Status().GetJobMemoryBytes(); got != want {
