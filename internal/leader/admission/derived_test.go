@@ -117,3 +117,14 @@ func TestTypeMatrixAdmits(t *testing.T) {
 		}
 	}
 }
+
+// While no backend is registered, a job that needs a worker is admitted and waits for the first.
+func TestJobsWaitForTheFirstWorker(t *testing.T) {
+	c := newCluster(t)
+	for _, s := range []job.Submission{{Column: "note"}, {Column: "title", IndexType: "fts"}} {
+		s.Actor, s.Catalog, s.Table = "alice", "local", dataset(t, "typed.lance")
+		if out, err := c.service.Submit(t.Context(), s); err != nil || out.Job.State != job.StatePending {
+			t.Errorf("%s: got %+v, %v", s.Column, out, err)
+		}
+	}
+}

@@ -133,8 +133,9 @@ func (s *Service) submit(ctx context.Context, sub job.Submission, hash job.Hash)
 	var gate *job.Refusal
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), job.CheckGate(l)
-		p.workers = slices.ContainsFunc(l.Backends(), func(b *job.Backend) bool { return b.Worker })
-		p.onlyOthers, p.level = !p.workers && len(l.Backends()) > 0, l.Cluster().Level
+		backends := l.Backends()
+		p.workers = len(backends) == 0 || slices.ContainsFunc(backends, func(b *job.Backend) bool { return b.Worker })
+		p.onlyOthers, p.level = !p.workers, l.Cluster().Level
 	})
 	if gate != nil && !sub.DryRun {
 		return job.SubmissionOutcome{}, gate
@@ -197,7 +198,7 @@ func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) 
 type plan struct {
 	sub        job.Submission
 	settings   job.Settings
-	workers    bool // there are some, which build more than every backend does
+	workers    bool // there are some, or the job waits for the first; they build more than every backend does
 	onlyOthers bool // backends are registered, and none is a worker
 	level      int32
 	target     job.Target

@@ -365,6 +365,7 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
+			c.must(job.AddBackend{Header: job.Header{At: 1, Actor: "test"}, Address: job.Address{Host: "doris", BePort: 9060, HeartbeatPort: 9050}})
 			before := c.Position
 			tc.s.RequestID = "r1"
 			_, err := c.service.Submit(t.Context(), tc.s)
