@@ -21,11 +21,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
-// Dispatch and Report are the messages of the Thrift contract.
-type (
-	Dispatch = backend.TLanceIndexJobDispatch
-	Report   = report.TLanceIndexJobReport
-)
+// Dispatch is what a master sends.
+type Dispatch = backend.TLanceIndexJobDispatch
+
+// Report is how a job ended.
+type Report = report.TLanceIndexJobReport
 
 // Config describes a worker. Only Work is required.
 type Config struct {

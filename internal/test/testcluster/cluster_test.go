@@ -67,7 +67,7 @@ func (c *Cluster) others(but *Master) []*Master {
 	return slices.DeleteFunc(slices.Clone(c.Masters), func(m *Master) bool { return m == but })
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
