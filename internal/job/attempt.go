@@ -1,6 +1,10 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // Our own workers can prove how a job ended, so such a job may be sent again. An attempt that was lost may still commit.
 // The workers see to it that only one attempt of a job does, and that none does after the job was settled.
@@ -43,6 +47,30 @@ func (r *Record) NextAttempt() int32 {
 	return 1
 }
 
+// unreachable reports whether the attempt only found the store down. It left nothing behind, and does not count.
+func (a Attempt) unreachable() bool { return a.Outcome == OutcomeUnreachable && a.Code.PreInvocation() }
+
+// AwaitsStore reports whether the newest ended attempt found the store down.
+func (r *Record) AwaitsStore() bool {
+	n := len(r.Attempts)
+	return n > 0 && r.Attempts[n-1].unreachable()
+}
+
+// Stalled reports whether a job is tried again and again until its store or table recovers. Nobody should keep a slot
+// free for it.
+func (r *Record) Stalled() bool {
+	n := len(r.Attempts)
+	return !r.State.Terminal() && (r.AwaitsStore() || n > 0 && r.Attempts[n-1].Settle)
+}
+
+// counted is the number of attempts that count against job.max_attempts. Only the newest can be one that does not.
+func (r *Record) counted() int {
+	if r.AwaitsStore() {
+		return len(r.Attempts) - 1
+	}
+	return len(r.Attempts)
+}
+
 // OnlySettles reports whether a job must go to one of our workers.
 func (r *Record) OnlySettles() bool {
 	return r.Dispatch.Settles || r.Settling != "" || r.Spec.Mutation.Upkeep()
@@ -56,23 +84,36 @@ func endAttempt(v View, p Position, c Complete, r *Record) (Change, *Refusal) {
 	if over && (c.MayRetry || settling) && outcome.State != StateCommitted {
 		return unchanged(r), nil // it was given up, and its report adds nothing
 	}
+	level := v.Cluster().Level
 	return one(transition(r, p, c.Header, EventCompleted, resultReason(c.Code, c.Proof), func(r *Record) {
 		if !over {
 			r.endDispatch(c, outcome)
 		}
-		if outcome, ended := r.verdict(c, outcome, v.Settings().MaxAttempts); ended {
-			if r.Cancelled != nil && outcome.State == StateNotCommitted {
-				outcome.Reason = ReasonCancelled
-			}
-			r.State, r.Refresh.State = outcome.State, outcome.Refresh
-			r.Result = &Result{
-				Code: c.Code, Reason: outcome.Reason, Message: cut(joined(r.Settling, c.Message), MaxMessage),
-				MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
-				Outcome: c.Outcome, Figures: c.Figures,
-			}
-			r.Settling, r.InDoubt = "", false
+		outcome, ended := r.verdict(c, outcome, int(v.Settings().MaxAttempts))
+		switch {
+		case ended:
+			r.finish(c, outcome)
+		case level >= OutcomeLevel && r.settlesInVain(c.At):
+			r.giveUpSettling(c)
+		}
+		if level >= OutcomeLevel {
+			r.skipRefresh(v.Catalog(r.Target.Catalog), c.At)
 		}
 	})), nil
+}
+
+// finish gives the job its result.
+func (r *Record) finish(c Complete, outcome Outcome) {
+	if r.Cancelled != nil && outcome.State == StateNotCommitted {
+		outcome.Reason = ReasonCancelled
+	}
+	r.State, r.Refresh.State = outcome.State, outcome.Refresh
+	r.Result = &Result{
+		Code: c.Code, Reason: outcome.Reason, Message: cut(joined(r.Settling, c.Message), MaxMessage),
+		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
+		Outcome: c.Outcome, Figures: c.Figures,
+	}
+	r.Settling, r.InDoubt = "", false
 }
 
 // endDispatch frees the slot, and notes how the attempt ended. One that was never sent is none.
@@ -89,14 +130,14 @@ func (r *Record) endDispatch(c Complete, outcome Outcome) {
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
 		Code: c.Code, Message: c.Message, Outcome: c.Outcome,
 	}
-	if n := len(r.Attempts); n == MaxAttempts || n > 0 && r.Attempts[n-1].Settle {
+	if n := len(r.Attempts); n == MaxAttempts || n > 0 && r.Attempts[n-1].Settle || r.AwaitsStore() && !d.Settle {
 		r.Attempts = r.Attempts[:n-1] // the newest tells enough
 	}
 	r.Attempts = append(r.Attempts, ended)
 }
 
 // verdict says how the job ended. It is false while the job goes on: with another attempt, or with one that settles it.
-func (r *Record) verdict(c Complete, outcome Outcome, most int32) (Outcome, bool) {
+func (r *Record) verdict(c Complete, outcome Outcome, most int) (Outcome, bool) {
 	drop := r.Spec.Mutation == MutationDrop
 	switch {
 	case outcome.State == StateCommitted:
@@ -104,10 +145,10 @@ func (r *Record) verdict(c Complete, outcome Outcome, most int32) (Outcome, bool
 	case r.Dispatch.Settle && c.Code == CodeNativeNotFound: // the table does not tell
 		return Outcome{State: StateUnknown, Refresh: RefreshNotRequired, Reason: ReasonNone}, true
 	case r.Dispatch.Settle:
-		return outcome, c.Code == CodeNativeCommitConflict
+		return outcome, c.Code == CodeNativeCommitConflict && c.Outcome != OutcomeConflict // a seal that lost proves nothing
 	case !r.Spec.Mutation.Builds() && c.Code == CodeNativeNotFound:
 		return outcome, true
-	case c.MayRetry && r.Cancelled == nil && (drop || c.NotEnqueued || c.HandedBack || r.NextAttempt() <= most):
+	case c.MayRetry && !c.Outcome.Permanent() && r.Cancelled == nil && (drop || c.NotEnqueued || c.HandedBack || r.counted() < most):
 		return Outcome{}, false
 	case !r.InDoubt && outcome.State == StateUnknown:
 		return Outcome{State: StateNotCommitted, Refresh: RefreshNotRequired, Reason: ReasonNone}, true
@@ -124,11 +165,45 @@ func (r *Record) settle(c Complete) {
 	case r.Settling != "":
 	case r.Cancelled != nil:
 		r.Settling = "the job was cancelled"
-	case c.MayRetry:
+	case c.MayRetry && !c.Outcome.Permanent():
 		r.Settling = fmt.Sprintf("attempt %d was the last", r.NextAttempt()-1)
 	default:
 		r.Settling = c.Message
 	}
+}
+
+// leastSettles is how often settling is tried, however late it begins.
+const leastSettles = 3
+
+// settlesInVain reports whether settling has failed for so long that no attempt can commit any more. From then on the
+// job's lock protects nothing.
+func (r *Record) settlesInVain(now Millis) bool {
+	n := len(r.Attempts)
+	if n == 0 || !r.Attempts[n-1].Settle {
+		return false
+	}
+	tries, since := r.Attempts[n-1].Number, max(r.CreatedAt, r.QuarantinedAt)
+	if n > 1 {
+		tries, since = tries-r.Attempts[n-2].Number, max(since, r.Attempts[n-2].EndedAt)
+	}
+	// An attempt that never reported may run until its deadline. A store that is down is awaited as long.
+	wait := lateCommit
+	lost := slices.ContainsFunc(r.Attempts, func(a Attempt) bool { return !a.Settle && a.Code == CodeNoTrustedResult })
+	if lost || r.QuarantinedAt > 0 || r.AwaitsStore() {
+		wait += time.Duration(r.Spec.ExecuteDeadline)
+	}
+	return tries >= leastSettles && now >= since+Millis(wait.Milliseconds())
+}
+
+// giveUpSettling ends the job as UNKNOWN. c is the end of the last try.
+func (r *Record) giveUpSettling(c Complete) {
+	const part = MaxMessage / 3 // so that the next step is never cut off
+	r.Settling = cut(r.Settling, part)
+	r.finish(Complete{
+		Header: c.Header, Code: CodeNoTrustedResult, Outcome: OutcomeUnknown,
+		Message: "no worker could find out whether the job changed the table (" + cut(c.Message, part) +
+			"); no attempt runs any more; repair the table, look at its indexes, and submit the job again if needed",
+	}, Outcome{State: StateUnknown, Refresh: RefreshNotRequired, Reason: ReasonNone})
 }
 
 func joined(why, message string) string {

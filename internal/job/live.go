@@ -1,6 +1,9 @@
 package job
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Live is what a master holds in memory: the jobs that hold something or owe a late refresh, their indexes, and the
 // small replicated tables. Its size follows the open jobs and never the history. It answers all of View except for
@@ -20,11 +23,12 @@ type Live struct {
 	unresolvedInCatalog map[string]int
 	unresolvedAtTable   map[TableKey]int
 	openInCatalog       map[string]int
-	slots               map[BackendID]int
+	slots               map[BackendID]idSet // the jobs that hold them
 	states              map[State]int
 
 	catalogs map[string]*Catalog
 	backends map[BackendID]*Backend
+	byID     []*Backend // the same, sorted
 	ports    map[hostPort]BackendID
 	members  map[string]*Member // by node id
 	tokens   map[string]*Token  // by name
@@ -46,7 +50,7 @@ func NewLive() *Live {
 		unresolvedInCatalog: map[string]int{},
 		unresolvedAtTable:   map[TableKey]int{},
 		openInCatalog:       map[string]int{},
-		slots:               map[BackendID]int{},
+		slots:               map[BackendID]idSet{},
 		states:              map[State]int{},
 		catalogs:            map[string]*Catalog{},
 		backends:            map[BackendID]*Backend{},
@@ -170,7 +174,19 @@ func (l *Live) count(r *Record, by int) {
 		tally(l.openInCatalog, r.Target.Catalog, by)
 	}
 	if r.HoldsSlot() {
-		tally(l.slots, r.Dispatch.BackendID, by)
+		l.countSlot(r, by)
+	}
+}
+
+func (l *Live) countSlot(r *Record, by int) {
+	holders := l.slots[r.Dispatch.BackendID]
+	if by > 0 {
+		holders.add(r.ID)
+	} else {
+		holders.remove(r.ID)
+	}
+	if l.slots[r.Dispatch.BackendID] = holders; holders == nil {
+		delete(l.slots, r.Dispatch.BackendID)
 	}
 }
 
@@ -190,7 +206,9 @@ func setEntry[V any](table map[string]*V, name string, v *V) {
 }
 
 func (l *Live) setBackend(id BackendID, b *Backend) {
+	i, _ := slices.BinarySearchFunc(l.byID, id, func(b *Backend, id BackendID) int { return cmp.Compare(b.ID, id) })
 	if old := l.backends[id]; old != nil {
+		l.byID = append([]*Backend(nil), slices.Delete(l.byID, i, i+1)...) // nil when emptied, as a new one
 		for _, p := range old.Address.ports() {
 			delete(l.ports, p)
 		}
@@ -199,7 +217,7 @@ func (l *Live) setBackend(id BackendID, b *Backend) {
 	if b == nil {
 		return
 	}
-	l.backends[id] = b
+	l.backends[id], l.byID = b, slices.Insert(l.byID, i, b)
 	for _, p := range b.Address.ports() {
 		l.ports[p] = id
 	}

@@ -40,7 +40,10 @@ func (l *Live) OpenInCatalog(name string) int { return l.openInCatalog[name] }
 func (l *Live) OpenJobs() []ID { return slices.Clone(l.all) }
 
 // SlotsHeld counts the slots held on a backend.
-func (l *Live) SlotsHeld(id BackendID) int { return l.slots[id] }
+func (l *Live) SlotsHeld(id BackendID) int { return len(l.slots[id]) }
+
+// SlotHolders returns the jobs that hold a backend's slots, ascending.
+func (l *Live) SlotHolders(id BackendID) []*Record { return l.records(l.slots[id]) }
 
 // Catalog returns a catalog by name, or nil. The empty name is
 // that of the tables in no catalog.
@@ -70,9 +73,7 @@ func (l *Live) Catalogs() []*Catalog {
 }
 
 // Backends returns the backends, sorted by id.
-func (l *Live) Backends() []*Backend {
-	return slices.SortedFunc(maps.Values(l.backends), func(a, b *Backend) int { return cmp.Compare(a.ID, b.ID) })
-}
+func (l *Live) Backends() []*Backend { return slices.Clone(l.byID) }
 
 // Members returns the registered members, sorted by node id.
 func (l *Live) Members() []*Member {

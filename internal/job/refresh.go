@@ -63,6 +63,16 @@ func refreshFailed(r *Record, p Position, c RefreshFinish) (Change, *Refusal) {
 	})), nil
 }
 
+// NoRefresher is what DONE rests on where there is nothing to refresh.
+const NoRefresher = "the catalog has no refresher: there is nothing to refresh"
+
+// skipRefresh records a refresh that would do nothing as done. That saves two of a job's five journal entries.
+func (r *Record) skipRefresh(c *Catalog, at Millis) {
+	if r.Refresh.State == RefreshRequired && c != nil && c.Refresher.Kind == RefresherNone {
+		r.Refresh = Refresh{State: RefreshDone, Attempt: 1, StartedAt: at, FinishedAt: at, Evidence: NoRefresher}
+	}
+}
+
 // dueRefresh returns the refresh that can be due: an UNKNOWN outcome owes none of
 // its own, only a late one.
 func (r *Record) dueRefresh() *Refresh {

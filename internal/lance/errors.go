@@ -39,6 +39,7 @@ type Error struct {
 	File    string // the manifest at fault, relative to the dataset; may be empty
 	Reason  string
 	Err     error // the cause, when there is one
+	Down    bool  // the store did not answer, or said that it cannot serve now
 }
 
 func (e *Error) Error() string {
@@ -65,4 +66,10 @@ func CodeOf(err error) Code {
 		return e.Code
 	}
 	return ""
+}
+
+// StoreDown reports whether an error passes once the store is back.
+func StoreDown(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Down || StoreDown(e.Err))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -121,7 +122,8 @@ func answered(code, bucket string) error {
 	case "NoSuchBucket", "ContainerNotFound":
 		return &Error{Code: DatasetMissing, Reason: "there is no bucket " + quote(bucket)}
 	default:
-		return &Error{Code: Unreadable, Reason: "the store answered " + quote(code)}
+		down := slices.Contains([]string{"ServiceUnavailable", "SlowDown", "ServerBusy", "InternalError", "BadGateway", "GatewayTimeout"}, code)
+		return &Error{Code: Unreadable, Reason: "the store answered " + quote(code), Down: down}
 	}
 }
 
@@ -133,7 +135,7 @@ func silent(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
-	return &Error{Code: Unreadable, Reason: "no answer from the store", Err: err}
+	return &Error{Code: Unreadable, Reason: "no answer from the store", Err: err, Down: true}
 }
 
 // bounded is an HTTP client whose answers are never longer than maxResponse.

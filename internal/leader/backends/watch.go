@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -236,8 +237,8 @@ func (w *watch) unwanted(p *probe) (ids []string) {
 	w.mu.Unlock()
 	known := make(map[string]bool)
 	w.monitor.cfg.Reader.Read(func(live *job.Live) {
-		for _, r := range live.Running() {
-			if r.Waiting() || r.Dispatch.BackendID != p.backend.ID {
+		for _, r := range live.SlotHolders(p.backend.ID) {
+			if r.State != job.StateRunning {
 				continue
 			}
 			known[r.Dispatch.InvocationID] = true
@@ -268,13 +269,15 @@ func (w *watch) record(
 		return false
 	}
 	now := time.Now()
-	log := w.monitor.cfg.Logger.With("backend", p.backend.ID, "host", p.backend.Address.Host,
-		"heartbeat_port", p.backend.Address.HeartbeatPort)
+	log := func() *slog.Logger {
+		return w.monitor.cfg.Logger.With("backend", p.backend.ID, "host", p.backend.Address.Host,
+			"heartbeat_port", p.backend.Address.HeartbeatPort)
+	}
 	if result != resultOK {
 		p.failures++
 		message := failure(reply, err, result)
 		if message != p.lastError {
-			log.Warn("the backend's heartbeat failed", "result", string(result), "error", message)
+			log().Warn("the backend's heartbeat failed", "result", string(result), "error", message)
 		}
 		p.lastError, p.lastErrorAt = message, now
 		return false
@@ -286,7 +289,7 @@ func (w *watch) record(
 	})
 	changed := !wasAlive || isNew || p.epoch != reply.ProcessEpoch || p.remote != reply.RemoteAddr
 	if changed {
-		log.Info("the backend answers", "process_epoch", reply.ProcessEpoch, "remote", reply.RemoteAddr)
+		log().Info("the backend answers", "process_epoch", reply.ProcessEpoch, "remote", reply.RemoteAddr)
 	}
 	p.lastOK, p.okAsked = now, requestedAt
 	p.epoch, p.remote, p.version = reply.ProcessEpoch, reply.RemoteAddr, reply.Version

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -96,16 +97,19 @@ func (a *attempt) fail(how class, err error) {
 	}
 	a.run.log.Warn("a job could not be sent; it stays PENDING", "job", a.rec.ID, "class", string(how), "error", err)
 	a.run.d.metrics.dispatches.WithLabelValues(string(how)).Inc()
-	a.run.setBack(a.rec.ID, err.Error())
+	a.run.setBack(a.rec.ID, err)
 }
 
 func (a *attempt) count(how class, c *conclusion) {
 	a.run.d.metrics.dispatches.WithLabelValues(string(how)).Inc()
-	detail := ""
+	detail, level := "", slog.LevelInfo
 	if c != nil {
 		detail = c.message
 	}
-	a.run.log.Info("an attempt to send a job has ended", "job", a.rec.ID, "backend", a.backend.ID,
+	if how == classAccepted {
+		level = slog.LevelDebug // the job's transition is logged already
+	}
+	a.run.log.Log(a.run.sends, level, "an attempt to send a job has ended", "job", a.rec.ID, "backend", a.backend.ID,
 		"class", string(how), "detail", detail)
 }
 
@@ -187,7 +191,7 @@ func (a *attempt) withdraw(e *send, err error) {
 	}
 	a.run.d.metrics.dispatches.WithLabelValues(string(classLost)).Inc()
 	a.run.log.Debug("a job was not marked running", "job", a.rec.ID, "error", err)
-	a.run.setBack(a.rec.ID, err.Error())
+	a.run.setBack(a.rec.ID, err)
 }
 
 // doubt ends an attempt whose MarkRunning may be applied. It never sends, and the rounds find out what happened.

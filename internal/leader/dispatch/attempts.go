@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -46,26 +47,37 @@ func (st *jobState) noteEnd(rec *job.Record, now time.Time) {
 	if n := len(rec.Attempts); n > 0 && rec.Attempts[n-1].EndedAt == d.EndedAt {
 		st.lastError, lost = rec.Attempts[n-1].Message, rec.Attempts[n-1].Code == job.CodeNoTrustedResult
 	}
-	if !lost || st.ends > 1 {
+	switch {
+	case rec.AwaitsStore():
+		st.notBefore = now.Add(storeWait(rec, st.ends))
+	case !lost || st.ends > 1:
 		st.notBefore = now.Add(backoff(st.ends, maxPrepareBackoff))
 	}
 }
 
+// storeWait is how long a job waits after an attempt that found the store down. It begins no attempt that its deadline
+// would cut off: that one would be in doubt, and no worker could settle it.
+func storeWait(rec *job.Record, ends int) time.Duration {
+	d, wait := rec.Dispatch, backoff(ends, maxStoreBackoff)
+	took, left := time.Duration(d.EndedAt-d.StartedAt)*time.Millisecond, time.Duration(d.DeadlineAt-d.EndedAt)*time.Millisecond
+	if rec.Settling == "" && left <= wait+2*took {
+		return max(left, 0) + firstBackoff
+	}
+	return wait
+}
+
 // sweepHopeless ends the jobs that need more memory than any worker has that could do them.
-func (r *run) sweepHopeless(s *state) (next time.Time) {
+func (r *run) sweepHopeless(s *state) time.Time {
+	var due []proposal
 	for _, rec := range s.waiting {
-		if rec.Memory == 0 || rec.Settling != "" || !r.allTooSmall(rec, s.backends) || time.Now().Before(r.proposeAfter(rec.ID)) {
-			continue
-		}
-		_, how, err := r.propose(r.rounds, job.Complete{
-			Header: r.header(), Identity: rec.Identity(), Code: job.CodeResourceRejected, Proof: job.ProofNone,
-			Message: message(rec.Attempts[len(rec.Attempts)-1].Message),
-		})
-		if how != applied {
-			next = earliest(next, r.holdBack(rec.ID, err))
+		if rec.Memory > 0 && rec.Settling == "" && r.allTooSmall(rec, s.backends) {
+			due = append(due, proposal{rec, "no worker has enough memory for a job", job.Complete{
+				Header: r.header(), Identity: rec.Identity(), Code: job.CodeResourceRejected, Proof: job.ProofNone,
+				Message: message(rec.Attempts[len(rec.Attempts)-1].Message),
+			}})
 		}
 	}
-	return next
+	return r.proposeAll(due, slog.LevelInfo)
 }
 
 func (r *run) allTooSmall(rec *job.Record, backends []*job.Backend) bool {
@@ -83,29 +95,21 @@ func (r *run) allTooSmall(rec *job.Record, backends []*job.Backend) bool {
 // worker does all the same, the next attempt finds out.
 func (r *run) sweepLost(s *state) time.Time {
 	var next time.Time
+	var due []proposal
 	for _, rec := range s.running {
 		if !rec.Dispatch.Settles || rec.Waiting() || r.d.cfg.Sends.Active(rec.ID) {
 			continue
 		}
-		why, due := r.lost(rec, s.settings.LostAfter)
-		if wait := r.proposeAfter(rec.ID); why != "" && time.Now().Before(wait) {
-			why, due = "", wait
-		}
+		why, at := r.lost(rec, s.settings.LostAfter)
 		if why == "" {
-			next = earliest(next, due)
+			next = earliest(next, at)
 			continue
 		}
-		_, how, err := r.propose(r.rounds, job.Complete{
+		due = append(due, proposal{rec, "a worker was lost; its job goes to another", job.Complete{
 			Header: r.header(), Identity: rec.Identity(), Code: job.CodeNoTrustedResult, Message: why, Proof: job.ProofNone, MayRetry: true,
-		})
-		if how == applied {
-			r.log.Warn("a worker was lost; its job goes to another", "job", rec.ID, "backend", rec.Dispatch.BackendID, "reason", why)
-			r.wakeUp()
-			continue
-		}
-		next = earliest(next, r.holdBack(rec.ID, err))
+		}})
 	}
-	return next
+	return earliest(next, r.proposeAll(due, slog.LevelWarn))
 }
 
 // lost says why a job's worker is taken for lost, or when it may be.

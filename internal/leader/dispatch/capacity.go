@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -34,6 +35,7 @@ func (b *bucket) spend(now time.Time) { b.spent = append(b.spent, now) }
 // reservation is a slot and a token that a job counts on before the journal says
 // so. It holds nothing durable: MarkRunning decides.
 type reservation struct {
+	job     job.ID
 	backend job.BackendID
 	short   bool
 	token   bool
@@ -52,83 +54,61 @@ func (r *run) release(id job.ID, spent bool) {
 		return
 	}
 	delete(r.reservations, id)
-	if spent && res.token {
+	if !spent {
+		return
+	}
+	r.justHeld = append(r.justHeld, res)
+	if res.token {
 		r.tokens.spend(time.Now())
 	}
 }
 
 // capacity is what one round may hand out.
 type capacity struct {
+	settings  job.Settings
 	tokens    int
 	nextToken time.Time
-	nextOther time.Time // when a reservation ends by itself
-	backends  []candidate
+	nextOther time.Time   // when a reservation ends by itself
+	backends  []candidate // by id
+	queues    map[needs]*queue
+	// unauthorized is asked only of backends that are about to get a job, since it is slow.
+	unauthorized func(*job.Backend) string
 }
 
 // candidate is one registered backend as this round sees it.
 type candidate struct {
 	backend *job.Backend
-	status  backends.Status
+	worker  *job.WorkerInfo
+	epoch   int64
 	limits  Limits
 	load    Load // slots held and reserved
 	unfit   string
 	doubt   bool // to be asked after those that nothing speaks against
 }
 
-// TooSmall reports whether the job has already failed with as much memory as a worker has.
-func TooSmall(w *job.WorkerInfo, rec *job.Record) bool {
-	return w != nil && rec.Settling == "" && w.JobMemory > 0 && w.JobMemory <= rec.Memory
-}
-
-// Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that
-// they live. alone: there is no other backend.
-func Unable(w *job.WorkerInfo, rec *job.Record, settings job.Settings, alone bool) string {
-	local := job.LocatorScheme(rec.Target.Locator) == "file"
-	if w == nil {
-		return unablePlain(rec, settings, local && !alone)
-	}
-	switch spec := &rec.Spec; {
-	case TooSmall(w, rec):
-		return fmt.Sprintf("has too little memory: the job needs more than %d MB", rec.Memory>>20)
-	case local && !w.LocalFiles:
-		return unseen
-	case spec.Mutation.Upkeep() && !slices.Contains(w.Mutations, spec.Mutation.String()):
-		return "is too old to do " + spec.Mutation.String()
-	case w.Protocol < job.WorkerProtocol && rec.Settling == "" && spec.NeedsProtocol():
-		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
-	case !spec.Mutation.Builds() || rec.Settling != "":
-		return ""
-	case spec.Engine != "" && !w.Runs(spec.Engine):
-		return "does not build with " + spec.Engine
-	case !slices.Contains(w.IndexTypes, spec.IndexType):
-		return fmt.Sprintf("builds no %s", spec.IndexType)
-	}
-	return ""
-}
-
-const unseen = "does not see this master's files"
-
-// unablePlain is Unable for a backend that is no lancemaster worker. hidden: the dataset is where it does not look.
-func unablePlain(rec *job.Record, settings job.Settings, hidden bool) string {
-	switch {
-	case rec.OnlySettles(), len(rec.Spec.Inherited()) > 0:
-		return "is no lancemaster worker, and the job needs one"
-	case rec.Spec.Mutation.Builds() && rec.Spec.IndexType.Announced():
-		return fmt.Sprintf("does not say that it builds %s", rec.Spec.IndexType)
-	case hidden:
-		return unseen
-	case rec.Snapshot.Nullable() && !settings.NullableColumnsAllowed:
-		return "takes no nullable columns, by the setting admission.nullable_columns"
-	case rec.Spec.Engine != "":
-		return "does not build with " + rec.Spec.Engine
-	}
-	return ""
-}
-
 // capacity counts what is free: settings, held slots and reservations. r.mu is
 // held.
 func (r *run) capacity(s *state, now time.Time) *capacity {
-	c := &capacity{}
+	c := &capacity{settings: s.settings, backends: r.candidates[:0], queues: map[needs]*queue{}, unauthorized: r.d.cfg.Unauthorized}
+	for _, b := range s.backends {
+		status, known := r.d.cfg.Liveness.Status(b.ID)
+		c.backends = append(c.backends, candidate{
+			backend: b, worker: status.Worker, epoch: status.ProcessEpoch, limits: LimitsOf(b, status.Worker, s.settings),
+			unfit: unfit(b, status, known && status.Term == r.term), doubt: inDoubt(status, r.unreached[b.ID]),
+		})
+	}
+	r.candidates = c.backends
+	for _, rec := range s.holding {
+		c.count(rec.Dispatch.BackendID, rec.Short(), 1)
+	}
+	countUnseen := func(res *reservation) {
+		if !s.holds(res.job) {
+			c.count(res.backend, res.short, 1)
+		}
+	}
+	for _, res := range r.justHeld {
+		countUnseen(res)
+	}
 	c.tokens, c.nextToken = r.tokens.left(now, s.settings)
 	for id, res := range r.reservations {
 		if !res.until.IsZero() && !now.Before(res.until) {
@@ -136,18 +116,10 @@ func (r *run) capacity(s *state, now time.Time) *capacity {
 			continue
 		}
 		c.nextOther = earliest(c.nextOther, res.until)
-		s.hold(res.backend, res.short)
+		countUnseen(res)
 		if res.token {
 			c.tokens--
 		}
-	}
-	for _, b := range s.backends {
-		status, known := r.d.cfg.Liveness.Status(b.ID)
-		c.backends = append(c.backends, candidate{
-			backend: b, status: status, limits: LimitsOf(b, status.Worker, s.settings), load: s.slots[b.ID],
-			unfit: cmp.Or(s.unauthorized[b.ID], unfit(b, status, known && status.Term == r.term)),
-			doubt: inDoubt(status, r.unreached[b.ID]),
-		})
 	}
 	return c
 }
@@ -166,66 +138,75 @@ func unfit(b *job.Backend, status backends.Status, known bool) string {
 	}
 }
 
-// before reports whether a backend comes before another one of a higher id.
-func (b *candidate) before(other *candidate, rec *job.Record) bool {
-	last := rec.Dispatch.BackendID // has just failed at the job
-	doubt, others := b.doubt || b.backend.ID == last, other.doubt || other.backend.ID == last
-	if doubt != others {
-		return !doubt
+// count adds to a backend's load, and returns the backend; nil if it is not registered.
+func (c *capacity) count(id job.BackendID, short bool, n int) *candidate {
+	i := sort.Search(len(c.backends), func(i int) bool { return c.backends[i].backend.ID >= id })
+	if i == len(c.backends) || c.backends[i].backend.ID != id {
+		return nil
 	}
-	held, _ := b.limits.Pool(b.load, rec.Short())
-	theirs, _ := other.limits.Pool(other.load, rec.Short())
-	return held <= theirs
+	c.backends[i].load.Add(short, n)
+	return &c.backends[i]
 }
 
-// take chooses an eligible backend and counts the job on it. Backends that are not in doubt come first, then the least
-// loaded, then the lowest id. If there is none, it says why.
-func (c *capacity) take(rec *job.Record, settings job.Settings) (*candidate, hold) {
-	var best *candidate
-	rated := false
-	for i := range c.backends {
-		b := &c.backends[i]
-		switch {
-		case !b.backend.Worker && c.tokens <= 0:
-			rated = rated || unablePlain(rec, settings, false) == ""
-		case b.unfit != "" || !b.limits.Free(b.load, rec.Short()) || Unable(b.status.Worker, rec, settings, len(c.backends) == 1) != "":
-		case best == nil || !best.before(b, rec):
-			best = b
+// able reports whether a backend could do a job, given a free slot.
+func (c *capacity) able(b *candidate, n *needs) bool {
+	return b.unfit == "" && n.unmet(b.worker, c.settings.NullableColumnsAllowed, len(c.backends) == 1) == ""
+}
+
+// free reports whether a backend may get one more job now.
+func (c *capacity) free(b *candidate, short bool) bool {
+	if !b.backend.Worker && c.tokens <= 0 || !b.limits.Free(b.load, short) {
+		return false
+	}
+	b.unfit = cmp.Or(b.unfit, c.unauthorized(b.backend))
+	return b.unfit == ""
+}
+
+// take chooses a backend and counts the job on it, or says why there is none. The job keeps the slot that it has
+// reserved, if any. last has just failed at the job.
+func (c *capacity) take(n needs, last job.BackendID, reserved *reservation) (*candidate, hold) {
+	b := c.reclaim(&n, reserved)
+	if b == nil {
+		q := c.queue(n)
+		if b = q.best(c, last); b == nil {
+			if q.why == (hold{}) {
+				q.why = c.nobody(&n)
+			}
+			return nil, q.why
 		}
 	}
-	switch {
-	case best != nil:
-	case rated:
-		return nil, hold{HoldRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
-	default:
-		return nil, hold{HoldBackend, c.nobody(rec, settings)}
-	}
-	best.load.Add(rec.Short(), 1)
-	if !best.backend.Worker {
+	b.load.Add(n.short, 1)
+	if !b.backend.Worker {
 		c.tokens--
 	}
-	return best, hold{}
+	return b, hold{}
 }
 
-// give takes back what take counted for a reservation.
-func (c *capacity) give(res *reservation) {
+// reclaim takes back what was counted for a reservation, and returns its backend if that is still a good choice.
+func (c *capacity) reclaim(n *needs, res *reservation) *candidate {
+	if res == nil {
+		return nil
+	}
 	if res.token {
 		c.tokens++
 	}
-	for i := range c.backends {
-		if c.backends[i].backend.ID == res.backend {
-			c.backends[i].load.Add(res.short, -1)
-		}
+	if b := c.count(res.backend, res.short, -1); b != nil && !b.doubt && c.able(b, n) && c.free(b, n.short) {
+		return b
 	}
+	clear(c.queues) // they rely on loads that only grow
+	return nil
 }
 
 // explained bounds how many backends one reason tells about.
 const explained = 8
 
 // nobody says, backend by backend, why there is no eligible one.
-func (c *capacity) nobody(rec *job.Record, settings job.Settings) string {
+func (c *capacity) nobody(n *needs) hold {
 	if len(c.backends) == 0 {
-		return "no worker is registered; start one with: lancemaster worker"
+		return hold{HoldBackend, "no worker is registered; start one with: lancemaster worker"}
+	}
+	if c.tokens <= 0 && slices.ContainsFunc(c.backends, func(b candidate) bool { return !b.backend.Worker && c.able(&b, n) }) {
+		return hold{HoldRate, "dispatch.max_per_round jobs were sent within the last dispatch.interval"}
 	}
 	var why []string
 	for i, b := range c.backends {
@@ -233,15 +214,11 @@ func (c *capacity) nobody(rec *job.Record, settings job.Settings) string {
 			why = append(why, fmt.Sprintf("and %d more", len(c.backends)-explained))
 			break
 		}
-		reason := b.unfit
-		if reason == "" {
-			reason = Unable(b.status.Worker, rec, settings, len(c.backends) == 1)
-		}
-		if reason == "" {
-			held, limit := b.limits.Pool(b.load, rec.Short())
-			reason = fmt.Sprintf("has %d of %d slots held or reserved", held, limit)
-		}
-		why = append(why, fmt.Sprintf("backend %d %s", b.backend.ID, reason))
+		held, limit := b.limits.Pool(b.load, n.short)
+		why = append(why, fmt.Sprintf("backend %d %s", b.backend.ID, cmp.Or(
+			c.unauthorized(b.backend), b.unfit, n.unmet(b.worker, c.settings.NullableColumnsAllowed, len(c.backends) == 1),
+			fmt.Sprintf("has %d of %d slots held or reserved", held, limit),
+		)))
 	}
-	return "no eligible backend: " + strings.Join(why, "; ")
+	return hold{HoldBackend, "no eligible backend: " + strings.Join(why, "; ")}
 }

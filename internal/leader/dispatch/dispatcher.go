@@ -116,6 +116,8 @@ const (
 	// job's conclusion and preparation.
 	maxSettleBackoff  = 10 * time.Second
 	maxPrepareBackoff = 60 * time.Second
+	// maxStoreBackoff bounds the wait for a store that is down, and so how long after its return a job goes on.
+	maxStoreBackoff = 20 * time.Second
 )
 
 // Dispatcher is the leader's service that sends jobs to backends, ends those

@@ -34,9 +34,12 @@
 // # Rounds
 //
 // One goroutine runs the rounds. A round handles ended sends, deadlines, slots that may be live, refreshes, and then
-// PENDING jobs by id. It runs when woken, when something is due, and every dispatch.interval. It looks at open jobs
+// waiting jobs. It runs when woken, when something is due, and every dispatch.interval. It looks at open jobs
 // only, and writes nothing when there is nothing to do. It never waits for a backend, a refresher or a source of
 // secrets: those run in goroutines of their own, with timeouts. Jobs that must wait are skipped.
+//
+// In a large cluster a round is followed by a pause in proportion to its size, 15 ms at 1,000 workers and 2,000 open
+// jobs, and all events of that time share the next one.
 //
 // Within a term time runs on the monotonic clock, so that a stepped wall clock
 // expires nothing. The send window alone runs on a clock that counts suspend: a

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -28,7 +29,7 @@ func (r *run) forgetBackends(registered []*job.Backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.unreached {
-		if !slices.ContainsFunc(registered, func(b *job.Backend) bool { return b.ID == id }) {
+		if _, found := slices.BinarySearchFunc(registered, id, func(b *job.Backend, id job.BackendID) int { return cmp.Compare(b.ID, id) }); !found {
 			delete(r.unreached, id)
 		}
 	}

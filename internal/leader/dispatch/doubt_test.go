@@ -78,10 +78,10 @@ func TestTakeInOrder(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(uint64(seed), 2))
 		said := statuses{}
 		r := &run{
-			d: &Dispatcher{cfg: Config{Liveness: said}}, term: term,
+			d: &Dispatcher{cfg: Config{Liveness: said, Unauthorized: func(*job.Backend) string { return "" }}}, term: term,
 			reservations: map[job.ID]*reservation{}, unreached: map[job.BackendID]time.Time{},
 		}
-		s := &state{slots: map[job.BackendID]Load{}, settings: job.Settings{MaxInflightPerBackend: limit, MaxPerRound: 1000, DispatchInterval: time.Second}}
+		s := &state{settings: job.Settings{MaxInflightPerBackend: limit, MaxPerRound: 1000, DispatchInterval: time.Second}}
 		model := make([]rival, 0, 6)
 		for i := range rnd.IntN(7) {
 			id := job.BackendID(i + 1)
@@ -90,7 +90,11 @@ func TestTakeInOrder(t *testing.T) {
 				Backend: id, Term: pick(rnd, uint64(term), term, term, term, term-1), Alive: rnd.IntN(5) > 0,
 				OKAsked: now.Add(-time.Duration(rnd.IntN(3)) * time.Second), LastError: pick(rnd, "", "", "", "EOF"),
 			}
-			said[id], s.slots[id] = status, Load{Builds: rnd.IntN(limit + 1)}
+			said[id] = status
+			load := rnd.IntN(limit + 1)
+			for range load {
+				s.holding = append(s.holding, &job.Record{Dispatch: job.Dispatch{BackendID: id, SlotHeld: true}})
+			}
 			failed := now.Add(-time.Duration(rnd.IntN(3)) * time.Second)
 			doubt := status.LastError != ""
 			if rnd.IntN(2) == 0 {
@@ -99,14 +103,14 @@ func TestTakeInOrder(t *testing.T) {
 			}
 			s.backends = append(s.backends, b)
 			model = append(model, rival{
-				id: id, load: s.slots[id].Builds, doubt: doubt,
+				id: id, load: load, doubt: doubt,
 				fit: b.State == job.BackendActive && status.Alive && status.Term == term,
 			})
 		}
 		free := r.capacity(s, now)
 		for {
 			want := bestOf(model, limit)
-			got, why := free.take(&job.Record{}, job.Settings{MaxInflightPerBackend: limit})
+			got, why := free.take(needs{short: rnd.IntN(2) == 0}, 0, nil) // two queues share the slots
 			if want == nil && got == nil {
 				break
 			}

@@ -1,11 +1,11 @@
 package dispatch
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
 func TestLocalRule(t *testing.T) {
@@ -29,24 +29,27 @@ func TestLocalRule(t *testing.T) {
 
 // What holds a job up is told to programs too.
 func TestTakeSaysWhatHolds(t *testing.T) {
-	full := []candidate{{backend: &job.Backend{ID: 1, State: job.BackendActive}, status: backends.Status{Alive: true}, limits: Limits{Slots: 2}, load: Load{Builds: 2}}}
+	fleet := func(tokens int, backends ...candidate) *capacity {
+		return &capacity{tokens: tokens, backends: backends, queues: map[needs]*queue{}, unauthorized: func(*job.Backend) string { return "" }}
+	}
+	plain := func(slots int) candidate {
+		return candidate{backend: &job.Backend{ID: 1}, limits: Limits{Slots: slots}, load: Load{Builds: 2}}
+	}
+	worker := candidate{backend: &job.Backend{ID: 2, Worker: true}, worker: &job.WorkerInfo{}, limits: Limits{Slots: 1}}
 	for _, c := range []struct {
 		name string
-		free capacity
+		free *capacity
 		want Hold
 	}{
-		{"no token", capacity{tokens: 0, backends: full}, HoldRate},
-		{"no backend", capacity{tokens: 1}, HoldBackend},
-		{"no slot", capacity{tokens: 1, backends: full}, HoldBackend},
+		{"no token", fleet(0, plain(3)), HoldRate},
+		{"no backend", fleet(1), HoldBackend},
+		{"no slot", fleet(1, plain(2)), HoldBackend},
+		{"a slot and a token", fleet(1, plain(3)), ""},
+		{"a worker needs no token", fleet(0, plain(3), worker), ""},
 	} {
-		if to, why := c.free.take(&job.Record{}, job.Settings{MaxInflightPerBackend: 2}); to != nil || why.code != c.want || why.text == "" {
+		if to, why := c.free.take(needs{}, 0, nil); (to == nil) != (c.want != "") || why.code != c.want || (why.text == "") != (to != nil) {
 			t.Errorf("%s: took %v, held by %+v", c.name, to, why)
 		}
-	}
-	full[0].limits.Slots = 3
-	free := capacity{tokens: 1, backends: full}
-	if to, why := free.take(&job.Record{}, job.Settings{MaxInflightPerBackend: 3}); to == nil || why != (hold{}) {
-		t.Errorf("took %v, held by %+v", to, why)
 	}
 }
 
@@ -55,7 +58,7 @@ func TestTakeSaysWhatHolds(t *testing.T) {
 func TestExplainHold(t *testing.T) {
 	r := &run{jobs: map[job.ID]*jobState{1: {lastError: "env:KEY is not set"}}, refreshes: refreshes{}}
 	d := &Dispatcher{run: r}
-	r.setBack(1, "env:KEY is not set")
+	r.setBack(1, errors.New("env:KEY is not set"))
 	x, ok := d.Explain(&job.Record{ID: 1})
 	if !ok || x.Hold != HoldRetry || x.LastError != "env:KEY is not set" || !x.NextTry.After(time.Now().Add(-time.Minute)) || x.NextTry.IsZero() {
 		t.Errorf("explained %+v, %v", x, ok)

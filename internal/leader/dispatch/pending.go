@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// startDispatches goes through the waiting jobs, those of people first, in order of their ids. It starts an attempt for each that can go. It
-// returns when the next one may go.
+// startDispatches goes through the waiting jobs in their order, and starts an attempt for each that can go. It returns
+// when the next one may go.
 func (r *run) startDispatches(s *state) time.Time {
 	if len(s.waiting) == 0 {
 		return time.Time{}
@@ -79,20 +80,20 @@ func (r *run) consider(
 	if !ready {
 		st.prep = nil
 	}
-	if res := r.reservations[rec.ID]; res != nil {
-		free.give(res)
-		delete(r.reservations, rec.ID)
+	prepares := !ready && (needsSecrets(catalog) || rec.Spec.Mutation == job.MutationCleanup)
+	if prepares && r.preparing[laneOf(rec)] >= maxPreparing {
+		return nil, hold{HoldPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
 	}
-	to, reason := free.take(rec, s.settings)
+	if st.needsOf != rec {
+		st.needs, st.needsOf = needsOf(rec), rec
+	}
+	to, reason := free.take(st.needs, rec.Dispatch.BackendID, r.reservations[rec.ID])
 	if to == nil {
+		delete(r.reservations, rec.ID)
 		return nil, reason, time.Time{}
 	}
-	res := &reservation{backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
-	if !ready && (needsSecrets(catalog) || rec.Spec.Mutation == job.MutationCleanup) {
-		if r.preparing >= maxPreparing {
-			free.give(res)
-			return nil, hold{HoldPreparing, "the secrets of other jobs are being resolved"}, time.Time{}
-		}
+	res := &reservation{job: rec.ID, backend: to.backend.ID, short: rec.Short(), token: !to.backend.Worker}
+	if prepares {
 		res.until = now.Add(prepareReserve)
 		r.reservations[rec.ID] = res
 		r.beginPreparing(rec, st, catalog)
@@ -100,7 +101,7 @@ func (r *run) consider(
 	}
 	r.reservations[rec.ID] = res
 	r.attempting[rec.ID] = true
-	a := &attempt{run: r, rec: rec, backend: to.backend, epoch: to.status.ProcessEpoch, options: st.prep.take(catalog)}
+	a := &attempt{run: r, rec: rec, backend: to.backend, epoch: to.epoch, options: st.prep.take(catalog)}
 	if ready {
 		a.spared = st.prep.spared
 	}
@@ -129,12 +130,16 @@ func LocalRule(locator string, settings job.Settings, members int) string {
 }
 
 // setBack makes a job wait after an error of its own, twice as long each time.
-func (r *run) setBack(id job.ID, err string) {
+func (r *run) setBack(id job.ID, err error) {
+	limit := maxPrepareBackoff
+	if lance.StoreDown(err) {
+		limit = maxStoreBackoff
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	st := r.remembered(id)
 	st.failures++
-	st.lastError = err
-	st.notBefore = time.Now().Add(backoff(st.failures, maxPrepareBackoff))
-	st.reason = hold{HoldRetry, retried + err}
+	st.lastError = err.Error()
+	st.notBefore = time.Now().Add(backoff(st.failures, limit))
+	st.reason = hold{HoldRetry, retried + st.lastError}
 }

@@ -21,9 +21,19 @@ const (
 	// preparedFor is how long resolved secrets wait for a slot before they are
 	// dropped and resolved again.
 	preparedFor = 5 * time.Second
-	// maxPreparing bounds the preparations that run at once.
+	// maxPreparing bounds the preparations that run at once in one lane.
 	maxPreparing = 64
 )
+
+// lane groups preparations that hang together: a catalog's secrets may not resolve, and its cleanups read its store.
+type lane struct {
+	catalog string
+	cleanup bool
+}
+
+func laneOf(rec *job.Record) lane {
+	return lane{rec.Target.Catalog, rec.Spec.Mutation == job.MutationCleanup}
+}
 
 // Bounds of one dispatch; a job over them can never be sent.
 const (
@@ -79,21 +89,24 @@ func literals(catalog *job.Catalog) map[string]string {
 func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *job.Catalog) {
 	p := &preparation{catalogRevision: catalog.Revision}
 	st.prep = p
-	r.preparing++
+	r.preparing[laneOf(rec)]++
 	r.running.Go(func() {
 		options, err := r.resolve(catalog)
 		var spared job.Spared
 		if err == nil && rec.Spec.Mutation == job.MutationCleanup {
 			spared, err = r.spare(rec)
 		}
-		r.prepared(rec.ID, p, options, spared, err)
+		r.prepared(rec, p, options, spared, err)
 		r.wakeUp()
 	})
 }
 
-func (r *run) prepared(id job.ID, p *preparation, options map[string]string, spared job.Spared, err error) {
+func (r *run) prepared(rec *job.Record, p *preparation, options map[string]string, spared job.Spared, err error) {
+	id := rec.ID
 	r.mu.Lock()
-	r.preparing--
+	if r.preparing[laneOf(rec)]--; r.preparing[laneOf(rec)] == 0 {
+		delete(r.preparing, laneOf(rec))
+	}
 	if err == nil {
 		p.done, p.doneAt, p.options, p.spared = true, time.Now(), options, spared
 		r.mu.Unlock()
@@ -109,7 +122,7 @@ func (r *run) prepared(id job.ID, p *preparation, options map[string]string, spa
 	}
 	r.log.Warn("a job could not be prepared; it stays PENDING", "job", id, "error", err)
 	r.d.metrics.dispatches.WithLabelValues(string(classUnprepared)).Inc()
-	r.setBack(id, err.Error())
+	r.setBack(id, err)
 }
 
 // resolve is StorageOptions in the time that a job has for it.

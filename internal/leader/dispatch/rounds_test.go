@@ -33,7 +33,7 @@ func TestOrderOfARound(t *testing.T) {
 			"elect a", "backend add", "set dispatch.max_inflight_per_backend=3", "catalog lake refresher=http",
 			"refresh 3 fails", "set refresh.retry_interval=10m",
 			"admit deadline=10m", "admit", "admit", "report 3 NATIVE_OK proof=CHILD_REAPED",
-			"set dispatch.paused=true", "admit", "advance 599s", "heartbeat 1 epoch=100", "journal RECORD_TERMINATION not-appended",
+			"set dispatch.paused=true", "admit", "advance 599s", "heartbeat 1 epoch=100", "journal RECORD_TERMINATION not-appended not-appended",
 			"heartbeat 1 epoch=200",
 		} {
 			w.do(text)
@@ -52,6 +52,9 @@ func TestOrderOfARound(t *testing.T) {
 		}
 		w.mu.Unlock()
 		want := []string{"COMPLETE job 1", "RECORD_TERMINATION job 1", "RECORD_TERMINATION job 2"}
+		if len(got) >= 3 {
+			slices.Sort(got[1:3]) // one sweep's proposals do not wait for each other
+		}
 		if len(got) < 5 || !slices.Equal(got[:3], want) {
 			t.Fatalf("the round began with %v, want %v", got, want)
 		}
@@ -252,6 +255,67 @@ func TestEndOfContextClosesLatches(t *testing.T) {
 		w.mu.Unlock()
 		if rec.State != job.StateNotCommitted || rec.Dispatch.Proof != job.ProofNotEnqueued {
 			t.Errorf("job 1 is %s with the proof %s", rec.State, rec.Dispatch.Proof)
+		}
+	})
+}
+
+// Cleanups that hang on their store do not keep other jobs from their secrets.
+func TestHangingCleanupsHoldUpNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.end()
+		for _, text := range []string{
+			"elect a", "backend add worker short=8 lists=yes", "store hangs", "secret env:KEY=value", "catalog lake secret=env:KEY",
+			"set admission.max_unresolved_per_catalog=100",
+		} {
+			w.do(text)
+		}
+		for range maxPreparing + 1 {
+			w.do("admit kind=CLEANUP")
+		}
+		w.do("advance 5s")
+		if got := w.do("admit kind=COMPACT"); !strings.Contains(got, fmt.Sprintf("write job %d", maxPreparing+2)) {
+			t.Errorf("the compaction was not sent:\n%s", got)
+		}
+	})
+}
+
+// Many events in a large cluster share a few rounds, and the loss of all workers takes a few writes.
+func TestEventsShareRounds(t *testing.T) {
+	const workers = 600
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.end()
+		w.do("set admission.max_unresolved_per_catalog=1000 admission.max_unresolved_global=1000")
+		for range workers {
+			w.do("backend add worker lists=yes")
+		}
+		w.do("elect a")
+		rounds := func() uint64 {
+			registry := prometheus.NewRegistry()
+			registry.MustRegister(w.node("a").d.metrics.roundDuration)
+			families, err := registry.Gather()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return families[0].GetMetric()[0].GetHistogram().GetSampleCount()
+		}
+		for range workers {
+			w.do("admit")
+			w.do("advance 100us")
+		}
+		w.do("advance 1s")
+		if n, sent := rounds(), len(w.marked()); sent != workers || n > 30 {
+			t.Errorf("%d of %d jobs were sent in %d rounds", sent, workers, n)
+		}
+		w.do("set dispatch.paused=true")
+		w.do("journal COMPLETE" + strings.Repeat(" takes:100ms", workers))
+		for id := range workers {
+			w.do(fmt.Sprintf("heartbeat %d epoch=101", id+1))
+		}
+		w.do("advance 1s")
+		if held := strings.Count(w.do("jobs"), "slot on"); held > 0 {
+			t.Errorf("%d jobs are still on lost workers after a second", held)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,16 +31,21 @@ type run struct {
 	// it calls others, and they may wake it while they hold their own lock.
 	wokenAt atomic.Pointer[time.Time]
 
+	nextSweep time.Time // of the rounds' goroutine alone
+
 	mu           sync.Mutex
 	roundEnded   time.Time // of the newest round; before the first, the run's start
 	stopping     bool      // no send is entered any more
 	jobs         map[job.ID]*jobState
 	attempting   map[job.ID]bool // an attempt's goroutine is at work
 	reservations map[job.ID]*reservation
-	tokens       bucket
-	preparing    int
-	refreshes    refreshes
-	refreshTurn  int64
+	// justHeld are the reservations that became slots since the round's look, which may not show them.
+	justHeld    []*reservation
+	candidates  []candidate // the newest round's, for their memory
+	tokens      bucket
+	preparing   map[lane]int
+	refreshes   refreshes
+	refreshTurn int64
 	// unreached is when a connection to a registered backend last could not be made in
 	// this term.
 	unreached map[job.BackendID]time.Time
@@ -66,6 +70,8 @@ type jobState struct {
 	ended        string // the newest dispatch that is known to have ended
 	ends         int    // how many did
 	sentAt       time.Time
+	needs        needs
+	needsOf      *job.Record
 }
 
 func newRun(ctx context.Context, d *Dispatcher, term uint64) *run {
@@ -73,7 +79,7 @@ func newRun(ctx context.Context, d *Dispatcher, term uint64) *run {
 		d: d, term: term, startedAt: time.Now(), roundEnded: time.Now(), log: d.cfg.Logger.With("term", term),
 		wake: make(chan struct{}, 1),
 		jobs: make(map[job.ID]*jobState), attempting: make(map[job.ID]bool), reservations: make(map[job.ID]*reservation),
-		refreshes: make(refreshes), unreached: make(map[job.BackendID]time.Time),
+		preparing: make(map[lane]int), refreshes: make(refreshes), unreached: make(map[job.BackendID]time.Time),
 	}
 	r.rounds, r.stopRounds = context.WithCancel(ctx)
 	r.sends, r.stopSends = context.WithCancel(context.WithoutCancel(ctx))
@@ -121,8 +127,9 @@ func (r *run) stop() {
 }
 
 func (r *run) wakeUp() {
-	now := time.Now()
-	r.wokenAt.CompareAndSwap(nil, &now)
+	if r.wokenAt.Load() == nil {
+		r.wokenAt.CompareAndSwap(nil, new(time.Now()))
+	}
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -136,21 +143,41 @@ const minPause = 10 * time.Millisecond
 // deposedPause is how often a deposed run wakes up while it waits for Stop.
 const deposedPause = time.Second
 
+// A round costs about 0.2 µs for each open job and backend, and its sweeps ten times that. Pauses in proportion keep both
+// at a few percent of a core, however many events there are. Small clusters need none.
+const (
+	pausePerItem   = 5 * time.Microsecond
+	leastPause     = time.Millisecond
+	pausesPerSweep = 20
+)
+
+// pause is the least time until the next round.
+func (s *state) pause() time.Duration {
+	return (time.Duration(len(s.open)+len(s.backends)) * pausePerItem).Truncate(leastPause)
+}
+
 // loop runs the rounds until the term ends.
 func (r *run) loop() {
 	due := r.startedAt
 	for r.rounds.Err() == nil {
 		began := r.beginRound(due)
-		next := r.round()
+		next, pause := r.round()
 		r.endRound(began)
 		due = next
-		timer := time.NewTimer(max(time.Until(next), minPause))
-		select {
-		case <-r.wake:
-		case <-timer.C:
-		case <-r.rounds.Done():
+		if pause > 0 {
+			r.sleep(pause, nil)
 		}
-		timer.Stop()
+		r.sleep(max(time.Until(next), minPause), r.wake)
+	}
+}
+
+func (r *run) sleep(d time.Duration, wake <-chan struct{}) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-wake:
+	case <-timer.C:
+	case <-r.rounds.Done():
 	}
 }
 
@@ -173,125 +200,60 @@ func (r *run) endRound(began time.Time) {
 	r.d.metrics.roundDuration.Observe(now.Sub(began).Seconds())
 }
 
-// round does what is due and returns when the next round is due at the latest.
-func (r *run) round() time.Time {
+// round does what is due. It returns when the next round is due at the latest, and the least time until then.
+func (r *run) round() (next time.Time, pause time.Duration) {
 	if !r.leads() {
-		return time.Now().Add(deposedPause) // Stop is on its way
+		return time.Now().Add(deposedPause), 0 // Stop is on its way
 	}
-	r.settle(r.rounds, false)
+	sweeps := !time.Now().Before(r.nextSweep)
+	if sweeps {
+		r.settle(r.rounds, false)
+	}
 	seen := r.look()
+	if next = r.nextSweep; sweeps {
+		next = r.sweep(seen)
+		r.nextSweep = time.Now().Add(pausesPerSweep * seen.pause())
+	}
+	next = earliest(next, r.startRefreshes(seen))
+	return earliest(next, r.startDispatches(seen)), seen.pause()
+}
+
+// sweep ends what has run out of time or lost its backend, and returns when it is due again.
+func (r *run) sweep(seen *state) time.Time {
+	r.forget(seen)
+	r.forgetBackends(seen.backends)
 	next := time.Now().Add(max(seen.settings.DispatchInterval, minPause))
 	next = earliest(next, r.settleDue())
 	next = earliest(next, r.sweepDeadlines(seen))
 	next = earliest(next, r.sweepLost(seen))
 	next = earliest(next, r.sweepHopeless(seen))
-	next = earliest(next, r.sweepPossibleLive(seen))
-	next = earliest(next, r.startRefreshes(seen))
-	return earliest(next, r.startDispatches(seen))
-}
-
-// state is what one round looks at. The records are immutable; all lists are in
-// ascending order of their ids.
-type state struct {
-	settings   job.Settings
-	waiting    []*job.Record // to be sent
-	running    []*job.Record
-	holding    []*job.Record // a slot, in any state
-	refreshing []*job.Record
-	backends   []*job.Backend
-	slots      map[job.BackendID]Load
-	catalogs   map[string]*job.Catalog // of the waiting and refreshing
-
-	unauthorized map[job.BackendID]string // why a worker gets no job
-}
-
-// look reads the open jobs, and no history. It forgets what the run remembers of closed jobs and of removed backends.
-func (r *run) look() *state {
-	s := &state{slots: make(map[job.BackendID]Load), catalogs: make(map[string]*job.Catalog)}
-	open := make(map[job.ID]*job.Record)
-	r.d.cfg.Reader.Read(func(live *job.Live) {
-		s.settings = live.Settings()
-		s.backends = live.Backends()
-		for _, rec := range live.Jobs() {
-			open[rec.ID] = rec
-			s.sort(rec, live)
-		}
-	})
-	s.unauthorized = make(map[job.BackendID]string, len(s.backends))
-	for _, b := range s.backends {
-		s.unauthorized[b.ID] = r.d.cfg.Unauthorized(b)
-	}
-	// The master's own jobs, which are upkeep, come after those of people.
-	slices.SortStableFunc(s.waiting, func(a, b *job.Record) int { return own(a) - own(b) })
-	r.forget(open)
-	r.forgetBackends(s.backends)
-	r.mu.Lock()
-	r.rpcTimeout = max(r.rpcTimeout, s.settings.RPCTimeout)
-	r.mu.Unlock()
-	return s
-}
-
-func own(rec *job.Record) int {
-	if rec.Creator == job.ActorSystem {
-		return 1
-	}
-	return 0
-}
-
-// hold counts a slot as held.
-func (s *state) hold(id job.BackendID, short bool) {
-	load := s.slots[id]
-	load.Add(short, 1)
-	s.slots[id] = load
-}
-
-// sort puts a record into the lists it belongs to.
-func (s *state) sort(rec *job.Record, live *job.Live) {
-	if rec.HoldsSlot() {
-		s.holding = append(s.holding, rec)
-		s.hold(rec.Dispatch.BackendID, rec.Short())
-	}
-	if rec.State == job.StateRunning {
-		s.running = append(s.running, rec)
-	}
-	switch {
-	case rec.Waiting():
-		s.waiting = append(s.waiting, rec)
-	case owesRefresh(rec):
-		s.refreshing = append(s.refreshing, rec)
-	default:
-		return
-	}
-	name := rec.Target.Catalog
-	if _, known := s.catalogs[name]; !known {
-		s.catalogs[name] = live.Catalog(name)
-	}
+	return earliest(next, r.sweepPossibleLive(seen))
 }
 
 // forget drops what is remembered of closed jobs. Of open ones it drops what belongs to a state they have left.
-func (r *run) forget(open map[job.ID]*job.Record) {
+func (r *run) forget(s *state) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, st := range r.jobs {
-		rec := open[id]
+		rec := find(s.open, id)
 		if rec == nil {
 			delete(r.jobs, id)
 			continue
 		}
 		if !rec.Waiting() {
-			st.reason, st.prep, st.notBefore = hold{}, nil, time.Time{}
+			st.reason, st.prep, st.notBefore, st.needsOf = hold{}, nil, time.Time{}, nil
 		}
 		if rec.State != job.StateRunning {
 			st.deadline = nil
 		}
 	}
 	for id, item := range r.refreshes {
-		if open[id] == nil && !item.running {
+		if find(s.open, id) == nil && !item.running {
 			delete(r.refreshes, id)
 		}
 	}
 	for id := range r.inherited {
-		if open[id] == nil {
+		if find(s.open, id) == nil {
 			delete(r.inherited, id)
 		}
 	}

@@ -188,8 +188,10 @@ func init() {
 		"secret":    secretVerb,
 		"refresher": func(w *world, a args) string { w.mu.Lock(); w.refresher = a.words[0]; w.mu.Unlock(); return "" },
 		"refresh":   func(w *world, a args) string { w.script("REFRESH "+a.words[0], a.words[1:]); return "" },
-		"masters":   func(w *world, a args) string { w.mu.Lock(); w.members = int(w.id(a)); w.mu.Unlock(); return "" },
-		"clocks":    func(w *world, a args) string { w.mu.Lock(); w.agree = a.words[0] == "agree"; w.mu.Unlock(); return "" },
+		// store says how the master's own reads of tables end: ok, down, damaged or hangs.
+		"store":   func(w *world, a args) string { w.mu.Lock(); w.store = a.words[0]; w.mu.Unlock(); return "" },
+		"masters": func(w *world, a args) string { w.mu.Lock(); w.members = int(w.id(a)); w.mu.Unlock(); return "" },
+		"clocks":  func(w *world, a args) string { w.mu.Lock(); w.agree = a.words[0] == "agree"; w.mu.Unlock(); return "" },
 
 		"advance": func(w *world, a args) string {
 			await.Pass(w.duration(a.words[0]))
@@ -268,7 +270,7 @@ func (w *world) admit(a args) {
 	w.mu.Unlock()
 	locator := a.get("locator", fmt.Sprintf("s3://bucket/t%d", next))
 	name := a.get("index", fmt.Sprintf("idx%d", next))
-	w.operate(job.Admit{
+	admit := job.Admit{
 		Header: w.header(),
 		Target: job.Target{
 			Catalog: catalog.Name, Store: job.StoreFor(catalog, locator), Database: "db", Table: "t", Provider: job.Provider,
@@ -279,7 +281,16 @@ func (w *world) admit(a args) {
 			ExecuteDeadline: job.Duration(w.duration(a.get("deadline", "1h"))), Engine: a.get("engine", ""),
 		},
 		Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: a.get("contract", "{}"), Source: job.SnapshotCaller},
-	})
+	}
+	admit.Actor = a.get("by", admit.Actor)
+	if kind, ok := job.ParseMutation(a.get("kind", "")); ok { // one that is about the whole table
+		admit.Spec.Mutation, admit.Spec.IndexType, admit.Spec.Column, admit.Snapshot.SchemaContract = kind, "", "", ""
+		admit.Target.IndexName, admit.Target.IndexKey = "", job.FenceName(kind, "")
+		if kind == job.MutationCleanup {
+			admit.Spec.OlderThan = job.Duration(168 * time.Hour)
+		}
+	}
+	w.operate(admit)
 }
 
 // operate applies a command that came by another way than the dispatcher's.
@@ -314,6 +325,12 @@ func (w *world) report(id job.ID, a args) {
 	if a.get("proof", "") == "CHILD_REAPED" {
 		proof = job.ProofChildReaped
 	}
+	outcome := job.WorkerOutcome(a.words[1])
+	if outcome.Known() {
+		code = outcome.Code()
+	} else {
+		outcome = ""
+	}
 	identity := rec.Identity()
 	if rec.State == job.StateUnknown {
 		w.operate(job.RecordLateResult{Header: w.header(), Identity: identity, Code: code, Proof: proof, Message: "as reported"})
@@ -321,7 +338,7 @@ func (w *world) report(id job.ID, a args) {
 	}
 	w.operate(job.Complete{
 		Header: w.header(), Identity: identity, Code: code, Proof: proof, Message: "as reported", MayRetry: a.get("again", "") != "",
-		Memory: w.bytes(a.get("memory", "0")),
+		Memory: w.bytes(a.get("memory", "0")), Outcome: outcome,
 	})
 }
 
@@ -333,10 +350,12 @@ func backendVerb(w *world, a args) string {
 			Host: fmt.Sprintf("be%d", next), BePort: 9060, HeartbeatPort: 9050,
 		}})
 		w.mu.Lock()
-		w.backends[answer.Backend.ID] = &fakeBackend{process: 100}
-		if worker { // memory=GB engine=ray
+		w.backends[answer.Backend.ID] = &fakeBackend{process: 100, lists: a.get("lists", "") != ""}
+		if worker { // memory=GB engine=ray short=SLOTS lists=yes
+			short, _ := strconv.ParseInt(a.get("short", "0"), 10, 32)
 			w.backends[answer.Backend.ID].status.Worker = &job.WorkerInfo{
 				IndexTypes: []job.IndexType{job.IndexBTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")), Engine: a.get("engine", ""),
+				ShortSlots: int32(short), Mutations: []string{"COMPACT", "CLEANUP"},
 			}
 		}
 		w.beat(answer.Backend.ID, 100, "10.0.0.1:9050", time.Now())

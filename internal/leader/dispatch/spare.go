@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // spareTime bounds finding out what one cleanup must keep, which may read all tables of all catalogs.
@@ -14,13 +15,17 @@ const spareTime = 30 * time.Minute
 // errUnsafe says that a cleanup was ended and not sent.
 var errUnsafe = errors.New("the cleanup is not safe")
 
-// spare finds out what a cleanup must keep. One for which that is not known is ended, or it would wait for ever and keep
-// other maintenance from its slot.
+// spare finds out what a cleanup must keep. It waits for a store that is down as long as any job does. If anything else
+// is in the way, the cleanup is ended, or it would wait for ever.
 func (r *run) spare(rec *job.Record) (job.Spared, error) {
 	ctx, cancel := context.WithTimeout(r.rounds, spareTime)
 	defer cancel()
 	spared, err := r.d.cfg.Spare(ctx, rec)
 	if err == nil || r.rounds.Err() != nil {
+		return spared, err
+	}
+	waited := time.Duration(r.header().At-rec.CreatedAt) * time.Millisecond
+	if lance.StoreDown(err) && waited < time.Duration(rec.Spec.ExecuteDeadline) {
 		return spared, err
 	}
 	why := message("no version was removed: " + err.Error())

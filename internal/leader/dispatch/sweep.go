@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"time"
@@ -23,6 +25,7 @@ type deadline struct {
 // yet, it only closes the latch, and the latch's owner says so. Otherwise nobody can say what the backend did.
 func (r *run) sweepDeadlines(s *state) time.Time {
 	var next time.Time
+	var due []proposal
 	for _, rec := range s.running {
 		if rec.Settling != "" && rec.Waiting() {
 			continue // a worker settles it, whenever one is there
@@ -34,29 +37,26 @@ func (r *run) sweepDeadlines(s *state) time.Time {
 			next = earliest(next, at)
 			continue
 		}
-		if e != nil && r.ownerConcludes(e) {
-			continue
-		}
-		if wait := r.proposeAfter(rec.ID); now.Before(wait) {
-			next = earliest(next, wait)
-			continue
-		}
-		took := time.Duration(rec.Spec.ExecuteDeadline)
-		_, how, err := r.propose(r.rounds, job.Complete{
-			Header: r.header(), Identity: rec.Identity(), Code: job.CodeNoTrustedResult,
-			Message: untrusted("the execute deadline of %s passed without a report", took).message, Proof: job.ProofNone,
-			MayRetry: rec.Dispatch.Settle,
-		})
-		if how == applied {
-			r.log.Info("a job's deadline has passed", "job", rec.ID)
-			continue
-		}
-		next = earliest(next, r.holdBack(rec.ID, err))
-		if how != refused {
-			return next // the journal is in trouble; the others fare no better
+		if e == nil || !r.ownerConcludes(e) {
+			due = append(due, proposal{rec, "a job's deadline has passed", r.expiry(rec)})
 		}
 	}
-	return next
+	return earliest(next, r.proposeAll(due, slog.LevelInfo))
+}
+
+// expiry is the result of a job whose time is up.
+func (r *run) expiry(rec *job.Record) job.Complete {
+	took := time.Duration(rec.Spec.ExecuteDeadline)
+	c := job.Complete{
+		Header: r.header(), Identity: rec.Identity(), Code: job.CodeNoTrustedResult, Proof: job.ProofNone,
+		Message: fmt.Sprintf("the execute deadline of %s passed without a report", took), MayRetry: rec.Dispatch.Settle,
+	}
+	if rec.Waiting() && rec.AwaitsStore() {
+		c.Code, c.Outcome = job.OutcomeUnreachable.Code(), job.OutcomeUnreachable
+		c.Message = message(fmt.Sprintf("the store was unreachable until the execute deadline of %s passed; submit the job again once it is back: %s",
+			job.FormatDuration(took), rec.Attempts[len(rec.Attempts)-1].Message))
+	}
+	return c
 }
 
 // ownerConcludes reports whether the send's owner will say how it ended. It closes the latch. The owner will if the
@@ -82,8 +82,9 @@ func (r *run) deadlineOf(rec *job.Record, e *send, now time.Time) time.Time {
 			st.deadline.at, st.deadline.fixed = e.proposedAt.Add(e.duration), true
 		}
 	}
-	// Our workers hold a running attempt to its deadline themselves. The time during which no master led does not count.
-	if !st.deadline.fixed && !rec.Dispatch.Settles && r.d.cfg.ClockAgreement.AgreesWithMajority() {
+	// Our workers hold a running attempt to its deadline themselves. The time during which no master led does not count,
+	// unless the job only waits for its store.
+	if !st.deadline.fixed && (!rec.Dispatch.Settles || rec.AwaitsStore()) && r.d.cfg.ClockAgreement.AgreesWithMajority() {
 		st.deadline.fixed = true
 		at := now.Add(remaining(rec.Dispatch.DeadlineAt, full, r.d.wall(now)))
 		if at.Before(st.deadline.at) {
@@ -99,29 +100,11 @@ func remaining(until job.Millis, full time.Duration, now time.Time) time.Duratio
 	return time.Duration(left) * time.Millisecond
 }
 
-// proposeAfter returns when a sweep may propose about this job again.
-func (r *run) proposeAfter(id job.ID) time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.remembered(id).proposeAfter
-}
-
-// holdBack keeps a sweep from proposing about this job for a while and returns
-// when it may again.
-func (r *run) holdBack(id job.ID, err error) time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	st := r.remembered(id)
-	st.lastError = err.Error()
-	st.proposeAfter = time.Now().Add(firstBackoff)
-	return st.proposeAfter
-}
-
 // sweepPossibleLive releases the slots of jobs whose backend process is proven gone. The proof is two processes that
 // answered at one address, both asked after the send ended. One other epoch proves nothing: it may be the process that
 // took the job. It returns when a proposal that failed is due again.
 func (r *run) sweepPossibleLive(s *state) time.Time {
-	var next time.Time
+	var due []proposal
 	for _, rec := range s.holding {
 		if rec.Dispatch.Settles {
 			continue // see sweepLost
@@ -134,26 +117,11 @@ func (r *run) sweepPossibleLive(s *state) time.Time {
 		if !ok || !processGone(status.Observations, r.term, after, host) {
 			continue
 		}
-		if wait := r.proposeAfter(rec.ID); time.Now().Before(wait) {
-			next = earliest(next, wait)
-			continue
-		}
-		_, how, err := r.propose(r.rounds, job.RecordTermination{
-			Header: r.header(), Identity: rec.Identity(), Backend: rec.Dispatch.BackendID,
-			Proof: job.ProofProcessEpochGone,
-		})
-		if how == applied {
-			r.log.Info("a backend process is gone; its job's slot is released", "job", rec.ID,
-				"backend", rec.Dispatch.BackendID)
-			r.wakeUp() // a slot is free
-			continue
-		}
-		next = earliest(next, r.holdBack(rec.ID, err))
-		if how != refused {
-			break
-		}
+		due = append(due, proposal{rec, "a backend process is gone; its job's slot is released", job.RecordTermination{
+			Header: r.header(), Identity: rec.Identity(), Backend: rec.Dispatch.BackendID, Proof: job.ProofProcessEpochGone,
+		}})
 	}
-	return next
+	return r.proposeAll(due, slog.LevelInfo)
 }
 
 // sendEnded returns when the last byte of a job's send may have been written, and the resolved host it went to. host is

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
@@ -45,6 +46,7 @@ type world struct {
 	backends  map[job.BackendID]*fakeBackend
 	secrets   map[string]string
 	refresher string // what the refreshers do
+	store     string // how reading a table ends
 	gates     map[string]chan struct{}
 
 	writes   map[job.ID]int
@@ -67,6 +69,7 @@ type fakeBackend struct {
 	addr         string // what a dial reaches; empty: 10.0.0.1:9060
 	status       backends.Status
 	process      int64 // the one that is really there
+	lists        bool  // its heartbeats list the jobs that hold its slots
 }
 
 // node is one master process: its dispatcher and its table of sends.
@@ -168,7 +171,7 @@ func (w *world) node(name string) *node {
 		d, err := New(Config{
 			Proposer: n, Reader: n, Sender: n, Liveness: n, Term: n, Barrier: n, Membership: n,
 			ClockAgreement: n, Resolver: n, Clock: n, Sends: n.sends,
-			Spare:      func(context.Context, *job.Record) (job.Spared, error) { return job.Spared{}, nil },
+			Spare:      n.spare,
 			Refreshers: refresh.NewRegistry(map[string]refresh.Refresher{"http": n}),
 			Random:     rand.NewChaCha8(sha256.Sum256([]byte(name))),
 			Registerer: w.registerer,
@@ -448,6 +451,19 @@ func (n *node) Resolve(ctx context.Context, reference string) (string, error) {
 	return value, nil
 }
 
+func (n *node) spare(ctx context.Context, _ *job.Record) (job.Spared, error) {
+	n.w.mu.Lock()
+	how := n.w.store
+	n.w.mu.Unlock()
+	switch how {
+	case "down":
+		return job.Spared{}, &lance.Error{Code: lance.Unreadable, Reason: "no answer from the store", Down: true}
+	case "damaged":
+		return job.Spared{}, &lance.Error{Code: lance.ManifestDamaged, Reason: "the manifest is cut off"}
+	}
+	return job.Spared{}, n.w.pass(ctx, how, "store")
+}
+
 func (n *node) Status(id job.BackendID) (backends.Status, bool) {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
@@ -458,6 +474,12 @@ func (n *node) Status(id job.BackendID) (backends.Status, bool) {
 	s := b.status
 	if s.Worker != nil && s.Alive {
 		s.LastOK, s.OKAsked = time.Now(), time.Now() // it answers all the time
+	}
+	if b.lists {
+		s.Worker = new(*s.Worker)
+		for _, rec := range n.w.state.SlotHolders(id) {
+			s.Worker.Jobs = append(s.Worker.Jobs, job.Progress{InvocationID: rec.Dispatch.InvocationID})
+		}
 	}
 	s.Observations = slices.Clone(s.Observations)
 	return s, true

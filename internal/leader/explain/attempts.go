@@ -20,6 +20,9 @@ func (x *explanation) attempts() {
 		a := x.rec.Attempts[n-1]
 		x.say(AttemptEnded, "", "attempt %d ended at %s, on worker %d%s: %s", a.Number, at(a.EndedAt), a.BackendID, inBrackets(a.Outcome), a.Message)
 	}
+	if x.rec.AwaitsStore() && x.rec.Settling == "" {
+		x.say(RetryLater, "", "it waits for the store until its deadline; these attempts do not count against job.max_attempts")
+	}
 	if x.rec.Waiting() {
 		x.toBeSent()
 	} else {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // DefaultTimeout bounds an attempt where the catalog does not say.
@@ -87,7 +89,7 @@ func (r *Registry) Refresh(ctx context.Context, spec Spec, attempt Attempt) (str
 type None struct{}
 
 // NoneEvidence is what DONE rests on where there is nothing to refresh.
-const NoneEvidence = "the catalog has no refresher: there is nothing to refresh"
+const NoneEvidence = job.NoRefresher
 
 // Refresh has nothing to do and says so.
 func (None) Refresh(context.Context, Spec, Attempt) (string, error) { return NoneEvidence, nil }

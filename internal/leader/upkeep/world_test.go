@@ -62,7 +62,7 @@ func play(t *testing.T, test func(w *world)) {
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{},
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "lake", Root: "s3://lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "lake", Root: "s3://lake", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "http://refresh"}}})
 		w.must(job.AddBackend{Header: w.head("ops"), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
 		w.submit = admission.New(w, w, w, nil, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
 		w.restart()

@@ -41,10 +41,16 @@ type master struct {
 
 func newMaster(t testing.TB) *master {
 	t.Helper()
-	m := &master{state: jobtest.Formed(), now: time.UnixMilli(1_700_000_000_000)}
+	return newMasterAt(t, job.CurrentLevel, false)
+}
+
+// newMasterAt has one backend, which may be a worker.
+func newMasterAt(t testing.TB, level int32, worker bool) *master {
+	t.Helper()
+	m := &master{state: jobtest.FormedAt(level), now: time.UnixMilli(1_700_000_000_000)}
 	m.must(t, job.ChangeSettings{Header: m.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
 	m.must(t, job.PutCatalog{Header: m.head(), Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
-	m.must(t, job.AddBackend{Header: m.head(), Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
+	m.must(t, job.AddBackend{Header: m.head(), Worker: worker, Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
 	return m
 }
 

@@ -448,3 +448,39 @@ func TestReportMessagesAreSanitizedAndBounded(t *testing.T) {
 		t.Errorf("stored %q", message)
 	}
 }
+
+// Outcome and figures are kept of workers only, and only where every master can read them. Neither costs the result.
+func TestOutcomeAndFigures(t *testing.T) {
+	reported := map[string]int64{"": 1, "a\nb": 1, strings.Repeat("a", job.MaxFigureName+1): 1}
+	var kept job.Figures
+	for i := range job.MaxFigures + 4 {
+		name := fmt.Sprintf("f%02d", i)
+		if reported[name] = int64(i); i < job.MaxFigures {
+			kept = append(kept, job.Figure{Name: name, Value: int64(i)})
+		}
+	}
+	for _, c := range []struct {
+		level   int32
+		worker  bool
+		says    string
+		outcome job.WorkerOutcome
+		figures job.Figures
+	}{
+		{2, true, "done", job.OutcomeDone, kept},
+		{2, true, "of_a_later_release", "", kept},
+		{2, false, "done", "", nil},
+		{1, true, "done", "", nil},
+	} {
+		b := newBench(t)
+		b.master = newMasterAt(t, c.level, c.worker)
+		r := b.running(t, "a")
+		w := reportOf(r, nativeOK)
+		w.Outcome, w.Figures = &c.says, reported
+		b.result(t, w, fateApplied)
+		r, _ = b.Job(r.ID)
+		if r.State != job.StateCommitted || r.Result.Outcome != c.outcome || !slices.Equal(r.Result.Figures, c.figures) ||
+			c.worker && r.Attempts[0].Outcome != c.outcome {
+			t.Errorf("%+v: got %+v after %+v", c, r.Result, r.Attempts)
+		}
+	}
+}

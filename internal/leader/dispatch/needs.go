@@ -1,0 +1,94 @@
+package dispatch
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// needs is all that decides which backends can do a job. Jobs with equal needs share one search for a backend.
+type needs struct {
+	short    bool
+	local    bool // the table is in the master's file system
+	worker   bool // only a lancemaster worker will do
+	protocol bool // job.WorkerProtocol
+	nullable bool
+	memory   int64         // that was too little
+	mutation string        // that a worker must announce; empty: all do it
+	index    job.IndexType // to build; empty: none
+	engine   string
+}
+
+func needsOf(rec *job.Record) needs {
+	spec := &rec.Spec
+	n := needs{
+		short: rec.Short(), local: job.LocatorScheme(rec.Target.Locator) == "file",
+		worker: rec.OnlySettles() || len(spec.Inherited()) > 0, nullable: rec.Snapshot.Nullable(),
+	}
+	if spec.Mutation.Upkeep() {
+		n.mutation = spec.Mutation.String()
+	}
+	if rec.Settling != "" {
+		return n
+	}
+	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
+	if spec.Mutation.Builds() {
+		n.index, n.engine = spec.IndexType, spec.Engine
+	}
+	return n
+}
+
+// TooSmall reports whether the job has already failed with as much memory as a worker has.
+func TooSmall(w *job.WorkerInfo, rec *job.Record) bool {
+	return w != nil && rec.Settling == "" && atMost(w, rec.Memory)
+}
+
+func atMost(w *job.WorkerInfo, memory int64) bool { return w.JobMemory > 0 && w.JobMemory <= memory }
+
+// Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that
+// they live. alone: there is no other backend.
+func Unable(w *job.WorkerInfo, rec *job.Record, settings job.Settings, alone bool) string {
+	n := needsOf(rec)
+	return n.unmet(w, settings.NullableColumnsAllowed, alone)
+}
+
+const unseen = "does not see this master's files"
+
+// unmet is Unable. nullable: backends that are no workers take nullable columns.
+func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
+	switch {
+	case w == nil:
+		return n.unmetPlain(nullable, alone)
+	case atMost(w, n.memory):
+		return fmt.Sprintf("has too little memory: the job needs more than %d MB", n.memory>>20)
+	case n.local && !w.LocalFiles:
+		return unseen
+	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
+		return "is too old to do " + n.mutation
+	case n.protocol && w.Protocol < job.WorkerProtocol:
+		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
+	case n.engine != "" && !w.Runs(n.engine):
+		return "does not build with " + n.engine
+	case n.index != "" && !slices.Contains(w.IndexTypes, n.index):
+		return "builds no " + string(n.index)
+	}
+	return ""
+}
+
+// unmetPlain is unmet for a backend that is no lancemaster worker.
+func (n *needs) unmetPlain(nullable, alone bool) string {
+	switch {
+	case n.worker:
+		return "is no lancemaster worker, and the job needs one"
+	case n.index != "" && n.index.Announced():
+		return "does not say that it builds " + string(n.index)
+	case n.local && !alone:
+		return unseen
+	case n.nullable && !nullable:
+		return "takes no nullable columns, by the setting admission.nullable_columns"
+	case n.engine != "":
+		return "does not build with " + n.engine
+	}
+	return ""
+}
