@@ -165,6 +165,9 @@ func unmarshal(data []byte, v any) error {
 	if err := json.Unmarshal(data, v); err != nil {
 		return err
 	}
+	if !bytes.ContainsRune(data, utf8.RuneError) && !bytes.Contains(data, []byte(`\u`)) {
+		return nil // the first also finds invalid bytes, so nothing can have been replaced
+	}
 	read, err := json.Marshal(v)
 	if !utf8.Valid(data) || err != nil || bytes.ContainsRune(read, utf8.RuneError) || bytes.Contains(read, []byte(`\ufffd`)) {
 		return errors.New("it has text that is not valid UTF-8")
