@@ -30,6 +30,7 @@ func (a *App) startFlushes() {
 			end := a.disk.Begin("flushing the state file")
 			_ = a.machine.Flush() // the machine reports its own failure
 			end()
+			_ = a.machine.Mapped(releasePages) // fails only when the machine has stopped
 		}
 	}()
 	a.onStop("flushes", func(context.Context) error {

@@ -52,6 +52,9 @@ func (r *Reader) bucket(n int) *bucket {
 	return r.buckets[n]
 }
 
+// Mapped returns where the file is mapped into memory. The map stays there while the reader is open.
+func (r *Reader) Mapped() (address uintptr, size int64) { return r.tx.DB().Info().Data, r.tx.Size() }
+
 // Applied returns the position of the newest applied entry.
 func (r *Reader) Applied() (job.Position, error) {
 	v := r.bucket(bucketMeta).get(metaApplied)
