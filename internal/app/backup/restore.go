@@ -11,7 +11,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/raft"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -302,7 +305,9 @@ func (o Options) plant(dir string, cluster int32) error {
 
 // check holds a state to what a cluster needs to go on from it.
 func check(r *store.Reader) (store.Header, error) {
-	if err := r.Check(); err != nil {
+	// The check makes much garbage and keeps little, so the collector would run all the time. Only offline commands get here.
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	if err := r.CheckInParts(runtime.GOMAXPROCS(0), inParallel); err != nil {
 		return store.Header{}, fmt.Errorf("the state does not hold together: %w", err)
 	}
 	h, err := r.Header()
@@ -310,6 +315,14 @@ func check(r *store.Reader) (store.Header, error) {
 		err = errors.New("it is the state of a master before any cluster was formed: there is nothing to go on from")
 	}
 	return h, err
+}
+
+func inParallel(parts []func()) {
+	var running sync.WaitGroup
+	for _, part := range parts {
+		running.Go(part)
+	}
+	running.Wait()
 }
 
 // describe tells what a directory holds.

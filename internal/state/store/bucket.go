@@ -28,6 +28,7 @@ type bucket struct {
 	n      int
 	cursor *bbolt.Cursor
 	block  []entry // the one that was read last
+	at     int     // the entry in it that was found last
 }
 
 // get returns a key's value, or nil.
@@ -81,8 +82,12 @@ func (b *bucket) nearest(s search) entry {
 
 // nearestStored is nearest for the file alone.
 func (b *bucket) nearestStored(s search) entry {
+	if s.strict && !s.down && b.at+1 < len(b.block) && bytes.Equal(b.block[b.at].key, s.from) { // a step of a walk
+		b.at++
+		return b.block[b.at]
+	}
 	if n := len(b.block); n > 0 && bytes.Compare(b.block[0].key, s.from) <= 0 && bytes.Compare(s.from, b.block[n-1].key) <= 0 {
-		if e := nearestOf(b.block, s); e.key != nil {
+		if e := b.nearestAtHand(s); e.key != nil {
 			return e
 		}
 	}
@@ -109,16 +114,17 @@ func (b *bucket) nearestIn(key, value []byte, s search) entry {
 	if n := len(b.block); n == 0 || !bytes.Equal(b.block[n-1].key, key) {
 		b.block, b.r.err = unpack(b.n, key, value)
 	}
-	return nearestOf(b.block, s)
+	return b.nearestAtHand(s)
 }
 
-func nearestOf(sorted []entry, s search) entry {
-	i := sort.Search(len(sorted), func(i int) bool { return s.meets(sorted[i].key) != s.down })
+func (b *bucket) nearestAtHand(s search) entry {
+	i := sort.Search(len(b.block), func(i int) bool { return s.meets(b.block[i].key) != s.down })
 	if s.down {
 		i--
 	}
-	if i < 0 || i == len(sorted) {
+	if i < 0 || i == len(b.block) {
 		return entry{}
 	}
-	return sorted[i]
+	b.at = i
+	return b.block[i]
 }

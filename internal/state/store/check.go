@@ -2,8 +2,12 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
@@ -14,13 +18,35 @@ const maxFaults = 20
 
 // checkup collects what Check finds.
 type checkup struct {
-	r      *Reader
-	faults []error
-	// How many entries each index must have, counted from the records.
-	postings, closed, requests, events, dropped int
-	fences                                      map[job.FenceKey]job.ID
-	byState                                     map[[2]byte]int64 // jobs by the key of their count
+	r *Reader
+	// exact says that each index entry is looked up. Otherwise only the tallies are compared, which is several times
+	// quicker but cannot say which job is hit.
+	exact      bool
+	faults     []error
+	want, have [bucketCount]tally // what the records account for, and what the buckets hold
+	last       job.ID
+	fences     []heldFence
+	byState    map[[2]byte]int64 // jobs by the key of their count
 }
+
+type heldFence struct {
+	key job.FenceKey
+	by  job.ID
+}
+
+// tally sums entries up, whatever their order.
+type tally struct {
+	entries int
+	sum     uint64
+}
+
+func (t *tally) add(key, value []byte) {
+	t.entries++
+	t.sum += xxhash.Sum64(key) * (xxhash.Sum64(value) | 1)
+}
+
+// indexes are the buckets whose entries follow from the records, byte for byte.
+var indexes = []int{bucketWatch, bucketRequests, bucketClosed, bucketPostings}
 
 func (c *checkup) fault(format string, args ...any) {
 	if len(c.faults) < maxFaults {
@@ -28,17 +54,83 @@ func (c *checkup) fault(format string, args ...any) {
 	}
 }
 
+// lacks notes an entry that an index must have, and reports whether it is known to be missing.
+func (c *checkup) lacks(bucket int, key, value []byte) bool {
+	c.want[bucket].add(key, value)
+	return c.exact && c.r.bucket(bucket).get(key) == nil
+}
+
 // Check reads everything and holds each index to the records: nothing missing,
 // nothing left over, nothing half-applied. Its cost grows with the history; it is
-// for tests and for an operator in doubt.
+// for tests, for restores and for an operator in doubt.
 func (r *Reader) Check() error {
-	c := &checkup{r: r, fences: map[job.FenceKey]job.ID{}, byState: map[[2]byte]int64{}}
+	return r.CheckInParts(1, func(parts []func()) {
+		for _, part := range parts {
+			part()
+		}
+	})
+}
+
+// CheckInParts is Check with the jobs divided into n parts. run must run all that it is given, and may do so in parallel.
+func (r *Reader) CheckInParts(n int, run func(parts []func())) error {
+	if r.check(n, run, false) == nil {
+		return nil
+	}
+	return r.check(n, run, true)
+}
+
+func (r *Reader) check(n int, run func(parts []func()), exact bool) error {
 	cluster, err := r.Cluster()
 	if err != nil {
 		return err
 	}
-	var last job.ID
-	for k, v := range r.bucket(bucketJobs).all() {
+	// Reading a transaction changes nothing in bbolt, so parts with cursors of their own can share it.
+	checkups, parts := make([]*checkup, n+1), make([]func(), n+1)
+	for i := range checkups {
+		c := &checkup{r: &Reader{tx: r.tx, mem: r.mem}, exact: exact, byState: map[[2]byte]int64{}}
+		checkups[i], parts[i] = c, func() { c.jobs(i, n) }
+	}
+	c := checkups[n]
+	parts[n] = c.count
+	run(parts)
+	for _, part := range checkups[:n] {
+		c.absorb(part)
+	}
+	if c.last >= cluster.NextJob && c.last != 0 {
+		c.fault("job %d exists but the next id is %d", c.last, cluster.NextJob)
+	}
+	c.owners()
+	c.counts()
+	c.states()
+	c.others()
+	return errors.Join(c.r.err, errors.Join(c.faults...))
+}
+
+func (c *checkup) absorb(part *checkup) {
+	c.r.err = cmp.Or(c.r.err, part.r.err)
+	for _, fault := range part.faults {
+		c.fault("%w", fault)
+	}
+	for n, t := range part.want {
+		c.want[n].entries += t.entries
+		c.want[n].sum += t.sum
+	}
+	for key, n := range part.byState { //order: sums
+		c.byState[key] += n
+	}
+	c.last, c.fences = max(c.last, part.last), append(c.fences, part.fences...)
+}
+
+// stripe is how many jobs in a row go to one part of a check.
+const stripe = 4096
+
+// jobs checks one part of the jobs.
+func (c *checkup) jobs(part, parts int) {
+	seen := -1
+	for k, v := range c.r.bucket(bucketJobs).all() {
+		if seen++; seen/stripe%parts != part {
+			continue
+		}
 		rec, err := journal.DecodeRecord[*job.Record](v)
 		if err != nil {
 			c.fault("job %x: %w", k, err)
@@ -47,46 +139,50 @@ func (r *Reader) Check() error {
 		if !bytes.Equal(k, jobKey(rec.ID)) {
 			c.fault("job %d is stored under key %x", rec.ID, k)
 		}
-		last = rec.ID
+		c.last = rec.ID
 		c.record(rec)
 	}
-	if last >= cluster.NextJob && last != 0 {
-		c.fault("job %d exists but the next id is %d", last, cluster.NextJob)
-	}
-	c.counts()
-	c.states()
-	c.others()
-	return errors.Join(c.faults...)
 }
 
 // record looks for all that a record must have.
 func (c *checkup) record(rec *job.Record) {
 	c.byState[[2]byte(countKey(rec))]++
 	for _, p := range postings(rec) {
-		c.postings++
-		if c.r.bucket(bucketPostings).get(p.key(positionOf(rec))) == nil {
+		if c.lacks(bucketPostings, p.key(positionOf(rec)), nil) {
 			c.fault("job %d lacks its posting of kind %d", rec.ID, p.kind)
 		}
 	}
-	if !rec.Open() {
-		c.closed++
-		if c.r.bucket(bucketClosed).get(closedKey(rec)) == nil {
-			c.fault("job %d is not open but is not indexed as closed", rec.ID)
-		}
+	if !rec.Open() && c.lacks(bucketClosed, closedKey(rec), nil) {
+		c.fault("job %d is not open but is not indexed as closed", rec.ID)
 	}
 	if rec.RequestID != "" {
-		c.requests++
-		if id, found, err := c.r.Request(rec.Creator, rec.RequestID); err != nil || !found || id != rec.ID {
-			c.fault("the request of job %d leads to job %d (%v)", rec.ID, id, err)
-		}
+		c.request(rec)
 	}
 	if rec.HoldsFence() {
-		if owner, held := c.fences[rec.Target.Fence()]; held {
-			c.fault("jobs %d and %d hold one fence", owner, rec.ID)
-		}
-		c.fences[rec.Target.Fence()] = rec.ID
+		c.fences = append(c.fences, heldFence{rec.Target.Fence(), rec.ID})
 	}
 	c.history(rec)
+}
+
+func (c *checkup) request(rec *job.Record) {
+	c.want[bucketRequests].add(requestKey(rec.Creator, rec.RequestID), jobKey(rec.ID))
+	if !c.exact {
+		return
+	}
+	if id, found, err := c.r.Request(rec.Creator, rec.RequestID); err != nil || !found || id != rec.ID {
+		c.fault("the request of job %d leads to job %d (%v)", rec.ID, id, err)
+	}
+}
+
+// owners finds fences that are held twice.
+func (c *checkup) owners() {
+	owners := map[job.FenceKey]job.ID{}
+	for _, f := range c.fences {
+		if owner, held := owners[f.key]; held {
+			c.fault("jobs %d and %d hold one fence", owner, f.by)
+		}
+		owners[f.key] = f.by
+	}
 }
 
 // history holds a job's events to its revision: the first and the last, no gap but
@@ -97,9 +193,9 @@ func (c *checkup) history(rec *job.Record) {
 		c.fault("%w", err)
 		return
 	}
-	c.events += len(events)
+	c.want[bucketHistory].entries += len(events)
 	if dropped > 0 {
-		c.dropped++
+		c.want[bucketDropped].entries++
 	}
 	const kept = job.HistoryFirst + job.HistoryLast
 	all := int64(rec.Revision) + 1
@@ -118,7 +214,7 @@ func (c *checkup) history(rec *job.Record) {
 		if e.Job != rec.ID || e.Revision != want {
 			c.fault("event %d of job %d is of job %d, revision %d", n, rec.ID, e.Job, e.Revision)
 		}
-		if c.r.bucket(bucketWatch).get(watchKey(e)) == nil {
+		if c.lacks(bucketWatch, watchKey(e), nil) {
 			c.fault("event %d of job %d is not in the watch index", e.Revision, rec.ID)
 		}
 	}
@@ -151,6 +247,18 @@ func (c *checkup) states() {
 	}
 }
 
+// counted are the buckets whose number of entries is known.
+var counted = append([]int{bucketHistory, bucketDropped, bucketSettingsHistory, bucketRulesHistory}, indexes...)
+
+// count tallies what the buckets hold.
+func (c *checkup) count() {
+	for _, bucket := range counted {
+		for k, v := range c.r.bucket(bucket).all() {
+			c.have[bucket].add(k, v)
+		}
+	}
+}
+
 // counts finds entries that no record accounts for.
 func (c *checkup) counts() {
 	settings, err := counter(c.r.bucket(bucketMeta).get(metaSettingCount))
@@ -158,22 +266,13 @@ func (c *checkup) counts() {
 	if err := errors.Join(err, other); err != nil {
 		c.fault("%w", err)
 	}
-	for bucket, want := range [bucketCount]int{
-		bucketPostings: c.postings, bucketClosed: c.closed, bucketRequests: c.requests,
-		bucketHistory: c.events, bucketWatch: c.events, bucketDropped: c.dropped,
-		bucketSettingsHistory: int(settings), bucketRulesHistory: int(rules),
-	} {
-		switch bucket {
-		case bucketMeta, bucketJobs, bucketCatalogs, bucketBackends, bucketSettings, bucketStates, bucketMembers, bucketTokens,
-			bucketRules, bucketCare:
-			continue
-		}
-		have := 0
-		for range c.r.bucket(bucket).all() {
-			have++
-		}
-		if have != want {
-			c.fault("bucket %s has %d entries, the records account for %d", bucketNames[bucket], have, want)
+	c.want[bucketSettingsHistory].entries, c.want[bucketRulesHistory].entries = int(settings), int(rules)
+	for _, bucket := range counted {
+		switch have, want := c.have[bucket], c.want[bucket]; {
+		case have.entries != want.entries:
+			c.fault("bucket %s has %d entries, the records account for %d", bucketNames[bucket], have.entries, want.entries)
+		case have.sum != want.sum && slices.Contains(indexes, bucket):
+			c.fault("bucket %s has other entries than the records account for", bucketNames[bucket])
 		}
 	}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -21,6 +22,35 @@ func damage(t *testing.T, s *Store, f func(*Tx)) {
 	}
 	if err := tx.Commit(pos); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestCheckInParts(t *testing.T) {
+	w := &writer{s: open(t)}
+	var changes []job.Change
+	for id := range job.ID(2*stripe + 1) {
+		changes = append(changes, admission(pending(id+1)))
+	}
+	w.write(t, changes...)
+	inParts := func(r *Reader) error {
+		return r.CheckInParts(2, func(parts []func()) {
+			var running sync.WaitGroup
+			for _, part := range parts {
+				running.Go(part)
+			}
+			running.Wait()
+		})
+	}
+	if err := w.s.Read(inParts); err != nil {
+		t.Fatal(err)
+	}
+	damage(t, w.s, func(tx *Tx) {
+		r := pending(stripe + 1)
+		r.Target.Store = pending(1).Target.Store
+		tx.putRecord(bucketJobs, jobKey(r.ID), r.ID, r)
+	})
+	if err := w.s.Read(inParts); err == nil || !strings.Contains(err.Error(), "hold one fence") {
+		t.Errorf("a fence that jobs of two parts hold is answered by %v", err)
 	}
 }
 
@@ -46,6 +76,10 @@ func TestCheckFindsDamage(t *testing.T) {
 		{"nothing", func(*Tx) {}, ""},
 		{"posting gone", func(tx *Tx) { tx.delete(bucketPostings, statePosting(1).key(positionOf(open1))) }, "job 1 lacks its posting of kind 2"},
 		{"posting too many", func(tx *Tx) { tx.put(bucketPostings, statePosting(5).key(positionOf(open1)), nil) }, "bucket postings has"},
+		{"posting exchanged", func(tx *Tx) {
+			tx.delete(bucketPostings, statePosting(1).key(positionOf(open1)))
+			tx.put(bucketPostings, statePosting(5).key(positionOf(open1)), nil)
+		}, "job 1 lacks its posting of kind 2"},
 		{"job gone", func(tx *Tx) { tx.delete(bucketJobs, jobKey(1)) }, "bucket postings has"},
 		{"request gone", func(tx *Tx) { tx.delete(bucketRequests, requestKey("ann", "req")) }, "the request of job 1"},
 		{"request elsewhere", func(tx *Tx) { tx.put(bucketRequests, requestKey("ann", "req"), jobKey(2)) }, "leads to job 2"},
