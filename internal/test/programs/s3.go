@@ -12,6 +12,7 @@ type S3 struct {
 	*Process
 	Bucket   string // its address
 	Endpoint string // of the server; a test may put a proxy here
+	Folder   string // in which the server keeps the bucket
 	// Flags and Variables take the place of Options and Env, for stores of others.
 	Flags, Variables []string
 
@@ -33,7 +34,7 @@ func LaunchS3(t testing.TB) *S3 {
 	}
 	address := FreeAddresses(t, 1)[0]
 	env := []string{"ROOT_ACCESS_KEY=" + s3KeyID, "ROOT_SECRET_KEY=" + s3Key}
-	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, keyFile: keyFile}
+	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, Folder: filepath.Join(root, "bucket"), keyFile: keyFile}
 	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), "--port", address, "posix", root)
 	t.Cleanup(s.Kill) // its orderly stop waits for idle connections
 	Eventually(t, patience, func() string {

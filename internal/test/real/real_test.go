@@ -250,7 +250,7 @@ func (tb *table) awaitBuild() {
 }
 
 // children returns the processes that a process has started.
-func children(t *testing.T, pid int) (found []int) {
+func children(t testing.TB, pid int) (found []int) {
 	t.Helper()
 	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	if err != nil {
