@@ -83,6 +83,9 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 		bounded, cancel := context.WithTimeout(starting, singleStart)
 		defer cancel()
 		err := s.resume(bounded, o.Tables)
+		if err == nil {
+			err = s.setUp(bounded, o.Tables)
+		}
 		if err != nil {
 			fail(err)
 		}
@@ -100,15 +103,16 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	if err := s.app.WaitReady(wait); err != nil {
 		return nil, fmt.Errorf("the master did not come to lead: %w", cmp.Or(context.Cause(starting), err))
 	}
-	if err := s.setUp(ctx, o); err != nil {
+	if err := s.register(ctx, !o.Stub); err != nil {
 		return nil, err
 	}
 	s.app.settingUp.Store(false)
 	return s, nil
 }
 
-// setUp journals what a first job needs, where it is not there yet.
-func (s *Single) setUp(ctx context.Context, o SingleOptions) error {
+// setUp journals what a first job needs, where it is not there yet. A job that comes while the worker still tests itself
+// is admitted, and waits.
+func (s *Single) setUp(ctx context.Context, tables string) error {
 	header := singleHeader()
 	commands := []job.Command{job.ChangeSettings{Header: header, Values: []job.SettingValue{
 		{Name: "admission.enabled", Value: "true"},
@@ -116,6 +120,22 @@ func (s *Single) setUp(ctx context.Context, o SingleOptions) error {
 		{Name: "backend.heartbeat_interval", Value: "1s"},    // they bring the progress of jobs
 		{Name: "local_datasets.allowed", Value: "true"},
 	}}}
+	s.app.machine.Read(func(l *job.Live) {
+		catalog := job.Catalog{Name: singleCatalog, Refresher: job.Refresher{Kind: job.RefresherNone}}
+		if old := l.Catalog(singleCatalog); old != nil {
+			catalog = *old
+		}
+		catalog.Root = tables
+		commands = append(commands, job.PutCatalog{Header: header, Expected: catalog.Revision, Catalog: catalog})
+	})
+	if err := s.propose(ctx, func(*job.Live) []job.Command { return commands }); err != nil {
+		return fmt.Errorf("cannot set up the master: %w", err)
+	}
+	return nil
+}
+
+// register adds the backend, which has started.
+func (s *Single) register(ctx context.Context, worker bool) error {
 	host, port, err := splitAddress(s.backend.Addr().String())
 	if err != nil {
 		return err
@@ -124,27 +144,14 @@ func (s *Single) setUp(ctx context.Context, o SingleOptions) error {
 	if err != nil {
 		return err
 	}
-	s.app.machine.Read(func(l *job.Live) {
-		catalog := job.Catalog{Name: singleCatalog, Refresher: job.Refresher{Kind: job.RefresherNone}}
-		if old := l.Catalog(singleCatalog); old != nil {
-			catalog = *old
-		}
-		catalog.Root = o.Tables
-		commands = append(commands, job.PutCatalog{Header: header, Expected: catalog.Revision, Catalog: catalog})
-	})
-	commands = append(commands, job.AddBackend{
-		Header: header, Address: job.Address{Host: host, BePort: port, HeartbeatPort: heartbeat}, Worker: !o.Stub,
+	answer, err := s.app.journal.Propose(ctx, job.AddBackend{
+		Header: singleHeader(), Address: job.Address{Host: host, BePort: port, HeartbeatPort: heartbeat}, Worker: worker,
 		Labels: []job.Label{{Key: singleLabel, Value: "true"}},
 	})
-	for _, c := range commands {
-		answer, err := s.app.journal.Propose(ctx, c)
-		if err != nil {
-			return fmt.Errorf("cannot set up the master: %w", err)
-		}
-		if answer.Backend != nil {
-			s.id = answer.Backend.ID
-		}
+	if err != nil {
+		return fmt.Errorf("cannot set up the master: %w", err)
 	}
+	s.id = answer.Backend.ID
 	return nil
 }
 
