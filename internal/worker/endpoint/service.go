@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"time"
@@ -19,7 +20,8 @@ type process struct {
 	life     context.Context // of the workers
 	end      context.CancelFunc
 	master   master
-	accepted map[string]bool // invocation ids answered OK
+	accepted map[string]int64 // invocation ids answered OK, with their deadlines
+	pruneAt  int              // size of accepted
 }
 
 // master is what the heartbeats have told.
@@ -33,7 +35,17 @@ type master struct {
 
 func newProcess(base context.Context, epoch int64) process {
 	life, end := context.WithCancel(base)
-	return process{epoch: epoch, life: life, end: end, accepted: map[string]bool{}}
+	return process{epoch: epoch, life: life, end: end, accepted: map[string]int64{}}
+}
+
+// remember notes an invocation until long after its deadline. By then a repetition is refused as too late.
+func (p *process) remember(d *backend.TLanceIndexJobDispatch, now time.Time) {
+	const clockStep = time.Hour // that the clock may go back
+	if len(p.accepted) >= p.pruneAt {
+		maps.DeleteFunc(p.accepted, func(_ string, deadline int64) bool { return deadline < now.Add(-clockStep).UnixMilli() })
+		p.pruneAt = 2 * len(p.accepted)
+	}
+	p.accepted[d.InvocationID] = d.DeadlineMs
 }
 
 // service answers both services' calls.
@@ -151,7 +163,7 @@ func (e *Endpoint) check(d *backend.TLanceIndexJobDispatch) (context.Context, *s
 	case d.DeadlineMs <= now:
 		return nil, status(shared.TStatusCode_TIMEOUT,
 			fmt.Sprintf("the deadline passed %s ago; nothing was run", time.Duration(now-d.DeadlineMs)*time.Millisecond))
-	case e.state.accepted[d.InvocationID]:
+	case e.state.accepted[d.InvocationID] != 0:
 		return nil, nil
 	}
 	return e.state.life, nil
@@ -161,10 +173,10 @@ func (e *Endpoint) check(d *backend.TLanceIndexJobDispatch) (context.Context, *s
 func (e *Endpoint) accept(life context.Context, d *backend.TLanceIndexJobDispatch, work Work) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.state.life != life || life.Err() != nil || e.state.accepted[d.InvocationID] {
+	if e.state.life != life || life.Err() != nil || e.state.accepted[d.InvocationID] != 0 {
 		return // restarted or stopped since
 	}
-	e.state.accepted[d.InvocationID] = true
+	e.state.remember(d, e.cfg.Now())
 	if work != nil {
 		e.activity.begin()
 		e.running.Go(func() {
