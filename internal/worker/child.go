@@ -86,7 +86,7 @@ func (w *Worker) start(ray bool) (*child, error) {
 	}
 	c := &child{events: make(chan event), gone: make(chan struct{}), limit: w.sizes.memory, temp: filepath.Join(dir, "tmp")}
 	if err := c.start(w, dir, ray); err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot start %s: %w", w.python, err), c.group.remove(), os.RemoveAll(dir)) //nolint:gosec // made above
+		return nil, errors.Join(fmt.Errorf("cannot start %s: %w", w.python, err), c.group.remove(), os.RemoveAll(dir))
 	}
 	return c, nil
 }
@@ -158,7 +158,7 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 		c.starved.Store(true)
 	}
 	_ = c.group.remove()      // what is left goes with the worker's own group
-	_ = os.RemoveAll(cmd.Dir) //nolint:gosec // made for this child
+	_ = os.RemoveAll(cmd.Dir)
 	close(c.gone)
 }
 

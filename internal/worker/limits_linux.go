@@ -111,5 +111,5 @@ func (g *group) remove() error {
 }
 
 func write(dir, file, text string) error {
-	return os.WriteFile(filepath.Join(dir, file), []byte(text), 0) //nolint:gosec // the kernel made the file
+	return os.WriteFile(filepath.Join(dir, file), []byte(text), 0)
 }

@@ -47,8 +47,3 @@ func TestWhatABuildNeedsIsSaid(t *testing.T) {
 		}
 	}
 }
-
-type nowhere struct{}
-
-func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
-func (nowhere) Close() error                { return nil }

@@ -49,6 +49,10 @@ func (b *bucket) serve(flaw string) *store {
 		switch deletes := r.Method == http.MethodDelete || r.URL.Query().Has("delete"); {
 		case deletes && flaw == "no delete", !deletes && !strings.HasPrefix(key, "table/"):
 			w.WriteHeader(http.StatusForbidden)
+		case flaw == "read only" && r.Method == http.MethodPut, flaw == "no commit" && r.Method == http.MethodPut && strings.HasPrefix(key, "table/_versions"):
+			w.WriteHeader(http.StatusForbidden)
+		case flaw == "overloaded":
+			w.WriteHeader(http.StatusServiceUnavailable)
 		case flaw == "501" && r.Header.Get("If-None-Match") != "":
 			w.WriteHeader(http.StatusNotImplemented)
 		default:

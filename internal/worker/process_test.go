@@ -18,12 +18,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
-// processFolder, in the environment, makes the test's program a worker with that folder.
-const processFolder = "WORKER_TEST_FOLDER"
+// asProcess, in the environment, makes the test's program a worker.
+const asProcess = "WORKER_TEST_PROCESS"
 
 // runProcess is a worker until it is killed.
-func runProcess(folder string) {
-	w, err := New(config(folder, testPython(), os.Stderr))
+func runProcess() {
+	w, err := New(config("", testPython(), os.Stderr))
 	if err == nil {
 		err = w.Start(context.Background())
 	}
@@ -77,7 +77,7 @@ func TestNothingOutlivesAKilledWorker(t *testing.T) {
 	python(t, "lance")
 	folder := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), processFolder+"="+folder)
+	cmd.Env = append(os.Environ(), asProcess+"=1", "TMPDIR="+folder)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -33,8 +33,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if folder := os.Getenv(processFolder); folder != "" {
-		runProcess(folder)
+	if os.Getenv(asProcess) != "" {
+		runProcess()
 	}
 	goleak.VerifyTestMain(m)
 }

@@ -6,6 +6,7 @@ import re
 from enum import Enum
 
 KILO = 1000
+ENDS = 300  # characters that stay at each end of a long error
 
 # What file systems and object stores say to somebody who may not do this.
 DENIED = (
@@ -51,9 +52,13 @@ class Failure(Exception):
 
 
 def brief(error: BaseException) -> str:
-    """Say what went wrong, without the places in Lance's source and the XML of object stores."""
-    text = re.sub(r",? ?/\S+\.rs:\d+:\d+", "", str(error) or type(error).__name__)
-    return re.sub(r"<\?xml.*<Code>(.*?)</Code>.*<Message>(.*?)</Message>.*", r"\1: \2", text, flags=re.DOTALL)[:600]
+    """Say what went wrong, without the places in Lance's source, its upload settings and the XML of object stores."""
+    text = re.sub(r",? ?/\S+\.rs:\d+:\d+| \(\d+ bytes, LANCE_[^)]*\)", "", str(error) or type(error).__name__)
+    text = re.sub(r"<\?xml.*<Code>(.*?)</Code>.*<Message>(.*?)</Message>.*", r"\1: \2", text, flags=re.DOTALL)
+    if len(text) <= 2 * ENDS:
+        return text
+    # The cause comes last. Only whole words stay, since the worker could not recognize a part of a secret.
+    return " ".join([*text[:ENDS].split()[:-1], "...", *text[-ENDS:].split()[1:]])
 
 
 def size(count: float) -> str:

@@ -54,6 +54,7 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     job.count(bytes_freed=stats.bytes_removed)
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
     if stats.failed_deletes:
+        job.table.open()  # raises if the cause is a store that went down
         failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"
         raise Failure(Outcome.DENIED, "; ".join([*done, failed]))
     if left := len(expired) - stats.old_versions:
