@@ -131,7 +131,9 @@ func newHistory(b *testing.B, path string, tables int) *history {
 	h.apply(
 		job.Form{Header: h.head("system"), ClusterID: 7, Level: job.CurrentLevel, Settings: job.LevelDefaults(0, job.CurrentLevel), Members: jobtest.Members("m1")},
 		job.ChangeSettings{Header: h.head("admin"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}},
-		job.PutCatalog{Header: h.head("admin"), Catalog: job.Catalog{Name: "lake", Store: "objects", Refresher: job.Refresher{Kind: job.RefresherNone}}},
+		job.PutCatalog{Header: h.head("admin"), Catalog: job.Catalog{
+			Name: "lake", Store: "objects", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "https://catalog.example/refresh"},
+		}},
 	)
 	for n := range together {
 		h.apply(job.AddBackend{Header: h.head("admin"), Worker: true, Address: job.Address{Host: fmt.Sprint("worker-", n), BePort: 9060, HeartbeatPort: 9050}})
