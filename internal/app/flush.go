@@ -9,7 +9,7 @@ import (
 // reads until it hears from a leader.
 const flushDelay = time.Second
 
-// startFlushes flushes the state a while after each change. The state machine has no clock to do so itself.
+// startFlushes flushes the state a while after each change, or when it asks. It has no clock or goroutine of its own.
 func (a *App) startFlushes() {
 	stop, done := make(chan struct{}), make(chan struct{})
 	changed := a.machine.AppliedChanged()
@@ -25,6 +25,7 @@ func (a *App) startFlushes() {
 			case <-stop:
 				return
 			case <-time.After(flushDelay):
+			case <-a.machine.FlushDue():
 			}
 			changed = a.machine.AppliedChanged()
 			end := a.disk.Begin("flushing the state file")

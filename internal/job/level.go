@@ -64,13 +64,14 @@ func levelOf(v reflect.Value) int32 {
 // knownLevels keeps what fieldLevels has found: each command is checked several times, and parsing tags is slow.
 var knownLevels sync.Map
 
-func fieldLevels(t reflect.Type) (levels []int32) {
+func fieldLevels(t reflect.Type) []int32 {
 	if known, ok := knownLevels.Load(t); ok {
-		levels, _ = known.([]int32)
+		levels, _ := known.([]int32)
 		return levels
 	}
-	for f := range t.Fields() {
-		levels = append(levels, FieldLevel(f))
+	levels := make([]int32, t.NumField())
+	for i := range levels {
+		levels[i] = FieldLevel(t.Field(i))
 	}
 	knownLevels.Store(t, levels)
 	return levels

@@ -128,6 +128,9 @@ func (b *batch) apply(entries []*raft.Log) error {
 		return fmt.Errorf("entries after %d could not be applied: %w", begin.Index, err)
 	}
 	b.publish()
+	if b.m.state.store.FlushDue() {
+		b.m.askForFlush()
+	}
 	return stopped
 }
 

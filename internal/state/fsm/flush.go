@@ -2,9 +2,33 @@ package fsm
 
 import "github.com/lancemaster/lancemaster/internal/state/store"
 
-// Flush makes the state file hold all that was applied. Nothing is lost without it, but a start after a crash has less
-// to replay. A failure ends in Fatal.
-func (m *Machine) Flush() error { return m.flushed(func() error { return nil }) }
+// Flush makes the state file hold all that was applied before the call. Applying goes on meanwhile. Nothing is lost without
+// it, but then a batch has to wait for a flush now and then. A failure ends in Fatal.
+func (m *Machine) Flush() error {
+	m.applying.Lock()
+	h, err := m.acquire()
+	if err != nil {
+		m.applying.Unlock()
+		return err
+	}
+	defer h.drop()
+	finish := h.store.BeginFlush()
+	m.applying.Unlock()
+	if err = finish(); err != nil && m.stop(err) {
+		m.tell(err)
+	}
+	return err
+}
+
+// FlushDue has a value when so much was applied that Flush should be called now.
+func (m *Machine) FlushDue() <-chan struct{} { return m.flushDue }
+
+func (m *Machine) askForFlush() {
+	select {
+	case m.flushDue <- struct{}{}:
+	default:
+	}
+}
 
 // Mapped shows f where the state file is mapped into memory. The map stays there until f returns.
 func (m *Machine) Mapped(f func(address uintptr, size int64)) error {

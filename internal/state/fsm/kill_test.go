@@ -22,8 +22,7 @@ const victimSeed = 42
 
 func isVictim() bool { return os.Getenv(victimEnv) != "" }
 
-// victim applies the seeded journal from a few entries before the state file's position. It reports its position after
-// each flush, and runs until it is killed.
+// victim applies the seeded journal from a few entries before the state file's position, until it is killed.
 func victim() {
 	m, err := Open(Config{Path: os.Getenv(victimEnv), Fatal: func(err error) { fmt.Println("fatal", err); os.Exit(3) }})
 	if err != nil {
@@ -37,6 +36,7 @@ func victim() {
 			recent = recent[1:]
 		}
 	}
+	go flushOnAndOn(m)
 	for n := 0; ; n++ {
 		batch := recent
 		recent = nil
@@ -49,8 +49,16 @@ func victim() {
 				os.Exit(3)
 			}
 		}
-		if n%2 == 0 && m.Flush() == nil {
-			fmt.Println("applied", m.Applied().Index)
+	}
+}
+
+// flushOnAndOn flushes beside the victim's batches, and reports the position that each flush must have reached.
+func flushOnAndOn(m *Machine) {
+	for {
+		<-m.AppliedChanged()
+		at := m.Applied()
+		if m.Flush() == nil {
+			fmt.Println("applied", at.Index)
 		}
 	}
 }

@@ -33,6 +33,8 @@ type Machine struct {
 	logger *slog.Logger
 	fatal  func(error)
 
+	flushDue chan struct{}
+
 	// applying is held by whatever moves the state. It guards ahead.
 	applying sync.Mutex
 	ahead    *job.Live
@@ -61,7 +63,7 @@ func Open(cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	m := &Machine{path: cfg.Path, logger: cfg.Logger, fatal: cfg.Fatal, changed: make(chan struct{})}
+	m := &Machine{path: cfg.Path, logger: cfg.Logger, fatal: cfg.Fatal, changed: make(chan struct{}), flushDue: make(chan struct{}, 1)}
 	if m.logger == nil {
 		m.logger = slog.New(slog.DiscardHandler)
 	}

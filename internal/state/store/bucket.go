@@ -21,6 +21,9 @@ func (s search) meets(key []byte) bool {
 	return order == 0 && !s.strict || order != 0 && order < 0 == s.down
 }
 
+// before reports whether the search meets key a earlier than key b.
+func (s search) before(a, b []byte) bool { return !search{from: b, down: s.down}.meets(a) }
+
 // bucket shows a bucket's entries, whether they are in the memtable or in the file, packed or not. A damaged block ends
 // a search, and fails the Reader.
 type bucket struct {
@@ -34,7 +37,7 @@ type bucket struct {
 // get returns a key's value, or nil.
 func (b *bucket) get(key []byte) []byte {
 	s := search{from: key}
-	if n := b.r.mem.trees[b.n].nearest(s); n != nil && bytes.Equal(n.key, key) {
+	if n := b.nearestUnflushed(s); n != nil && bytes.Equal(n.key, key) {
 		return n.value
 	}
 	if e := b.nearestStored(s); bytes.Equal(e.key, key) {
@@ -69,8 +72,8 @@ func (b *bucket) walk(s search) iter.Seq2[[]byte, []byte] {
 // nearest returns the first entry that a search meets. Its key is nil if there is none.
 func (b *bucket) nearest(s search) entry {
 	for {
-		stored, n := b.nearestStored(s), b.r.mem.trees[b.n].nearest(s)
-		if n == nil || stored.key != nil && !(search{from: n.key, down: s.down}).meets(stored.key) {
+		stored, n := b.nearestStored(s), b.nearestUnflushed(s)
+		if n == nil || stored.key != nil && s.before(stored.key, n.key) {
 			return stored
 		}
 		if n.value != nil {
@@ -78,6 +81,15 @@ func (b *bucket) nearest(s search) entry {
 		}
 		s.from, s.strict = n.key, true
 	}
+}
+
+// nearestUnflushed is nearest for the memtables alone, deletions included.
+func (b *bucket) nearestUnflushed(s search) *node {
+	n, older := b.r.mem.trees[b.n].nearest(s), b.r.frozen.trees[b.n].nearest(s)
+	if n == nil || older != nil && s.before(older.key, n.key) {
+		return older
+	}
+	return n
 }
 
 // nearestStored is nearest for the file alone.
@@ -90,6 +102,9 @@ func (b *bucket) nearestStored(s search) entry {
 		if e := b.nearestAtHand(s); e.key != nil {
 			return e
 		}
+	}
+	if b.cursor == nil {
+		b.cursor = b.r.tx.Bucket(bucketNames[b.n]).Cursor()
 	}
 	// Only this block can have s.from. If it has no answer, its neighbour does.
 	key, value := b.cursor.Seek(s.from)

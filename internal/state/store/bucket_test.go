@@ -50,16 +50,25 @@ func blocksIn(t *testing.T, s *Store) (blocks int) {
 	return blocks
 }
 
-// A bucket shows what a map would, wherever its entries are: in the memtable, in plain entries or in blocks. A reader
+// A bucket shows what a map would, wherever its entries are: in either memtable, in plain entries or in blocks. A reader
 // keeps its state through later commits and flushes.
 func TestBucketIsAnOrderedMap(t *testing.T) {
 	for _, n := range []int{bucketJobs, bucketPostings, bucketCare} {
 		t.Run(string(bucketNames[n]), func(t *testing.T) {
 			s, model, random := open(t), map[string]string{}, rand.New(rand.NewPCG(1, uint64(n)))
 			key := func() []byte { return fmt.Append(nil, random.IntN(1500)) }
+			finish := s.BeginFlush()
+			end := func() {
+				if err := finish(); err != nil {
+					t.Error(err)
+				}
+				finish = func() error { return nil }
+			}
+			defer end()
 			for round := range 90 {
 				before, was := beginRead(t, s), maps.Clone(model)
 				if round == 15 {
+					end()
 					raiseLevel(t, s)
 				}
 				damage(t, s, func(tx *Tx) {
@@ -74,7 +83,10 @@ func TestBucketIsAnOrderedMap(t *testing.T) {
 					}
 				})
 				if random.IntN(3) == 0 {
-					flush(t, s)
+					end()
+					finish = s.BeginFlush()
+				} else if random.IntN(3) == 0 {
+					end()
 				}
 				wantEntries(t, before, n, was, key)
 				wantEntries(t, beginRead(t, s), n, model, key)
@@ -163,6 +175,27 @@ func TestDamagedBlockFailsTheRead(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// What follows a flush that failed must not reach the file without it.
+func TestFailedFlushLeavesNoGap(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state.db")
+	s, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &writer{s: s}
+	w.write(t, admission(pending(1)))
+	s.db.MaxSize = 1
+	w.write(t, admission(pending(2)), job.Change{Care: []job.CareChange{{New: &job.Care{Locator: strings.Repeat("x", 1<<19)}}}})
+	if s.Flush() == nil {
+		t.Fatal("the file grew beyond its limit")
+	}
+	s.db.MaxSize = 0
+	w.write(t, admission(pending(3)))
+	if s.Flush() == nil || afterCrash(t, s).Index != 0 || s.Close() == nil {
+		t.Error("a later flush went through")
 	}
 }
 

@@ -87,7 +87,7 @@ func (r *Reader) check(n int, run func(parts []func()), exact bool) error {
 	// Reading a transaction changes nothing in bbolt, so parts with cursors of their own can share it.
 	checkups, parts := make([]*checkup, n+1), make([]func(), n+1)
 	for i := range checkups {
-		c := &checkup{r: &Reader{tx: r.tx, mem: r.mem}, exact: exact, byState: map[[2]byte]int64{}}
+		c := &checkup{r: &Reader{tx: r.tx, mem: r.mem, frozen: r.frozen}, exact: exact, byState: map[[2]byte]int64{}}
 		checkups[i], parts[i] = c, func() { c.jobs(i, n) }
 	}
 	c := checkups[n]

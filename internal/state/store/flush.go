@@ -7,36 +7,58 @@ import (
 	"sort"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// maxMemtable is the size at which a commit flushes. It bounds memory, the pause of a flush, and the replay after a crash.
-const maxMemtable = 2 << 20
+// The memtable's size bounds memory, and the replay after a crash. At dueMemtable it should be flushed in the background.
+// At maxMemtable a commit does it, and waits.
+const dueMemtable, maxMemtable = 2 << 20, 8 << 20
 
 // packedFill is how full bbolt leaves a page that it splits. Most blocks are appended, so its default of a half would
 // double the file.
 const packedFill = 0.9
 
+// FlushDue reports whether the memtable has grown large.
+func (s *Store) FlushDue() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mem.size >= dueMemtable
+}
+
 // Flush makes all that was committed durable, in one synced transaction of bbolt. No Tx may be open.
-func (s *Store) Flush() error {
-	var mem memtable
-	var level int32
-	err := s.Read(func(r *Reader) error {
-		if mem = r.mem; mem.size == 0 {
-			return nil
+func (s *Store) Flush() error { return s.BeginFlush()() }
+
+// BeginFlush waits for an earlier flush and freezes the memtable. No Tx may be open during the call. The caller must call
+// finish once, which does the writing; transactions may go on meanwhile.
+func (s *Store) BeginFlush() (finish func() error) {
+	s.flushing.Lock()
+	var cluster job.Cluster
+	var frozen memtable
+	if s.failed == nil {
+		s.failed = s.Read(func(r *Reader) (err error) {
+			if frozen = r.mem; frozen.size > 0 {
+				cluster, err = r.Cluster()
+			}
+			return err
+		})
+	}
+	if s.failed != nil || frozen.size == 0 {
+		err := s.failed
+		s.flushing.Unlock()
+		return func() error { return err }
+	}
+	s.update(func() { s.frozen, s.mem = frozen, memtable{} })
+	return func() error {
+		defer s.flushing.Unlock()
+		if err := s.db.Update(func(tx *bbolt.Tx) error { return frozen.writeTo(tx, cluster.Level >= packLevel) }); err != nil {
+			s.failed = fmt.Errorf("cannot write the state file: %w", err)
+			return s.failed
 		}
-		c, err := r.Cluster()
-		level = c.Level
-		return err
-	})
-	if err != nil || mem.size == 0 {
-		return err
+		// Until here a reader may get the frozen memtable with the new file, which shows the same as with the old one.
+		s.update(func() { s.frozen = memtable{} })
+		return nil
 	}
-	if err := s.db.Update(func(tx *bbolt.Tx) error { return mem.writeTo(tx, level >= packLevel) }); err != nil {
-		return fmt.Errorf("cannot write the state file: %w", err)
-	}
-	// Until here a reader may get the memtable with the new file, which shows the same as with the old one.
-	s.show(memtable{})
-	return nil
 }
 
 func (m *memtable) writeTo(tx *bbolt.Tx, packed bool) (err error) {

@@ -37,15 +37,21 @@ const restoreSuffix = ".restore"
 type Store struct {
 	db *bbolt.DB
 
-	// mu makes a reader get a memtable and a state of the file that belong together.
-	mu  sync.Mutex
-	mem memtable
+	// flushing is held from the begin of a flush to its end, and guards failed. After a failure nothing more is flushed:
+	// the file would have a gap.
+	flushing sync.Mutex
+	failed   error
+
+	// mu makes a reader get memtables and a state of the file that belong together. mem lies on top of frozen, which is
+	// being flushed.
+	mu          sync.Mutex
+	mem, frozen memtable
 }
 
-func (s *Store) show(mem memtable) {
+func (s *Store) update(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mem = mem
+	f()
 }
 
 // Open opens or creates the state file, and removes what an interrupted restore

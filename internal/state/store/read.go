@@ -15,10 +15,10 @@ import (
 
 // Reader reads one consistent state. It is not safe for concurrent use.
 type Reader struct {
-	tx      *bbolt.Tx
-	mem     memtable
-	buckets [bucketCount]*bucket
-	err     error // the first fault; what was read since is not to be relied on
+	tx          *bbolt.Tx
+	mem, frozen memtable
+	buckets     [bucketCount]*bucket
+	err         error // the first fault; what was read since is not to be relied on
 }
 
 // BeginRead begins a read transaction; the caller must Close it.
@@ -29,7 +29,7 @@ func (s *Store) BeginRead() (*Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the state file: %w", err)
 	}
-	return &Reader{tx: tx, mem: s.mem}, nil
+	return &Reader{tx: tx, mem: s.mem, frozen: s.frozen}, nil
 }
 
 // Read runs f in a read transaction.
@@ -47,7 +47,7 @@ func (r *Reader) Close() error { return errors.Join(r.err, r.tx.Rollback()) }
 
 func (r *Reader) bucket(n int) *bucket {
 	if r.buckets[n] == nil {
-		r.buckets[n] = &bucket{r: r, n: n, cursor: r.tx.Bucket(bucketNames[n]).Cursor()}
+		r.buckets[n] = &bucket{r: r, n: n}
 	}
 	return r.buckets[n]
 }

@@ -114,7 +114,7 @@ func (r *Reader) Header() (Header, error) {
 
 // WriteSnapshot streams the state that the reader sees, which must have been flushed before the reader began.
 func (r *Reader) WriteSnapshot(w io.Writer) error {
-	if r.mem.size > 0 {
+	if r.mem.size+r.frozen.size > 0 {
 		return errors.New("cannot write the snapshot: the state was not flushed")
 	}
 	h, err := r.Header()

@@ -54,7 +54,7 @@ func (t *Tx) Commit(pos job.Position) error {
 	if err := t.Close(); err != nil {
 		return err
 	}
-	t.store.show(t.mem)
+	t.store.update(func() { t.store.mem = t.mem })
 	if t.urgent || t.mem.size >= maxMemtable {
 		return t.store.Flush()
 	}
