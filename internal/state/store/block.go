@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -44,17 +43,13 @@ var packings = [bucketCount]packing{
 // maxBlock bounds the memory that a damaged block can claim.
 const maxBlock = 4 * journal.MaxSize
 
-// The options are constants, so there is no error.
-var (
-	compressor = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(64<<10))
-		return e
-	})
-	decompressor = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock))
-		return d
-	})
-)
+var compressor, decompressor = func() (*zstd.Encoder, *zstd.Decoder) {
+	// The options are constants, so there is no error.
+	e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(64<<10))
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock))
+	e.EncodeAll([]byte{0}, nil) // the first use makes a channel, which must not belong to one test's synctest bubble
+	return e, d
+}()
 
 // pack returns the blocks for some sorted entries. They are of about equal size, so that none is tiny.
 func (p packing) pack(entries []entry) (blocks []entry) {
@@ -74,7 +69,7 @@ func (p packing) pack(entries []entry) (blocks []entry) {
 			previous = e.key
 		}
 		if p.compress {
-			b = compressor().EncodeAll(b[1:], append(make([]byte, 0, len(b)/2), markZstd))
+			b = compressor.EncodeAll(b[1:], append(make([]byte, 0, len(b)/2), markZstd))
 		}
 		blocks = append(blocks, entry{previous, b})
 	}
@@ -110,7 +105,7 @@ func unpack(bucket int, key, value []byte) ([]entry, error) {
 func decodeBlock(block []byte) (entries []entry, err error) {
 	b := block[1:]
 	if block[0] == markZstd {
-		if b, err = decompressor().DecodeAll(b, nil); err != nil {
+		if b, err = decompressor.DecodeAll(b, nil); err != nil {
 			return nil, err
 		}
 	}
