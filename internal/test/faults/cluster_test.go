@@ -293,6 +293,9 @@ func (c *cluster) final() oracle.Final {
 	}
 	for _, n := range c.nodes {
 		n.proc.Kill()
+		if err := n.replay(applied); err != nil {
+			c.t.Fatalf("replaying the log of %s: %v", n.id, err)
+		}
 		s, err := oracle.OpenState(n.id, n.state())
 		if err != nil {
 			c.t.Fatal(err)

@@ -1,0 +1,33 @@
+//go:build faults
+
+package faults
+
+import (
+	"errors"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lancemaster/lancemaster/internal/app/datadir"
+	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
+	"github.com/lancemaster/lancemaster/internal/state/fsm"
+)
+
+// replay applies what a killed node had not flushed, up to an index. It needs nothing but the node's own disk.
+func (n *node) replay(upTo uint64) error {
+	m, err := fsm.Open(fsm.Config{Path: n.state()})
+	if err != nil {
+		return err
+	}
+	err = raftnode.ReadDisk(filepath.Join(n.dir, datadir.RaftDir), func(log raft.LogStore, _ raft.SnapshotStore) error {
+		for index := m.Applied().Index + 1; index <= upTo; index++ {
+			var entry raft.Log
+			if err := log.GetLog(index, &entry); err != nil {
+				return err
+			}
+			m.Apply(&entry)
+		}
+		return m.Err()
+	})
+	return errors.Join(err, m.Close())
+}
