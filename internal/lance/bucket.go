@@ -57,7 +57,7 @@ type bucket struct {
 	locator string // of the bucket itself
 	root    string // the folder, with a slash at the end; empty for the bucket itself
 	newest  manifestName
-	size    int64 // of the newest
+	listed  object // the newest
 }
 
 // list has no answer that there is nothing: a listing is empty then. So a bare 404 comes from something else.
@@ -89,7 +89,7 @@ func (b *bucket) Versions(ctx context.Context, visit func(string) error) error {
 			if !isManifest || m.version <= b.newest.version {
 				continue
 			}
-			b.newest, b.size = m, max(o.size, 0)
+			b.newest, b.listed = m, o
 			if b.sorted() && m.scheme == V2 {
 				return nil
 			}
@@ -106,11 +106,20 @@ func (b *bucket) Open(ctx context.Context, name string) (Object, error) {
 	if name != b.newest.name {
 		return nil, fs.ErrNotExist
 	}
-	o := &storedObject{objectStore: b.objectStore, key: b.versions() + name, size: b.size}
+	o := &storedObject{objectStore: b.objectStore, key: b.versions() + name, size: max(b.listed.size, 0)}
 	from := max(o.size-windowSize, 0)
 	data, err := o.get(ctx, from, o.size)
-	return &tail{Object: o, from: from, data: data}, err
+	return dated{&tail{Object: o, from: from, data: data}, b.listed.modified}, err
 }
+
+// dated is an object with the time of its listing.
+type dated struct {
+	Object
+	modified time.Time
+}
+
+// stored is cut to seconds, as a request for one object tells it.
+func (d dated) stored() time.Time { return d.modified.Truncate(time.Second) }
 
 func (b *bucket) written(ctx context.Context, name string) (time.Time, error) {
 	return b.objectStore.written(ctx, b.versions()+name)

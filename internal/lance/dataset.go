@@ -24,7 +24,10 @@ type Dataset struct {
 	ManifestPath string // relative to the dataset, with forward slashes
 	Transaction  string // id of the transaction that made this version; empty when the manifest does not say
 
-	Fragments []Fragment // in stored order; only a Reader that is Whole keeps them
+	// Only a Reader that is Whole keeps these.
+	Fragments   []Fragment            // in stored order
+	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
+	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
 }
 
 // Fragment is one piece of the table.

@@ -120,7 +120,10 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 	if d.whole && index.Bytes == 0 && (index.Covers == nil || !index.Covers.IsEmpty()) {
 		index.Bytes = BytesUnknown // only an index of no rows has no files
 	}
-	return index, inPart("details", classify(&index, details))
+	if err = classify(&index, details); err == nil && d.whole {
+		d.dataset.Define(index.Name, Definition{index.Type, parameters(index, details)})
+	}
+	return index, inPart("details", err)
 }
 
 // extent reads which fragments an index was built on, and how large it is.

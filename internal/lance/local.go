@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 )
 
 // listChunk is how many names are asked of a folder at once.
@@ -95,7 +96,7 @@ func (d dir) openFile(ctx context.Context, listed entry) (Object, error) {
 		_ = f.Close() // the first error is the one to tell
 		return nil, err
 	}
-	return &localFile{f: f, size: info.Size()}, nil
+	return &localFile{f: f, size: info.Size(), modified: info.ModTime()}, nil
 }
 
 func mustBeRegular(info fs.FileInfo) error {
@@ -106,9 +107,12 @@ func mustBeRegular(info fs.FileInfo) error {
 }
 
 type localFile struct {
-	f    *os.File
-	size int64
+	f        *os.File
+	size     int64
+	modified time.Time
 }
+
+func (l *localFile) stored() time.Time { return l.modified }
 
 // Size is the length when the file was opened.
 func (l *localFile) Size() int64 { return l.size }

@@ -8,7 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// Loss is what the newest version of a table refers to, and is not there.
+// Loss is what the newest version of a table refers to, and is not there or empty.
 type Loss struct {
 	Files   int      // that hold rows or deletions
 	Example string   // one of them
@@ -20,9 +20,9 @@ func (l Loss) String() string {
 	const cure = "restore from a backup, or go back to a version that is whole"
 	switch {
 	case l.Files == 1:
-		return fmt.Sprintf("the file %q is missing; %s", l.Example, cure)
+		return fmt.Sprintf("the file %q is missing or empty; %s", l.Example, cure)
 	case l.Files > 1:
-		return fmt.Sprintf("%d files are missing, such as %q; %s", l.Files, l.Example, cure)
+		return fmt.Sprintf("%d files are missing or empty, such as %q; %s", l.Files, l.Example, cure)
 	case len(l.Indexes) > 0:
 		return fmt.Sprintf("files of index %s are missing; rebuild it with: lancemaster index create --replace", clip(l.Indexes[0]))
 	}
@@ -36,9 +36,12 @@ func (r *Reader) Missing(ctx context.Context, locator string, options map[string
 		if err != nil {
 			return l, err
 		}
-		_, own, err := contents(ctx, in)
+		files, own, err := contents(ctx, in)
 		if err != nil {
 			return l, err
+		}
+		for _, f := range files {
+			own[f.path] = f.size > 0 // Lance writes no empty file
 		}
 		sources, absent := r.sources(ctx, o, job.LocatorScheme(locator), options), map[ref]string{}
 		for _, f := range o.refs {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"time"
 )
 
 // maxListings bounds how often versions are listed when the chosen one keeps
@@ -53,6 +54,9 @@ func openSource(ctx context.Context, src Source, whole bool) (*Dataset, error) {
 			return nil, readError(ctx, err, newest.name)
 		}
 		d, err := readManifest(ctx, object, newest, whole)
+		if file, dated := object.(interface{ stored() time.Time }); dated && whole && err == nil {
+			d.Stored = file.stored()
+		}
 		_ = object.Close() // opened for reading: nothing can be lost here
 		return d, err
 	}

@@ -131,7 +131,7 @@ func (r *Reader) source(ctx context.Context, locator string, options map[string]
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{objectStore: store, locator: scheme + "://" + name, root: strings.TrimPrefix(path+"/", "/")}, nil
+	return &bucket{objectStore: metered{store}, locator: scheme + "://" + name, root: strings.TrimPrefix(path+"/", "/")}, nil
 }
 
 // storageOptions are Lance's, under the names without aws_ or the like in front.

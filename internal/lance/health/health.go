@@ -24,8 +24,8 @@ const (
 
 	// smallRows is what a fragment has that is not small.
 	smallRows = 100_000
-	// fewRows are too few to train a vector index, and are searched as fast without one.
-	fewRows = 256
+	// FewRows are too few to train a vector index, and are searched as fast without one.
+	FewRows = 256
 )
 
 // Report is the health of a table.

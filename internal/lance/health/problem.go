@@ -79,7 +79,7 @@ func (t Report) index(x IndexHealth, add func(degree float64, cure Cure, format 
 	if c.DoubledFragments > 0 {
 		add(math.Inf(1), NoCure, "index %s has %s twice; drop it and create it again", x.Name, fragments(c.DoubledFragments))
 	}
-	if t.Rows != job.RowsUnknown && t.Rows < fewRows {
+	if t.Rows != job.RowsUnknown && t.Rows < FewRows {
 		return
 	}
 	share := float64(c.UncoveredRows) / float64(max(t.Rows, 1)) // below 0 if unknown

@@ -81,6 +81,15 @@ func (r *Reader) SegmentBytes(ctx context.Context, table job.Target, uuid string
 	return r.whole.SegmentBytes(ctx, table.Locator, options, uuid)
 }
 
+// VectorDefinition reads what a manifest does not say of a vector index; see [lance.Reader.VectorDefinition].
+func (r *Reader) VectorDefinition(ctx context.Context, table job.Target, uuid string) (lance.Definition, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Definition{}, err
+	}
+	return r.whole.VectorDefinition(ctx, table.Locator, options, uuid)
+}
+
 // List finds the tables at and below a target's locator; see [lance.Reader.List].
 func (r *Reader) List(ctx context.Context, below job.Target, turn func() error) ([]string, error) {
 	_, options, err := r.options(ctx, below)

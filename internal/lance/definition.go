@@ -1,0 +1,127 @@
+package lance
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// Definition is what a build needs to make an index again. The partitions are left out, since they follow from the rows.
+type Definition struct {
+	Type job.IndexType
+	Set  []string // sorted pairs such as metric=cosine; nil: there are none, or they are not known
+}
+
+// Define adds to what is known of an index. Parameters that are known already stay.
+func (d *Dataset) Define(index string, def Definition) {
+	if d.Definitions[index].Set != nil || def.Type == OtherIndex && def.Set == nil {
+		return
+	}
+	if d.Definitions == nil {
+		d.Definitions = map[string]Definition{}
+	}
+	d.Definitions[index] = def
+}
+
+// parameters reads those of a Definition from an index's details. Details that cannot be decoded say nothing.
+func parameters(x Index, details []byte) (set []string) {
+	var o outliner
+	f := o.fields(value{bytes: details})
+	number := func(name string, n uint64) {
+		if n > 0 {
+			set = append(set, fmt.Sprintf("%s=%d", name, n))
+		}
+	}
+	switch {
+	case x.Metric != "":
+		set = append(set, "metric="+string(x.Metric))
+		graph := o.fields(f.last(3))
+		number("m", graph.number(1))
+		number("ef_construction", graph.number(2))
+		number("num_bits", uint64(x.NumBits))
+		number("num_sub_vectors", uint64(x.NumSubVectors))
+	case x.Type == job.IndexInverted && f.text(1) != "":
+		const unlimited = 65536
+		set = append(set, "base_tokenizer="+clip(f.text(1)), "language="+clip(strings.Trim(f.text(2), `"`)))
+		number("max_token_length", cmp.Or(f.number(4), unlimited))
+		for field, name := range map[int32]string{3: "with_position", 5: "lower_case", 6: "stem", 7: "remove_stop_words", 8: "ascii_folding"} {
+			set = append(set, fmt.Sprintf("%s=%t", name, f.number(field) != 0))
+		}
+	}
+	if o.err != nil {
+		return nil
+	}
+	slices.Sort(set)
+	return set
+}
+
+// VectorDefinition reads the type and the metric of a vector index from a segment's file, since old writers left them out
+// of the manifest. The definition is empty if the file does not tell.
+func (r *Reader) VectorDefinition(ctx context.Context, locator string, options map[string]string, uuid string) (Definition, error) {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (x Definition, _ error) {
+		files, err := listFiles(ctx, in, indicesDir+uuid+"/")
+		i := slices.IndexFunc(files, func(f entry) bool { return strings.HasSuffix(f.path, "/index.idx") })
+		if i < 0 {
+			return x, err
+		}
+		file, err := in.openFile(ctx, files[i])
+		if err != nil {
+			return x, err
+		}
+		defer file.Close()
+		text, err := fileMetadata(ctx, file, "lance:index")
+		var said struct {
+			Type   string `json:"type"`
+			Metric string `json:"distance_type"`
+		}
+		if json.Unmarshal(text, &said) == nil && slices.Contains(metrics[:], Metric(said.Metric)) {
+			x.Type, _ = job.ParseIndexType(said.Type)
+			x.Set = []string{"metric=" + said.Metric}
+		}
+		if errors.Is(err, errOtherFormat) {
+			err = nil
+		}
+		return x, err
+	})
+}
+
+var errOtherFormat = errors.New("it is no Lance file of format 2")
+
+// fileMetadata returns a value of the metadata of a Lance file's schema, which is in its first global buffer.
+func fileMetadata(ctx context.Context, file Object, key string) ([]byte, error) {
+	const footer, mostSchema = 40, 1 << 20
+	read := func(at, length uint64) ([]byte, error) {
+		if size := uint64(max(file.Size(), 0)); length > mostSchema || at > size || length > size-at {
+			return nil, errOtherFormat
+		}
+		b := make([]byte, length)
+		return b, file.ReadRange(ctx, b, signed(at))
+	}
+	b, err := read(uint64(max(file.Size()-footer, 0)), footer)
+	if err == nil && string(b[footer-len(magic):]) != magic {
+		err = errOtherFormat
+	}
+	if err == nil {
+		b, err = read(binary.LittleEndian.Uint64(b[16:]), 16)
+	}
+	if err == nil {
+		b, err = read(binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]))
+	}
+	if err != nil {
+		return nil, err
+	}
+	var o outliner
+	for _, pair := range o.fields(o.fields(value{bytes: b}).last(1))[5] {
+		if f := o.fields(pair); f.text(1) == key {
+			return f.last(2).bytes, nil
+		}
+	}
+	return nil, nil
+}
