@@ -179,6 +179,8 @@ func jobCard(out *page, j api.Job) {
 	c.add("change", text.Change(j))
 	c.add("address", j.Target.Locator)
 	c.addf("created", "%s, by %s", out.at(j.CreatedAt), j.Creator)
+	c.add("rule", j.Spec.Origin.Rule)
+	c.add("reason", j.Spec.Origin.Reason)
 	c.add("request id", j.RequestID)
 	if d := j.Dispatch; d.Dispatched() && !j.Waiting() {
 		c.addf("backend", "%d, since %s", d.BackendID, out.at(d.StartedAt))

@@ -409,8 +409,10 @@ func tableListing(out *page, l upkeep.Listing) {
 		t.row(v.Name, rows, indexes, next, problem, v.Rule, out.age(v.LookedAt))
 	}
 	t.end()
-	fmt.Fprintf(out, "\n%s, %d behind their rule, %d with work to do now. Looking at them takes about %d requests a day.\n",
-		text.Counted(s.Tables, "table"), s.Late, s.Waiting, s.Looks)
+	fmt.Fprintf(out, "\n%s, %d behind their rule, %d with work to do now.\n", text.Counted(s.Tables, "table"), s.Late, s.Waiting)
+	if r := s.Requests; r.List > 0 {
+		fmt.Fprintf(out, "Polling takes about %d HEAD, %d GET and %d LIST requests a day: %.2f USD on Amazon S3.\n", r.Head, r.Get, r.List, r.USD)
+	}
 	halted(out, s.Halted)
 	if l.More > 0 {
 		fmt.Fprintf(out, "%d are not shown; see them with --limit\n", l.More)
@@ -445,7 +447,7 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 		case x.Coverage.UncoveredFragments == 0:
 			c.addf("index "+x.Name, "has all rows")
 		default:
-			c.addf("index "+x.Name, "misses %d rows, for %s", x.Coverage.UncoveredRows, out.age(v.Behind[x.Name]))
+			c.addf("index "+x.Name, "%s, for %s", text.Counted(int(x.Coverage.UncoveredRows), "unindexed row"), out.age(v.Behind[x.Name]))
 		}
 	}
 	if v.OldestReader != 0 {
@@ -463,6 +465,9 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 			text += "; it waits: " + n.Waits
 		}
 		c.add("next", text)
+		if out.wide {
+			c.add("  because", n.Reason)
+		}
 	}
 	switch {
 	case v.Rule == "":

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const (
@@ -115,7 +116,7 @@ func (s *scan) add(found lance.Found) {
 	address := strings.TrimPrefix(found.Locator, "file://")
 	var t scannedTable
 	if found.Err == nil {
-		t = examine(address, found)
+		t = examine(address, found, s.now())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,27 +134,35 @@ func (s *scan) add(found lance.Found) {
 	}
 }
 
-// examine says what a table needs.
-func examine(address string, found lance.Found) scannedTable {
-	t := scannedTable{Table: address, Report: health.Of(found.Dataset), StoredBytes: found.Stored, Problems: []scanProblem{}}
-	problems := t.Report.Problems(found.Stored)
-	slices.SortStableFunc(problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
-	command := func(c health.Cure) string { return fmt.Sprintf("lancemaster table %s %s", c, text.Quoted(address)) }
-	for _, p := range problems {
-		next := ""
-		if p.Cure != health.NoCure {
-			next = command(p.Cure)
+// examine says what a table needs: what the default rule would do for it now, if it has a problem.
+func examine(address string, found lance.Found, now time.Time) scannedTable {
+	plan := planner.For(planner.Input{
+		Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored},
+		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
+	})
+	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Problems: []scanProblem{}}
+	command := func(c health.Cure) string {
+		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
+			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck
+		})
+		if !planned && (c != health.Cleanup || plan.Blocked != "") { // only the listing knows of files that no version needs
+			return ""
 		}
-		t.Problems = append(t.Problems, scanProblem{p.Text, next})
+		return fmt.Sprintf("lancemaster table %s %s", c, text.Quoted(address))
+	}
+	for _, p := range plan.Problems {
+		t.Problems = append(t.Problems, scanProblem{p.Text, command(p.Cure)})
 		t.degree = max(t.degree, p.Degree)
 	}
 	for _, c := range health.Cures {
-		if slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Cure == c }) {
-			t.cures = append(t.cures, command(c))
+		if next := command(c); next != "" && slices.ContainsFunc(plan.Problems, func(p health.Problem) bool { return p.Cure == c }) {
+			t.cures = append(t.cures, next)
 		}
 	}
 	return t
 }
+
+var defaultSettings = sync.OnceValue(func() job.Settings { return job.NewLive().Settings() })
 
 func (s *scan) summary() string {
 	care := fmt.Sprintf("%d need care", s.ailing)

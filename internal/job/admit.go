@@ -25,7 +25,7 @@ func admit(v View, p Position, c Admit) (Change, *Refusal) {
 		func() *Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
 		func() *Refusal { return checkStore(v, c.Target) },
 		func() *Refusal { return CheckFence(v, c.Target) },
-		func() *Refusal { return CheckQuotas(v, c.Target) },
+		func() *Refusal { return CheckQuotas(v, c.Actor, c.Target) },
 	} {
 		if r := check(); r != nil {
 			return Change{}, r
@@ -284,6 +284,7 @@ func checkStore(v View, t Target) *Refusal {
 // fences is what the locks of a table depend on.
 type fences interface {
 	FenceOwner(FenceKey) (ID, bool)
+	UnresolvedAtTable(TableKey) int
 	OpenJobs() []ID
 	Job(ID) *Record
 }
@@ -324,6 +325,9 @@ func fenceOwner(v fences, t Target) (ID, bool) {
 		t.IndexKey = wholeTable
 		return v.FenceOwner(t.Fence())
 	}
+	if v.UnresolvedAtTable(t.TableKey()) == 0 {
+		return 0, false
+	}
 	for _, id := range v.OpenJobs() {
 		if r := v.Job(id); r != nil && r.HoldsFence() && r.Target.TableKey() == t.TableKey() && !r.Target.locksOwnKind() {
 			return id, true
@@ -332,15 +336,42 @@ func fenceOwner(v fences, t Target) (ID, bool) {
 	return 0, false
 }
 
-// CheckQuotas refuses a target for which the table, its catalog or the cluster
-// has as many unresolved jobs as the settings allow.
-func CheckQuotas(v interface {
+// quotas is what the quotas depend on.
+type quotas interface {
+	fences
+	Cluster() Cluster
 	Settings() Settings
 	Unresolved() int
 	UnresolvedInCatalog(string) int
-	UnresolvedAtTable(TableKey) int
-}, t Target) *Refusal {
+}
+
+// heldQuotas counts the jobs that use up the quotas of a catalog and of the cluster. From level 2 on maintenance is outside
+// of both, as the workers' slots bound it.
+func heldQuotas(v quotas, actor, catalog string) (inCatalog, all int) {
 	s := v.Settings()
+	inCatalog, all = v.UnresolvedInCatalog(catalog), v.Unresolved()
+	if v.Cluster().Level < 2 || inCatalog < s.MaxUnresolvedPerCatalog && all < s.MaxUnresolvedGlobal {
+		return inCatalog, all
+	}
+	if actor == ActorSystem {
+		return 0, 0
+	}
+	for _, id := range v.OpenJobs() {
+		if r := v.Job(id); r != nil && r.Creator == ActorSystem && r.HoldsFence() {
+			all--
+			if r.Target.Catalog == catalog {
+				inCatalog--
+			}
+		}
+	}
+	return inCatalog, all
+}
+
+// CheckQuotas refuses a target for which the table, its catalog or the cluster
+// has as many unresolved jobs as the settings allow.
+func CheckQuotas(v quotas, actor string, t Target) *Refusal {
+	s := v.Settings()
+	heldInCatalog, held := heldQuotas(v, actor, t.Catalog)
 	catalog, inCatalog := fmt.Sprintf("catalog %q", t.Catalog), " --catalog "+t.Catalog
 	if t.Catalog == "" {
 		catalog, inCatalog = "everything outside of catalogs", ""
@@ -354,8 +385,8 @@ func CheckQuotas(v interface {
 	}{
 		// Catalogs may share a store, so the dataset's jobs need not be of this catalog.
 		{CodeQuotaTable, "this dataset", v.UnresolvedAtTable(t.TableKey()), s.MaxUnresolvedPerTable, "per_table", ""},
-		{CodeQuotaCatalog, catalog, v.UnresolvedInCatalog(t.Catalog), s.MaxUnresolvedPerCatalog, "per_catalog", inCatalog},
-		{CodeQuotaGlobal, "the cluster", v.Unresolved(), s.MaxUnresolvedGlobal, "global", ""},
+		{CodeQuotaCatalog, catalog, heldInCatalog, s.MaxUnresolvedPerCatalog, "per_catalog", inCatalog},
+		{CodeQuotaGlobal, "the cluster", held, s.MaxUnresolvedGlobal, "global", ""},
 	} {
 		if q.held >= q.limit {
 			return refuse(q.code, fmt.Sprintf("%s has as many unresolved jobs as are allowed: %d of %d", q.what, q.held, q.limit),

@@ -36,6 +36,7 @@ func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
 		if len(change.Jobs) > 0 {
 			change = tended(v, c, change)
 			change.countCreation(v, change.Jobs[0].New)
+			change.noteEnd(v)
 		}
 		return change, refusal
 	case RecordTermination:
@@ -45,9 +46,13 @@ func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
 	case RefreshFinish:
 		return refreshFinish(v, p, c)
 	case Cancel:
-		return cancel(v, p, c)
+		change, refusal := cancel(v, p, c)
+		change.noteEnd(v)
+		return change, refusal
 	case RejectBeforeDispatch:
-		return rejectBeforeDispatch(v, p, c)
+		change, refusal := rejectBeforeDispatch(v, p, c)
+		change.noteEnd(v)
+		return change, refusal
 	case ForceRelease:
 		return forceRelease(v, p, c)
 	case ReleaseSlot:

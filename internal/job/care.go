@@ -19,7 +19,8 @@ type Care struct {
 	Folded int64       `cbor:"7,keyasint,omitzero" json:"rows_folded,omitzero"`
 	Built  []CareBuilt `cbor:"8,keyasint,omitzero" json:"-"`
 
-	Facts Facts `cbor:"9,keyasint,omitzero" json:"-" level:"2"`
+	Facts  Facts        `cbor:"9,keyasint,omitzero" json:"-" level:"2"`
+	Status *TableStatus `cbor:"10,keyasint,omitzero" json:"-" level:"2"`
 }
 
 // CareBuilt is an index that was built after upkeep had begun.
@@ -130,7 +131,7 @@ func tended(v View, c Complete, change Change) Change {
 }
 
 // forget takes a removed job out of what is known of its table. When none is left, nothing has been done there for long, and
-// the table may be gone. So its record goes, too, but for its facts.
+// the table may be gone. So its record goes, too, but for its facts. One with a status stays as long as its table.
 func (c *Change) forget(v View, r *Record) {
 	key := r.Target.TableKey()
 	i := slices.IndexFunc(c.Care, func(changed CareChange) bool { return changed.Table == key })
@@ -138,7 +139,7 @@ func (c *Change) forget(v View, r *Record) {
 	if i >= 0 {
 		care = c.Care[i].New
 	}
-	if care == nil {
+	if care == nil || care.Status != nil {
 		return
 	}
 	unsuccessful := len(care.Newest) == 0 && (len(care.Days) == 0 || care.Days[len(care.Days)-1].Day <= r.ClosedAt)
@@ -179,7 +180,8 @@ func (c *Care) add(m Mutation, done Complete) {
 		if done.Work.Wasted == 0 {
 			c.Lost, c.LostAt = 0, 0
 		}
-	default:
+	case MutationCleanup:
 		d.Freed += done.Work.Amount
+	default:
 	}
 }

@@ -40,6 +40,14 @@ func (c *Care) Known() Facts {
 	return c.Facts
 }
 
+// State returns the status of a table, or nil.
+func (c *Care) State() *TableStatus {
+	if c == nil {
+		return nil
+	}
+	return c.Status
+}
+
 // CreatedTwice reports whether an index was created twice after a time, with no job between that dropped it.
 func (f Facts) CreatedTwice(index string, after Millis) bool {
 	return slices.ContainsFunc(f.Creations, func(c Creation) bool { return c.Key == NormalizeIndexName(index) && c.Previous > after })
@@ -58,6 +66,12 @@ func RecentWriters(seen []Writer, now Millis) (recent []Writer) {
 		}
 	}
 	return recent
+}
+
+// Remembers reports whether these are the remembered writers. The time of a last commit may lag by a day, which keeps the
+// journal quiet.
+func (f Facts) Remembers(recent []Writer) bool {
+	return slices.EqualFunc(recent, f.Writers, func(a, b Writer) bool { return a.Version == b.Version && a.At.Time().Sub(b.At.Time()) < day })
 }
 
 // WriterSteps leaves out each writer after which the same or an older version has committed. The rest ascend in version
@@ -84,7 +98,7 @@ func OldestReader(recent []Writer, rule *Rule) (oldest LanceVersion) {
 	return oldest
 }
 
-// NoteTable changes the facts of a table.
+// NoteTable changes the facts or the status of a table.
 type NoteTable struct {
 	Header  `level:"2"`
 	Store   string `cbor:"3,keyasint"`
@@ -96,6 +110,10 @@ type NoteTable struct {
 	Gone       bool     `cbor:"8,keyasint,omitzero"` // it is not there any more
 	// Creations replace the remembered ones, if there are any.
 	Creations []Creation `cbor:"9,keyasint,omitzero"`
+	// Status replaces the one whose revision is one less. If the table has another by now, the command is refused.
+	Status *TableStatus `cbor:"10,keyasint,omitzero"`
+	// Forget removes all but the writers.
+	Forget bool `cbor:"11,keyasint,omitzero"`
 }
 
 // Name is the journal's name of the command.
@@ -105,8 +123,17 @@ func noteTable(v View, c NoteTable) (Change, *Refusal) {
 	if refusal := cmp.Or(checkName("the store identity", c.Store), checkName("the locator", c.Locator)); refusal != nil {
 		return Change{}, refusal
 	}
+	table := TableKey{Store: c.Store, Locator: c.Locator}
+	if c.Status != nil && c.Status.Revision != v.Care(table).State().Rev()+1 {
+		return Change{}, refuse(CodeRevisionMismatch, "the status of the table has changed meanwhile", "read it again")
+	}
 	var change Change
-	change.editFacts(v, TableKey{Store: c.Store, Locator: c.Locator}, func(f *Facts) {
+	change.editCare(v, table, func(care *Care) {
+		f := &care.Facts
+		care.Status = cmp.Or(c.Status, care.Status)
+		if c.Forget {
+			*care = Care{Store: c.Store, Locator: c.Locator, Facts: Facts{Writers: f.Writers}}
+		}
 		if c.SetWriters {
 			f.Writers = slices.Clone(c.Writers)
 		}
@@ -130,7 +157,8 @@ func (c *Change) countCreation(v View, r *Record) {
 		RuleFor(v.Rules(), TableName(v.Catalogs(), r.Target.Locator)) == nil {
 		return
 	}
-	c.editFacts(v, r.Target.TableKey(), func(f *Facts) {
+	c.editCare(v, r.Target.TableKey(), func(care *Care) {
+		f := &care.Facts
 		now := Creation{Key: r.Target.IndexKey, At: r.UpdatedAt}
 		var list []Creation
 		for _, old := range f.Creations {
@@ -147,14 +175,14 @@ func (c *Change) countCreation(v View, r *Record) {
 	})
 }
 
-// editFacts adds an edit of a table's facts to a change that is about this table alone.
-func (c *Change) editFacts(v View, table TableKey, edit func(*Facts)) {
+// editCare adds an edit of a table's record to a change that is about this table alone.
+func (c *Change) editCare(v View, table TableKey, edit func(*Care)) {
 	old := v.Care(table)
 	if len(c.Care) > 0 {
 		old = c.Care[0].New
 	}
 	next := cmp.Or(clone(old), &Care{Store: table.Store, Locator: table.Locator})
-	edit(&next.Facts)
+	edit(next)
 	if len(next.Days) == 0 {
 		next = next.onlyFacts()
 	}
@@ -165,8 +193,8 @@ func (c *Change) editFacts(v View, table TableKey, edit func(*Facts)) {
 
 // onlyFacts returns what is left of the record when the table's jobs are forgotten, or nil.
 func (c *Care) onlyFacts() *Care {
-	if c.Facts.IsZero() {
+	if c.Facts.IsZero() && c.Status == nil {
 		return nil
 	}
-	return &Care{Store: c.Store, Locator: c.Locator, Facts: c.Facts}
+	return &Care{Store: c.Store, Locator: c.Locator, Facts: c.Facts, Status: c.Status}
 }

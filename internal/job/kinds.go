@@ -1,6 +1,9 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Mutation names a kind of job.
 type Mutation uint8
@@ -66,6 +69,15 @@ var mutationNames = func() map[Mutation]string {
 // Kinds returns all kinds of jobs. The caller must not change them.
 func Kinds() []Kind { return kinds }
 
+// KindNames lists the names for a message.
+func KindNames() string {
+	names := make([]string, len(kinds))
+	for i, k := range kinds {
+		names[i] = k.Name
+	}
+	return strings.Join(names, ", ")
+}
+
 // Kind describes the mutation. That of an unknown one is zero.
 func (m Mutation) Kind() Kind {
 	for _, k := range kinds {
@@ -102,6 +114,9 @@ func (m Mutation) Builds() bool { return m.Kind().Builds }
 
 // Upkeep reports whether m is idempotent, as all maintenance but builds is. Only our workers do such jobs.
 func (m Mutation) Upkeep() bool { return m.Kind().Idempotent }
+
+// NamesIndex reports whether a job of this kind can be about one index.
+func (m Mutation) NamesIndex() bool { return m.Kind().Lock <= LockIndexOrTable }
 
 // ParseMutation reads the name that String returns.
 func ParseMutation(name string) (Mutation, bool) { return parse(mutationNames, name) }

@@ -103,6 +103,13 @@ type Spec struct {
 
 	OldestReader LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
 	KeepSince    Millis       `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
+	Origin       Origin       `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered"`
+}
+
+// Origin says why maintenance ordered a job.
+type Origin struct {
+	Rule   string `cbor:"1,keyasint" json:"rule" doc:"its pattern"`
+	Reason string `cbor:"2,keyasint" json:"reason"`
 }
 
 // Snapshot is what admission knew of the dataset.

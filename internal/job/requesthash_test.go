@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// TestRequestHash: each part of a request counts, and only who asks, the request id
+// TestRequestHash: each part of a request counts, and only who asks and why, the request id
 // and the dry run do not.
 func TestRequestHash(t *testing.T) {
 	base := job.Submission{
@@ -34,11 +34,13 @@ func TestRequestHash(t *testing.T) {
 		case reflect.Map:
 			changed.Properties = maps.Clone(base.Properties)
 			changed.Properties["a"] = "x"
+		case reflect.Struct:
+			changed.Origin.Reason = "x"
 		default:
 			t.Fatalf("no way to change %s", name)
 		}
 		got := job.RequestHash(changed)
-		if name == "Actor" || name == "RequestID" || name == "DryRun" {
+		if name == "Actor" || name == "Origin" || name == "RequestID" || name == "DryRun" {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

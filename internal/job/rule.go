@@ -111,6 +111,19 @@ func (r *Rule) Opens(now time.Time) time.Time {
 	return midnight.Add(24*time.Hour + from)
 }
 
+// OpenTime returns how much of the time between two instants lies within the rule's hours.
+func (r *Rule) OpenTime(since, until time.Time) time.Duration {
+	from, to, ok := parseHours(r.Hours)
+	if !ok {
+		return until.Sub(since)
+	}
+	length, opened := (to-from+day)%day, since.UTC().Truncate(day).Add(from-day)
+	passed := func(t time.Time) time.Duration {
+		return time.Duration(int64(t.Sub(opened)/day)*int64(length)) + min(t.Sub(opened)%day, length)
+	}
+	return passed(until) - passed(since)
+}
+
 // parseHours reads a span of the day, as 22:00-06:00.
 func parseHours(s string) (from, to time.Duration, ok bool) {
 	a, b, found := strings.Cut(s, "-")

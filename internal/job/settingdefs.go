@@ -106,7 +106,7 @@ var settingDefs = []SettingDef{
 		func(s *Settings) *time.Duration { return &s.UpkeepInterval }),
 	flag("upkeep.paused", "whether rules have no jobs started; tables are still watched",
 		func(s *Settings) *bool { return &s.UpkeepPaused }),
-	number("upkeep.requests_per_second", "50", 1, 10_000, "how many files are looked at in a second to watch tables",
+	number("upkeep.requests_per_second", "50", 1, 10_000, "requests to object stores in a second to find and poll tables, for each 10,000 tables",
 		func(s *Settings) *int { return &s.UpkeepRequests }),
 	words("webhook.events", webhookEvents, "what the webhook is told: "+strings.Join(webhookEvents, ", "),
 		func(s *Settings) *string { return &s.WebhookEvents }),

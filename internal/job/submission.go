@@ -4,6 +4,7 @@ package job
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
 	Actor           string            `json:"-"` // who asks; becomes the job's creator
+	Origin          Origin            `json:"-"`
 	RequestID       string            `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
 	Table           string            `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path"`
 	Column          string            `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`

@@ -118,14 +118,14 @@ func TestPages(t *testing.T) {
 	b := open(t, job.RoleAdmin)
 	b.see("/", 200, "Nothing is kept by itself yet", `href="/tables/lake/typed"`, "lancemaster keep &#39;lake/**&#39;")
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "indexes": {"id"}, "back": {"/"}}, 200, "tables are kept")
-	b.master.Config.Upkeep.Changed(nil) // which the journal tells a real master
+	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}}) // which the journal tells a real master
 	await.Until(t, 10*time.Second, "the tables are looked at", func() bool {
 		return b.master.Config.Upkeep.List("typed", 0, 1).Summary.Waiting > 0
 	})
 	b.see("/?search=typed", 200, "No work begins now", `href="/tables/lake/typed"`, "create index id_idx on id")
 	b.see("/?search=none", 200, "No table under a rule has “none” in its name")
 	b.see("/catalogs/lake", 200, "lake/untrained")
-	b.see("/tables/lake/behind", 200, "48 % of the rows are not in index vec_idx", "fold 800 rows into vec_idx", "The rule for <code>lake/**</code>", `value="87"`)
+	b.see("/tables/lake/behind", 200, "48 % of the rows are not in index vec_idx", "index 800 new rows in vec_idx", "The rule for <code>lake/**</code>", `value="87"`)
 	b.see("/tables/?at="+url.QueryEscape("file://"+b.root+"/typed.lance"), 200, "<h1>lake/typed")
 	b.see("/tables/lake/none", 404, "there is no such folder", "What to do")
 	b.see("/workers", 200, "w:1", "does not answer", "lancemaster backend drain 1")

@@ -220,12 +220,6 @@ func stateOf(j api.Job) string {
 	return failed
 }
 
-// typesOf are what the clients call the mutations. Some names of theirs need results that we do not have.
-var typesOf = map[job.Mutation]string{
-	job.MutationCreate: "create_index", job.MutationReplace: "create_index", job.MutationDrop: "drop_index",
-	job.MutationOptimize: "optimize_index", job.MutationCompact: "compaction", job.MutationCleanup: "version_cleanup",
-}
-
 func (c *call) job(body []byte) (api.Job, error) {
 	var asked struct {
 		ID string `json:"job_id"`
@@ -257,7 +251,7 @@ func (c *call) describeJob(body []byte) (any, error) {
 		return nil, err
 	}
 	out := map[string]any{
-		"job_id": idOf(j), "job_type": typesOf[j.Spec.Mutation], "job_state": stateOf(j), "creation_ms": int64(j.CreatedAt), "failure": nil,
+		"job_id": idOf(j), "job_type": j.Spec.Mutation.Kind().LanceDB, "job_state": stateOf(j), "creation_ms": int64(j.CreatedAt), "failure": nil,
 		"spec": map[string]any{"column": j.Spec.Column, "index_type": typeName(j.Spec.IndexType), "name": j.Target.IndexName},
 	}
 	if stateOf(j) == failed {
@@ -345,7 +339,7 @@ func (c *call) listJobs(body []byte) (any, error) {
 			return nil, err
 		}
 		for _, j := range page.Jobs {
-			kind, state := typesOf[j.Spec.Mutation], shown[stateOf(j)]
+			kind, state := j.Spec.Mutation.Kind().LanceDB, shown[stateOf(j)]
 			if (asked.State == "" || asked.State == state) && (len(asked.Types) == 0 || slices.Contains(asked.Types, kind)) {
 				list = append(list, map[string]any{"job_id": idOf(j), "table": j.Target.Table, "job_type": kind, "state": state, "created_at_millis": int64(j.CreatedAt)})
 			}

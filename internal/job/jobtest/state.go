@@ -5,6 +5,7 @@ package jobtest
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -108,6 +109,11 @@ func (s *State) Job(id job.ID) *job.Record { return s.Records[id] }
 func (s *State) Request(creator, id string) (job.ID, bool) {
 	j, ok := s.requests[request{creator, id}]
 	return j, ok
+}
+
+// Cares returns what is known of all tables, by locator.
+func (s *State) Cares() []*job.Care {
+	return slices.SortedFunc(maps.Values(s.care), func(a, b *job.Care) int { return cmp.Compare(a.Locator, b.Locator) })
 }
 
 // Care returns what upkeep has done for a table, or nil.

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ func checkRequest(p *plan) error {
 	}
 	switch {
 	case !sub.Mutation.Valid():
-		return invalid("ask for CREATE, REPLACE, DROP, OPTIMIZE, COMPACT or CLEANUP", "the mutation is not known")
+		return invalid("ask for one of "+job.KindNames(), "the mutation is not known")
 	case sub.IfNotExists && sub.Mutation != job.MutationCreate:
 		return invalid("", "if_not_exists goes with CREATE only, not with %s", sub.Mutation)
 	case sub.IfExists && sub.Mutation != job.MutationDrop:
@@ -44,7 +45,10 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	if refusal := job.CheckEngine(p.spec); refusal != nil {
+	if p.level >= 2 {
+		p.spec.Origin = sub.Origin
+	}
+	if refusal := cmp.Or(job.CheckKind(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
 	if sub.Mutation.Upkeep() {

@@ -3,8 +3,6 @@ package admission
 import (
 	"cmp"
 	"context"
-	"slices"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -13,7 +11,8 @@ import (
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
 // dataset is nil if this master cannot read it.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
-	if p.onlyOthers && !p.spec.Mutation.Upkeep() { // they write with a Lance of their own, of which nothing was measured
+	// Other backends write with a Lance of their own, of which nothing was measured.
+	if p.spec.Mutation.Kind().ReadOnly || p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
 	var rule *job.Rule
@@ -74,9 +73,6 @@ func written(p *plan, d *lance.Dataset) (types []job.IndexType) {
 	return types
 }
 
-// writersDrift is how far the remembered time of a writer's last commit may lag. It keeps the journal quiet.
-const writersDrift = 24 * time.Hour
-
 // recentWriters returns who writes the table, and has the journal remember it: our commits hide the writers, and our cleanup
 // removes their versions.
 func (s *Service) recentWriters(ctx context.Context, p *plan, history lance.History) ([]job.Writer, error) {
@@ -84,11 +80,8 @@ func (s *Service) recentWriters(ctx context.Context, p *plan, history lance.Hist
 	if err != nil {
 		return nil, err
 	}
-	remembered := care.Known().Writers
-	recent := history.Recent(remembered, s.now())
-	if p.sub.DryRun || p.level < 2 || slices.EqualFunc(recent, remembered, func(a, b job.Writer) bool {
-		return a.Version == b.Version && a.At.Time().Sub(b.At.Time()) < writersDrift
-	}) {
+	recent := history.Recent(care.Known().Writers, s.now())
+	if p.sub.DryRun || p.level < 2 || care.Known().Remembers(recent) {
 		return recent, nil
 	}
 	_, err = s.journal.Propose(ctx, job.NoteTable{

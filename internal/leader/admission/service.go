@@ -221,7 +221,7 @@ func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error)
 func (s *Service) limits(p *plan) []*job.Refusal {
 	var out []*job.Refusal
 	s.state.Read(func(l *job.Live) {
-		out = append(out, job.CheckFence(l, p.target), job.CheckQuotas(l, p.target))
+		out = append(out, job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
 	})
 	return out
 }

@@ -15,7 +15,7 @@ const keepVersions = 7 * 24 * time.Hour
 // checkUpkeep makes the checks of requests that keep a table healthy.
 func checkUpkeep(p *plan) error {
 	switch sub := p.sub; {
-	case sub.Mutation != job.MutationOptimize && sub.IndexName != "":
+	case !sub.Mutation.NamesIndex() && sub.IndexName != "":
 		return invalid("leave it out", "%s takes no index name", sub.Mutation)
 	case sub.DatasetVersion != 0 || sub.StoredIndexName != "" || sub.SchemaContract != "":
 		return invalid("leave the dataset version and what belongs to it out", "%s needs a table that the master can read", sub.Mutation)
@@ -27,11 +27,11 @@ func checkUpkeep(p *plan) error {
 	return nil
 }
 
-// upkeepSnapshot is manifestSnapshot for upkeep. Only an optimize needs to know the table's indexes.
+// upkeepSnapshot is manifestSnapshot for upkeep. Only a job on indexes needs to know the table's indexes.
 func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 	p.target.IndexKey = job.FenceName(p.sub.Mutation, p.sub.IndexName)
 	switch {
-	case p.sub.Mutation != job.MutationOptimize:
+	case !p.sub.Mutation.NamesIndex():
 		return "", nil
 	case p.sub.IndexName == "":
 		for _, index := range d.Indexes {

@@ -1,17 +1,16 @@
-// Package upkeep keeps tables as their rules say: it builds missing indexes, folds new rows into them, compacts, and
-// removes old versions. It is a service of the leader.
+// Package upkeep keeps tables as their rules say. It is a service of the leader, and works as a reconciler: whatever
+// happens to a table only puts its key into a queue, and what to do then follows from stored facts.
 //
-// # How it works
+//	discovery.go    which tables there are, and which rule each has
+//	polling.go      whether a table has changed, and when to ask again
+//	planning.go     reads it, asks package planner, and journals the transitions of its status
+//	scheduling.go   submits the tasks that are due, as far as the workers have slots
 //
-// The service looks at each table under a rule: often if the table was written lately, rarely if not. A look mostly asks
-// whether the next version is there, which is one small request. Only then it reads the manifest. From that follow the
-// table's chores, with the time at which each is due (chores.go). They are pure decisions.
+// No step walks all tables. Each catalog has its own queue, so that a store that hangs holds up no other.
 //
-// Each chore becomes a job, submitted like those of people. So the locks, limits and proofs are the same, and there is
-// only one way to change a table. The service submits no more than the workers can run, and leaves room for people.
+// Each task becomes a job, submitted like those of people. So the locks and proofs are the same, and there is only one way
+// to change a table.
 //
-// # What is remembered
-//
-// The journal has the rules, what upkeep did for each table, and the facts that keep it from doing harm (safety.go). All
-// else is in memory, and a new leader finds it out by polling.
+// The journal has the rules and each table's status (job.TableStatus). Memory holds only what a new leader gets back by
+// reading each manifest once.
 package upkeep

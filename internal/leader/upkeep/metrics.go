@@ -1,22 +1,19 @@
 package upkeep
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// worstShown is how many tables have series of their own.
-const worstShown = 20
-
 type metrics struct {
-	requests prometheus.Counter
-	freed    prometheus.Counter
-	jobs     *prometheus.CounterVec
+	requests      prometheus.Counter
+	storeRequests *prometheus.CounterVec
+	freed         prometheus.Counter
+	jobs          *prometheus.CounterVec
 }
 
 func newMetrics() *metrics {
@@ -24,6 +21,9 @@ func newMetrics() *metrics {
 		requests: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks that this leader has made to watch tables.",
 		}),
+		storeRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores that this leader has made to watch tables, by their kind, which decides their price.",
+		}, []string{"kind"}),
 		freed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_upkeep_freed_bytes_total", Help: "Bytes that cleanups have freed while this master led.",
 		}),
@@ -34,6 +34,9 @@ func newMetrics() *metrics {
 	for _, mutation := range []job.Mutation{job.MutationOptimize, job.MutationCompact, job.MutationCleanup} {
 		m.jobs.WithLabelValues(mutation.String(), "ok")
 		m.jobs.WithLabelValues(mutation.String(), "failed")
+	}
+	for _, kind := range []lance.Request{lance.Head, lance.Get, lance.List} {
+		m.storeRequests.WithLabelValues(string(kind))
 	}
 	return m
 }
@@ -78,6 +81,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 		ch <- d
 	}
 	c.metrics.requests.Describe(ch)
+	c.metrics.storeRequests.Describe(ch)
 	c.metrics.freed.Describe(ch)
 	c.metrics.jobs.Describe(ch)
 }
@@ -85,6 +89,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect reads the present state of the tables.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	c.metrics.requests.Collect(ch)
+	c.metrics.storeRequests.Collect(ch)
 	c.metrics.freed.Collect(ch)
 	c.metrics.jobs.Collect(ch)
 	r := c.current()
@@ -107,117 +112,4 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		send(worstRows, float64(w.rows), w.name)
 		send(worstLag, w.late.Seconds(), w.name)
 	}
-}
-
-// Summary is what upkeep knows of all tables.
-type Summary struct {
-	Tables     int          `json:"tables" doc:"under a rule"`
-	Late       int          `json:"late" doc:"of which an index lags longer than its rule allows"`
-	Unreadable int          `json:"unreadable" doc:"that could not be looked at the last time"`
-	Wrong      int          `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
-	Waiting    int          `json:"waiting" doc:"with work that is due and has not begun"`
-	Rows       int64        `json:"unindexed_rows"`
-	Overdue    job.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
-	Stalled    job.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
-	Looks      int64        `json:"looks_a_day" doc:"requests to see whether tables have changed"`
-	Rules      int          `json:"rules"`
-	Halted     string       `json:"halted,omitzero" doc:"why no work begins anywhere"`
-
-	worst []standing
-}
-
-// standing is how far a table is behind its rule.
-type standing struct {
-	name string
-	rows int64
-	late time.Duration
-}
-
-// Tolerance is how much longer than its rule allows an index may lag before people are told. Folding rows in takes time,
-// too.
-const Tolerance = 15 * time.Minute
-
-// Behind is a table of which an index lags too long.
-type Behind struct {
-	Table   string       `json:"table"` // CATALOG/NAME
-	Locator string       `json:"locator"`
-	Rows    int64        `json:"unindexed_rows"`
-	Overdue job.Duration `json:"overdue"` // beyond what the rule allows
-}
-
-// Behind lists the tables that are behind their rules by more than Tolerance, the worst first.
-func (s *Service) Behind() (behind []Behind) {
-	r := s.current()
-	if r == nil {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.cfg.Now()
-	for _, t := range r.tables {
-		if late := t.late(now); late > Tolerance {
-			behind = append(behind, Behind{t.name, t.target.Locator, t.rows(), job.Duration(late)})
-		}
-	}
-	slices.SortFunc(behind, func(a, b Behind) int {
-		return cmp.Or(cmp.Compare(b.Overdue, a.Overdue), cmp.Compare(a.Locator, b.Locator))
-	})
-	return behind
-}
-
-func (r *run) sum() (s Summary) {
-	works := false // or somebody has paused it
-	r.cfg.State.Read(func(l *job.Live) {
-		settings := l.Settings()
-		s.Rules, s.Halted = len(l.Rules()), r.halted(l)
-		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
-	})
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.cfg.Now()
-	var stalled time.Duration
-	for _, t := range r.tables {
-		s.Tables++
-		late := t.late(now)
-		rows := t.rows()
-		s.Rows += rows
-		s.Overdue = max(s.Overdue, job.Duration(late))
-		if late > 0 {
-			s.Late++
-		}
-		switch t.attention() {
-		case 2:
-			s.Unreadable++
-		case 1:
-			s.Wrong++
-		}
-		if !t.dueSince.IsZero() {
-			s.Waiting++
-			if !works {
-				stalled = max(stalled, now.Sub(later(t.dueSince, r.started)))
-			}
-		}
-		stalled = max(stalled, now.Sub(t.lookAt))
-		s.Looks += 2 * int64(24*time.Hour/max(t.nextLook(now).Sub(now), time.Second))
-		if rows > 0 || late > 0 {
-			s.worst = append(s.worst, standing{t.name, rows, max(late, 0)})
-		}
-	}
-	s.Stalled = job.Duration(stalled.Truncate(time.Second))
-	s.Overdue = job.Duration(time.Duration(max(s.Overdue, 0)).Truncate(time.Second))
-	slices.SortFunc(s.worst, func(a, b standing) int {
-		return cmp.Or(cmp.Compare(b.late, a.late), cmp.Compare(b.rows, a.rows), cmp.Compare(a.name, b.name))
-	})
-	s.worst = s.worst[:min(len(s.worst), worstShown)]
-	return s
-}
-
-// rows are those missing from the index that misses the most.
-func (t *table) rows() (most int64) {
-	for _, x := range t.report.Indexes {
-		if x.Coverage != nil {
-			most = max(most, x.Coverage.UncoveredRows)
-		}
-	}
-	return most
 }

@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,15 +10,16 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const tableBytes, segmentBytes = 15_000_000, 1_000_000
 
 func (w *world) waitsForSpace() bool {
-	return slices.ContainsFunc(w.worst().Next, func(c Chore) bool { return c.Waits == waitsForSpace })
+	return slices.ContainsFunc(w.worst().Next, func(c planner.Chore) bool { return strings.Contains(c.Waits, "twice its unmaintained size") })
 }
 
-// Each optimize writes a codebook, however few rows are new.
+// Each optimize writes a codebook, however few rows are new. A new leader goes on with the same budget.
 func TestOptimizeKeepsToTheBudget(t *testing.T) {
 	for _, c := range []struct {
 		name        string
@@ -34,6 +36,7 @@ func TestOptimizeKeepsToTheBudget(t *testing.T) {
 			w.keep(job.Rule{Tables: "lake/t", Rows: c.rows})
 			for range 40 {
 				w.write("t", 1)
+				w.restart()
 				w.wait(hour)
 			}
 			if jobs := w.jobs()["optimize t"]; jobs < c.least || jobs > c.most || w.waitsForSpace() != (c.rows == 0) {
@@ -64,14 +67,4 @@ func TestSteadyDeletesRewriteATableOncePerRetention(t *testing.T) {
 			t.Errorf("after retention the jobs were %v", jobs)
 		}
 	})
-}
-
-// A rebuilt index can be several times as large as the application's, and must not raise the budget.
-func TestARebuildOnRequestIsCharged(t *testing.T) {
-	before := space{segments: map[string]int64{"old": segmentBytes}}
-	rebuild := &job.Record{Creator: "ann", Spec: job.Spec{Mutation: job.MutationReplace}}
-	c, charged := before.chargeFor(&lance.Dataset{}, map[string]int64{"new": 3 * segmentBytes}, []*job.Record{rebuild})
-	if !charged || c.written != 3*segmentBytes || c.replaced != segmentBytes {
-		t.Errorf("charged: %t, %+v", charged, c)
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 type State interface {
 	Read(func(*job.Live))
 	Care(job.TableKey) (*job.Care, error)
+	CaresAfter(after job.TableKey, limit int) ([]*job.Care, error)
 }
 
 // Tables reads tables, as package tables does.
@@ -27,6 +27,7 @@ type Tables interface {
 	Examine(ctx context.Context, table job.Target) (*lance.Dataset, error)
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
 	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
+	VectorDefinition(ctx context.Context, table job.Target, uuid string) (lance.Definition, error)
 	List(ctx context.Context, below job.Target, turn func() error) ([]string, error)
 	History(ctx context.Context, table job.Target) (lance.History, error)
 	Missing(ctx context.Context, table job.Target) (lance.Loss, error)
@@ -74,7 +75,7 @@ func New(cfg Config) (*Service, error) {
 // Name names the service.
 func (s *Service) Name() string { return "upkeep" }
 
-// Start begins a term's upkeep. What an earlier term knew of the tables is gone.
+// Start begins a term's maintenance.
 func (s *Service) Start(ctx context.Context, _ uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +83,7 @@ func (s *Service) Start(ctx context.Context, _ uint64) error {
 		return errors.New("upkeep is started already; stop it first")
 	}
 	s.run = newRun(ctx, s)
-	s.run.running.Go(s.run.loop)
+	s.run.start()
 	return nil
 }
 
@@ -93,17 +94,24 @@ func (s *Service) Stop() {
 	s.run = nil
 	s.mu.Unlock()
 	if r != nil {
+		r.mu.Lock() // whoever starts a goroutine holds it, and has seen that the term goes on
 		r.cancel()
+		r.mu.Unlock()
 		r.running.Wait()
 	}
 }
 
 // halted says why no work begins anywhere, or nothing.
 func (s *Service) halted(l *job.Live) string {
-	alive := func(b *job.Backend) bool {
-		status, ok := s.cfg.Heartbeats(b.ID)
-		return ok && status.Alive && b.Worker && b.State == job.BackendActive
+	why := paused(l)
+	if why == "" && len(s.countFleet(l, time.Time{}).workers) == 0 {
+		return "no worker takes jobs; see: lancemaster backend list"
 	}
+	return why
+}
+
+// paused says how an operator has stopped all work, or nothing.
+func paused(l *job.Live) string {
 	switch settings, gate := l.Settings(), job.CheckGate(l); {
 	case settings.UpkeepPaused:
 		return "upkeep is paused; go on with: lancemaster settings set upkeep.paused=false"
@@ -111,8 +119,6 @@ func (s *Service) halted(l *job.Live) string {
 		return "dispatch is paused; go on with: lancemaster settings set dispatch.paused=false"
 	case gate != nil:
 		return gate.Message
-	case !slices.ContainsFunc(l.Backends(), alive):
-		return "no worker takes jobs; see: lancemaster backend list"
 	}
 	return ""
 }
@@ -125,25 +131,15 @@ func (s *Service) current() *run {
 
 // Applied is told of each change that this leader has journaled. It does not block.
 func (s *Service) Applied(c job.Change) {
-	r := s.current()
-	if r == nil {
-		return
-	}
-	for _, j := range c.Jobs {
-		if j.Old != nil && j.New != nil && !j.Old.State.Terminal() && j.New.State.Terminal() {
-			r.ended(j.New)
-			s.metrics.ended(j.New)
-		}
-	}
-	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 {
-		r.wakeUp()
+	if r := s.current(); r != nil {
+		r.applied(c)
 	}
 }
 
-// Changed says that tables were written, so that they are looked at now. It returns how many of them are under a rule.
+// Changed says that tables were written, so that they are polled now. It returns how many of them were being watched.
 func (s *Service) Changed(locators []string) int {
 	if r := s.current(); r != nil {
-		return r.written(locators)
+		return r.notified(locators)
 	}
 	return 0
 }

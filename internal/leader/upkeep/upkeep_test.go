@@ -12,6 +12,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 const hour = time.Hour
@@ -63,7 +64,7 @@ func TestNothingForNothing(t *testing.T) {
 		}
 		w.reads, w.probes = 0, 0
 		w.wait(24 * hour)
-		if w.reads != 24 || w.probes > 96 || len(w.jobs()) > 0 {
+		if w.reads != 1 || w.probes > 96 || len(w.jobs()) > 0 {
 			t.Errorf("a day costs %d reads and %d probes", w.reads, w.probes)
 		}
 	})
@@ -116,12 +117,12 @@ func TestTheWorstFirst(t *testing.T) {
 		w.wait(10 * time.Minute)
 		large, first := 0, len(w.done)
 		for _, r := range w.done {
-			if r.Target.Table >= "t140" {
+			if r.Target.Table >= "t110" {
 				large++
 			}
 		}
-		// One of three slots is left for people, and each job takes 20 s.
-		if first < 55 || first > 60 || large < first*3/4 {
+		// There are three slots, and each job takes 20 s.
+		if first < 85 || first > 90 || large < first*3/4 {
 			t.Errorf("%d jobs ended, %d of them of large tables", first, large)
 		}
 		w.wait(30 * time.Minute)
@@ -299,9 +300,23 @@ func TestWhatWaitsStopsNothing(t *testing.T) {
 		}
 		w.keep(job.Rule{Tables: "lake/t*", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(24 * hour)
-		if jobs := w.jobs(); len(jobs) != 32 {
-			t.Errorf("%d tables got their index; half of the catalog's quota of 64 is for people", len(jobs))
+		if jobs := w.jobs(); len(jobs) < 32 || len(jobs) > 32+2*slots {
+			t.Errorf("%d tables got their index; no job begins while 32 wait", len(jobs))
 		}
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.max_unresolved_per_catalog", Value: "2"}}})
+		for i, want := range []bool{true, false} { // ann has one job, and those of maintenance do not count
+			_, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/other", Column: "id", IndexName: fmt.Sprint("x", i)})
+			if want != (err == nil) {
+				t.Errorf("submission %d ends with %v", i, err)
+			}
+		}
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.max_unresolved_per_catalog", Value: "200"}}})
+		w.wait(hour)
+		w.Read(func(l *job.Live) {
+			if n := len(l.Jobs()); n != 62 {
+				t.Errorf("with more room, %d jobs are open", n)
+			}
+		})
 	})
 }
 
@@ -335,7 +350,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 		rule.Indexes = []job.RuleIndex{{Column: "vec", Set: []string{"metric=Cosine"}}}
 		w.keep(rule)
 		w.wait(hour)
-		if next := w.service.List("", 0, 1).Tables[0].Next; len(next) != 1 || next[0].Text != "build index vec_idx anew, as the rule says metric=cosine" || next[0].Waits != "the rule says never replace" {
+		if next := w.service.List("", 0, 1).Tables[0].Next; len(next) != 1 || next[0].Text != "rebuild index vec_idx, as the rule says metric=cosine" || next[0].Waits != "the rule says never replace" {
 			t.Errorf("what is next: %+v", next)
 		}
 		rule.Never = []string{"CLEANUP"}
@@ -377,18 +392,15 @@ func TestCleanupsHaveTheirTurn(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}})
-		w.wait(8 * 24 * hour)                           // until the first cleanup
-		w.idle = func(*job.Record) bool { return true } // no worker has time
+		w.wait(8 * 24 * hour) // until the first cleanup
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "upkeep.paused", Value: "true"}}})
 		w.write("t", 10)
-		w.service.Changed([]string{"s3://lake/t.lance"})
-		w.wait(time.Minute)
-		r := w.service.current()
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for after, first := range map[time.Duration]job.Mutation{10 * hour: job.MutationOptimize, 50 * hour: job.MutationCleanup} {
-			if list := r.tables["s3://lake/t.lance"].chores(w.state.Settings(), time.Now().Add(after)); len(list) != 2 || list[0].Mutation != first {
-				t.Errorf("after %s what is next is %+v", after, list)
+		for _, first := range []job.Mutation{job.MutationOptimize, job.MutationCleanup} {
+			w.wait(10 * hour)
+			if next := w.show("t").Next; len(next) != 2 || next[0].Mutation != first {
+				t.Errorf("what is next is %+v, want %s first", next, first)
 			}
+			w.wait(30 * hour)
 		}
 	})
 }
@@ -402,7 +414,8 @@ func TestAnIndexThatCoversNothing(t *testing.T) {
 		w.jobs()
 		w.hollow = "id_idx"
 		w.mu.Lock()
-		w.tables["s3://lake/t.lance"].Indexes[0].Covers = roaring.New()
+		indexes := w.tables["s3://lake/t.lance"].Indexes
+		indexes[slices.IndexFunc(indexes, func(x lance.Index) bool { return x.Name == w.hollow })].Covers = roaring.New()
 		w.mu.Unlock()
 		for range 48 {
 			w.write("t", 10)
@@ -466,7 +479,7 @@ func TestManyNotices(t *testing.T) {
 	})
 }
 
-// What upkeep may not do shows in one place: half of a table's quota is for people, and a job that did a part is repeated soon.
+// Half of a table's quota is for people.
 func TestRoomForOthers(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
@@ -483,18 +496,6 @@ func TestRoomForOthers(t *testing.T) {
 			}
 		})
 	})
-	part := &job.Record{
-		State: job.StateNotCommitted, Creator: job.ActorSystem, Spec: job.Spec{Mutation: job.MutationOptimize},
-		Result: &job.Result{Message: "folded 5 rows into a; the files of b are gone", Work: job.Work{Amount: 5}},
-	}
-	settings, now := job.Settings{UpkeepInterval: 10 * time.Minute}, time.Now()
-	var one table
-	for range 5 {
-		one.end(part, settings, now)
-	}
-	if pause := one.setbacks[keyOf(job.MutationOptimize, "")].until.Sub(now); pause != settings.UpkeepInterval {
-		t.Errorf("after a job that did a part, the next one waits for %s", pause)
-	}
 }
 
 // Nothing is cleaned up twice, though retention forgets when it was done, and a writer's clock that is ahead costs nothing.

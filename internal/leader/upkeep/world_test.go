@@ -25,30 +25,40 @@ import (
 
 // world has tables that users write, the real state and admission, and workers that do jobs in virtual time.
 type world struct {
-	t       *testing.T
-	service *Service
-	submit  func(context.Context, job.Submission) (job.SubmissionOutcome, error)
-	slots   chan struct{}
-	took    time.Duration // that each job takes
-	more    int32         // slots that the worker offers besides
+	t                 *testing.T
+	service           *Service
+	submit            func(context.Context, job.Submission) (job.SubmissionOutcome, error)
+	slots, shortSlots chan struct{}
+	took              time.Duration              // that each job takes
+	short             int32                      // slots that the worker offers for short jobs; 0: all jobs share the others
+	down              func(locator string) error // how the store fails
+	said              job.WorkerOutcome          // of jobs that fail
+	more              int32                      // slots that the worker offers besides
+	slow              map[string]time.Duration   // what jobs on some tables take
 	// outcome says how a job ends; nil: well.
 	outcome     func(*job.Record) (job.ResultCode, job.Work)
 	idle        func(*job.Record) bool // jobs that no worker takes
 	unrefreshed bool                   // refreshes never end
 	hollow      string                 // an index that never covers anything
 
-	mu      sync.Mutex
-	state   *jobtest.State
-	changed chan struct{}
-	tables  map[string]*lance.Dataset
-	added   map[string]map[uint32]time.Time // when each fragment was written
-	done    []*job.Record
-	history lance.History // of all tables
-	loss    lance.Loss
-	probes  int
-	reads   int
-	lists   int
-	oldest  int64 // version that was not cleaned up
+	mu         sync.Mutex
+	state      *jobtest.State
+	changed    chan struct{}
+	tables     map[string]*lance.Dataset
+	added      map[string]map[uint32]time.Time // when each fragment was written
+	done       []*job.Record
+	history    lance.History // of all tables
+	loss       lance.Loss
+	inFile     lance.Definition
+	parameters []string               // of vector indexes, besides the metric
+	stored     map[string][]time.Time // when each version was written
+	cloned     bool
+	requests   map[lance.Request]int64
+	notes      int
+	probes     int
+	reads      int
+	lists      int
+	oldest     int64 // version that was not cleaned up
 }
 
 const slots = 3
@@ -56,15 +66,21 @@ const slots = 3
 // play runs a test in a bubble with a started service.
 func play(t *testing.T, test func(w *world)) {
 	t.Helper()
+	playAt(t, job.CurrentLevel, test)
+}
+
+func playAt(t *testing.T, level int32, test func(w *world)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, state: jobtest.Formed(), changed: make(chan struct{}), slots: make(chan struct{}, slots), took: 20 * time.Second,
-			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{},
+			t: t, state: jobtest.FormedAt(level), changed: make(chan struct{}), slots: make(chan struct{}, slots), shortSlots: make(chan struct{}, slots),
+			took:   20 * time.Second,
+			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
 		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "lake", Root: "s3://lake", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "http://refresh"}}})
 		w.must(job.AddBackend{Header: w.head("ops"), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
-		w.submit = admission.New(w, w, w, nil, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
+		w.submit = admission.New(w, w, w, w, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
 		w.restart()
 		defer func() {
 			w.service.Stop()
@@ -82,7 +98,7 @@ func (w *world) restart() {
 	service, err := New(Config{
 		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Forecaster: func() spare.Forecast { return w.forecast },
 		Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
-			return backends.Status{Alive: true, Worker: &job.WorkerInfo{Slots: slots + w.more}}, true
+			return backends.Status{Alive: true, Worker: &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}}, true
 		},
 	})
 	if err != nil {
@@ -130,6 +146,9 @@ func (w *world) Propose(_ context.Context, c job.Command) (job.Answer, error) {
 	if refusal != nil {
 		w.mu.Unlock()
 		return job.Answer{}, refusal
+	}
+	if _, ok := c.(job.NoteTable); ok {
+		w.notes++
 	}
 	service, idle := w.service, w.idle
 	close(w.changed)
@@ -180,8 +199,38 @@ func (w *world) Care(t job.TableKey) (*job.Care, error) {
 	return w.state.Care(t), nil
 }
 
+// CaresAfter returns a page of them.
+func (w *world) CaresAfter(after job.TableKey, limit int) ([]*job.Care, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	page := slices.DeleteFunc(w.state.Cares(), func(c *job.Care) bool { return c.Locator <= after.Locator })
+	return page[:min(len(page), limit)], nil
+}
+
+// request is one to the store, which may fail or hang.
+func (w *world) request(ctx context.Context, locator string, kinds ...lance.Request) error {
+	for _, kind := range kinds {
+		lance.Count(ctx, kind)
+		w.locked(func() { put(&w.requests, kind, w.requests[kind]+1) })
+	}
+	var down func(string) error
+	if w.locked(func() { down = w.down }); down != nil {
+		return down(locator)
+	}
+	return nil
+}
+
+// VectorDefinition is that of each index whose manifest has none.
+func (w *world) VectorDefinition(context.Context, job.Target, string) (x lance.Definition, _ error) {
+	w.locked(func() { x = w.inFile })
+	return x, nil
+}
+
 // Examine reads a table.
-func (w *world) Examine(_ context.Context, t job.Target) (*lance.Dataset, error) {
+func (w *world) Examine(ctx context.Context, t job.Target) (*lance.Dataset, error) {
+	if err := w.request(ctx, t.Locator, lance.List, lance.Get); err != nil {
+		return nil, err
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reads++
@@ -191,6 +240,13 @@ func (w *world) Examine(_ context.Context, t job.Target) (*lance.Dataset, error)
 	}
 	seen := *d
 	seen.Fragments, seen.Indexes = slices.Clone(d.Fragments), slices.Clone(d.Indexes)
+	for _, x := range d.Indexes {
+		def := lance.Definition{Type: x.Type}
+		if x.Metric != "" {
+			def.Set = append([]string{"metric=" + string(x.Metric)}, w.parameters...)
+		}
+		seen.Define(x.Name, def)
+	}
 	return &seen, nil
 }
 
@@ -211,20 +267,30 @@ func (w *world) Missing(context.Context, job.Target) (l lance.Loss, _ error) {
 	return l, nil
 }
 
+// CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.
+func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
+	w.locked(func() {
+		if w.cloned {
+			err = &job.Refusal{Code: job.CodeInUse, Message: "a clone uses it"}
+		}
+	})
+	return err
+}
+
 func (w *world) forecast(context.Context, job.Target, time.Time, job.Duration) (lance.Expiry, error) {
 	return lance.Expiry{}, nil
 }
 
 // Written looks for a version.
-func (w *world) Written(_ context.Context, t job.Target, version int64, _ lance.NamingScheme) (at time.Time, err error) {
+func (w *world) Written(ctx context.Context, t job.Target, version int64, _ lance.NamingScheme) (at time.Time, err error) {
+	if err := w.request(ctx, t.Locator, lance.Head); err != nil {
+		return at, err
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.probes++
 	if w.tables[t.Locator] != nil && w.tables[t.Locator].Version >= version && version >= w.oldest {
-		at = w.added[t.Locator][uint32(version-1)]
-		if at.IsZero() {
-			at = time.Now()
-		}
+		at = w.stored[t.Locator][version-1]
 	}
 	return at, nil
 }
@@ -235,8 +301,8 @@ func (w *world) SegmentBytes(context.Context, job.Target, string) (int64, error)
 }
 
 // List finds tables.
-func (w *world) List(_ context.Context, below job.Target, turn func() error) (found []string, err error) {
-	if err := turn(); err != nil {
+func (w *world) List(ctx context.Context, below job.Target, turn func() error) (found []string, err error) {
+	if err := cmp.Or(turn(), w.request(ctx, "", lance.List)); err != nil {
 		return nil, err
 	}
 	w.mu.Lock()
@@ -257,7 +323,7 @@ func (w *world) write(name string, rows int64) {
 	locator := "s3://lake/" + name + ".lance"
 	d := w.tables[locator]
 	if d == nil {
-		d = &lance.Dataset{NamingScheme: lance.V2, Fields: []lance.Field{
+		d = &lance.Dataset{ManifestPath: locator, NamingScheme: lance.V2, Fields: []lance.Field{
 			{ID: 0, ParentID: -1, Name: "id", LogicalType: "int64"}, {ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:32"},
 		}}
 		w.tables[locator], w.added[locator] = d, map[uint32]time.Time{}
@@ -269,14 +335,23 @@ func (w *world) write(name string, rows int64) {
 	w.commit(d)
 }
 
-func (w *world) commit(d *lance.Dataset) { d.Version, d.Timestamp = d.Version+1, time.Now() }
+func (w *world) commit(d *lance.Dataset) {
+	w.stored[d.ManifestPath] = append(w.stored[d.ManifestPath][:d.Version], time.Now())
+	d.Version, d.Timestamp, d.Stored = d.Version+1, time.Now(), time.Now()
+}
 
 // work does a job as a worker would.
 func (w *world) work(id job.ID) {
-	w.slots <- struct{}{}
-	defer func() { <-w.slots }()
 	rec, _ := w.Job(id)
-	if rec == nil || rec.State != job.StatePending {
+	pool := w.slots
+	w.locked(func() {
+		if w.short > 0 && rec != nil && rec.Short() {
+			pool = w.shortSlots
+		}
+	})
+	pool <- struct{}{}
+	defer func() { <-pool }()
+	if rec, _ = w.Job(id); rec == nil || rec.State != job.StatePending {
 		return
 	}
 	answer := w.must(job.MarkRunning{
@@ -285,7 +360,7 @@ func (w *world) work(id job.ID) {
 	})
 	before, _ := w.Examine(w.t.Context(), rec.Target)
 	var took time.Duration
-	w.locked(func() { took = w.took })
+	w.locked(func() { took = cmp.Or(w.slow[rec.Target.Table], w.took) })
 	for end := time.After(took); ; {
 		changed := w.AppliedChanged()
 		if rec, _ = w.Job(id); rec.Cancelled != nil {
@@ -304,13 +379,21 @@ func (w *world) work(id job.ID) {
 	if outcome != nil {
 		code, done = outcome(rec)
 	}
-	if rec.Cancelled != nil {
+	if rec.Cancelled != nil || before == nil {
 		code = job.CodeResourceRejected
 	}
+	end := job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: "told", Proof: job.ProofChildReaped, Work: done}
 	if code == job.CodeNativeOK {
-		done.Amount = cmp.Or(w.change(rec, before), done.Amount)
+		end.Work.Amount = cmp.Or(w.change(rec, before), done.Amount)
 	}
-	w.must(job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: "told", Proof: job.ProofChildReaped, Work: done})
+	w.locked(func() {
+		if w.state.Cluster().Level > 1 && code == job.CodeNativeOK {
+			end.Figures = figures(rec, before, done)
+		} else if w.state.Cluster().Level > 1 {
+			end.Outcome = w.said
+		}
+	})
+	w.must(end)
 	refreshed := true
 	w.locked(func() { w.done, refreshed = append(w.done, w.state.Job(id)), !w.unrefreshed })
 	for _, c := range []job.Command{job.RefreshStart{Header: w.head(job.ActorSystem), Job: id}, job.RefreshFinish{Header: w.head(job.ActorSystem), Job: id, Attempt: 1, Evidence: "none"}} {
@@ -324,6 +407,22 @@ func (w *world) work(id job.ID) {
 		}
 		w.must(c)
 	}
+}
+
+// figures are those of a job that rewrites all that it touches.
+func figures(rec *job.Record, before *lance.Dataset, done job.Work) job.Figures {
+	var bytes int64
+	for _, x := range before.Indexes {
+		if rec.Spec.Mutation != job.MutationCleanup && (rec.Target.IndexName == "" || x.Name == rec.Target.IndexName) && x.Bytes != 0 {
+			bytes += segmentBytes
+		}
+	}
+	if rec.Spec.Mutation == job.MutationCompact && done.Amount > 0 {
+		for _, f := range before.Fragments {
+			bytes += f.Bytes
+		}
+	}
+	return job.Figures{{Name: job.FigureBytesReplaced, Value: bytes}, {Name: job.FigureBytesWritten, Value: bytes}, {Name: job.FigureRows, Value: before.Rows}}
 }
 
 // change is what a job does to its table. It covers what was there when it began. It returns the rows that were folded in.
@@ -437,4 +536,15 @@ func (w *world) edit(change func(*lance.Dataset)) {
 // index adds an index to the table t, as another program would.
 func (w *world) index(x lance.Index) {
 	w.edit(func(d *lance.Dataset) { d.Indexes = append(d.Indexes, x) })
+}
+
+func (w *world) show(name string) TableHealth {
+	w.t.Helper()
+	var target job.Target
+	w.Read(func(l *job.Live) { target = job.TargetIn(l.Catalogs(), "s3://lake/"+name+".lance") })
+	v, err := w.service.Show(w.t.Context(), target)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return v
 }

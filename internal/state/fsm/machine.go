@@ -403,6 +403,15 @@ func (m *Machine) Cares() (all []*job.Care, err error) {
 	return all, err
 }
 
+// CaresAfter returns a part of Cares; see [store.Reader.CaresAfter].
+func (m *Machine) CaresAfter(after job.TableKey, limit int) (page []*job.Care, err error) {
+	err = m.read(func(r *store.Reader) (err error) {
+		page, err = r.CaresAfter(after, limit)
+		return err
+	})
+	return page, err
+}
+
 // Hash sums what must be equal on every node that has applied the same commands.
 func (m *Machine) Hash() (sum job.Hash, err error) {
 	err = m.read(func(r *store.Reader) (err error) {

@@ -210,6 +210,20 @@ func (r *Reader) Rules() ([]*job.Rule, error) {
 // Cares returns what is known of all tables.
 func (r *Reader) Cares() ([]*job.Care, error) { return readAll[*job.Care](r.bucket(bucketCare)) }
 
+// CaresAfter returns up to limit of them, from behind one table on. The zero key is before all.
+func (r *Reader) CaresAfter(after job.TableKey, limit int) (page []*job.Care, _ error) {
+	for k, v := range r.bucket(bucketCare).walk(search{from: careKey(after), strict: true}) {
+		care, err := journal.DecodeRecord[*job.Care](v)
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", k, err)
+		}
+		if page = append(page, care); len(page) == limit {
+			break
+		}
+	}
+	return page, nil
+}
+
 // Care returns what upkeep has done for a table, or nil.
 func (r *Reader) Care(t job.TableKey) (*job.Care, error) {
 	v := r.bucket(bucketCare).get(careKey(t))

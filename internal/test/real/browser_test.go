@@ -192,7 +192,7 @@ func TestBrowser(t *testing.T) {
 	c.address = c.s3.Bucket + "/db/documents.lance"
 	c.lance("append", "1")
 	b.do(chromedp.Navigate(b.at))
-	b.says("fold 100 rows")
+	b.says("index 100 new rows")
 
 	b.looks(map[string]string{
 		"tables": "/", "table": "/tables/lake/products", "jobs": "/jobs", "job": "/jobs/1", "workers": "/workers", "cluster": "/cluster",

@@ -1,0 +1,140 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// noteEnd has the status of a table follow a job that a command has ended. Only maintenance gives a table a status.
+func (c *Change) noteEnd(v View) {
+	if len(c.Jobs) == 0 || v.Cluster().Level < 2 {
+		return
+	}
+	old, r := c.Jobs[0].Old, c.Jobs[0].New
+	if old.State.Terminal() || !r.State.Terminal() {
+		return
+	}
+	c.editCare(v, r.Target.TableKey(), func(care *Care) {
+		if care.Status != nil || r.Creator == ActorSystem {
+			care.Status = care.Status.After(r, v.Settings().UpkeepInterval)
+		}
+	})
+}
+
+// After returns the status once a job has ended on the table. interval is the first wait after a failure.
+func (s *TableStatus) After(r *Record, interval time.Duration) *TableStatus {
+	s = s.Clone()
+	if r.Result == nil {
+		return s.Next()
+	}
+	s.charge(r)
+	switch {
+	case r.WentWell():
+		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
+		s.succeeded(r)
+	case r.Creator == ActorSystem:
+		s.failed(r, interval)
+	}
+	return s.Next()
+}
+
+func (s *TableStatus) succeeded(r *Record) {
+	switch m := r.Spec.Mutation; {
+	case m.Builds():
+		s.built(r)
+	case m == MutationDrop:
+		s.Indexes = slices.DeleteFunc(s.Indexes, func(x IndexStatus) bool { return x.Name == r.Target.IndexName })
+	case m == MutationOptimize:
+		s.optimized(r)
+	case m == MutationCompact:
+		s.Compaction.Ended = r.State
+	case m == MutationCleanup:
+		s.CleanupBegan = r.CreatedAt
+	}
+}
+
+func (s *TableStatus) failed(r *Record, interval time.Duration) {
+	b := Backoff{
+		Mutation: r.Spec.Mutation, Index: r.Target.IndexName, TriedAt: r.CreatedAt,
+		Cause: CauseFailed, Message: fmt.Sprintf("job %d failed: %s", r.ID, r.Result.Message),
+	}
+	switch {
+	case r.Cancelled != nil && r.Cancelled.Actor == ActorSystem:
+		b.Cause, b.Message = CausePreempted, "a person's job comes first"
+	case r.Cancelled != nil:
+		b.Cause, b.Message = CauseCancelled, fmt.Sprintf("%s cancelled job %d", r.Cancelled.Actor, r.ID)
+	case r.Result.Outcome.Permanent():
+		b.Cause = CausePermanent
+	case r.Result.Work.Amount > 0 && r.Spec.Mutation != MutationCleanup: // it has done a part, and the next one may, too
+		s.clearBackoff(b.Mutation, b.Index)
+	}
+	s.BackOff(b, r.Result.At, interval)
+}
+
+// built starts the count of an index anew. The planner fills in the new definition, and what an older worker does not report.
+func (s *TableStatus) built(r *Record) {
+	x := s.Index(r.Target.IndexName)
+	if x == nil {
+		if len(s.Indexes) >= MaxIndexStatuses {
+			return
+		}
+		s.Indexes = append(s.Indexes, IndexStatus{})
+		x = &s.Indexes[len(s.Indexes)-1]
+	}
+	rows := r.Result.Figures.Get(FigureRows)
+	*x = IndexStatus{
+		Name: r.Target.IndexName, Column: r.Spec.Column, Type: x.Type, Set: x.Set,
+		TrainedAt: r.Result.At, TrainedRows: rows, CoveredRows: rows,
+		Futile: x.Futile, Rebuilt: r.Creator == ActorSystem && r.Spec.Mutation == MutationReplace,
+	}
+}
+
+// optimized credits each index with its rows. A job on all indexes reports those of the one that was furthest behind.
+func (s *TableStatus) optimized(r *Record) {
+	var done []*IndexStatus
+	for i, x := range s.Indexes {
+		if x.Name == r.Target.IndexName || r.Target.IndexName == "" && x.TrainedAt != 0 {
+			done = append(done, &s.Indexes[i])
+		}
+	}
+	if len(done) == 0 {
+		return
+	}
+	least := slices.MinFunc(done, func(a, b *IndexStatus) int { return cmp.Compare(a.CoveredRows, b.CoveredRows) }).CoveredRows
+	for _, x := range done {
+		if x.CoveredRows == 0 && x.StaleSince != 0 {
+			x.Futile++
+		}
+		added := max(r.Result.Work.Amount-(x.CoveredRows-least), 0)
+		x.AddedRows, x.CoveredRows = x.AddedRows+added, x.CoveredRows+added
+		x.StaleSince, x.OptimizedAt, x.OptimizedVersion = 0, r.Result.At, r.Snapshot.DatasetVersion
+	}
+}
+
+// charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
+// asked for it. The time is before the job's commit, so that the cleanup that removes those files ends the charge.
+func (s *TableStatus) charge(r *Record) {
+	at, figures := r.Dispatch.StartedAt, r.Result.Figures
+	c := Charge{First: at, Last: at, Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced)}
+	if c.Written == 0 || r.Spec.Mutation == MutationCreate {
+		return
+	}
+	if r.Spec.Mutation == MutationOptimize { // the estimate grows slowly, since a large merge is rare
+		c.Indexed, s.OptimizeBytes = c.Written, min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+	}
+	if r.Spec.Mutation == MutationCompact && r.Result.Work.Amount > 0 {
+		c.Fragments, s.Compaction.NeededSince = r.Result.Work.Amount, 0
+	}
+	if s.Charges = append(s.Charges, c); len(s.Charges) <= maxCharges {
+		return
+	}
+	closest, span := 0, func(i int) Millis { return s.Charges[i+1].Last - s.Charges[i].First }
+	for i := range maxCharges {
+		if span(i) < span(closest) {
+			closest = i
+		}
+	}
+	s.Charges = slices.Replace(s.Charges, closest, closest+2, s.Charges[closest].Plus(s.Charges[closest+1]))
+}

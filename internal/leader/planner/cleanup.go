@@ -1,0 +1,31 @@
+package planner
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// cleanup removes old versions once a day, if there can be some. It is overdue when it has missed a turn.
+func (p *planner) cleanup() (list []Chore, overdue bool) {
+	keep := max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
+	last := p.last(job.MutationCleanup)
+	judged := cmp.Or(p.status.CleanupBegan.Time(), last)
+	if !p.Rule.Allows(job.MutationCleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || !last.IsZero() && p.Written.Add(time.Duration(keep)).Before(judged) {
+		return nil, false
+	}
+	every := min(24*time.Hour, time.Duration(keep))
+	c := Chore{
+		Mutation: job.MutationCleanup, Text: "remove versions older than " + keep.InDays(), Reason: "the rule keeps versions for " + keep.InDays(),
+		OlderThan: keep,
+	}
+	switch {
+	case !last.IsZero():
+		c.At = millis(last.Add(every))
+	case !p.FirstWritten.IsZero():
+		c.At = millis(p.FirstWritten.Add(time.Duration(keep)))
+	}
+	c.notBefore(p.Rule.CleanupFrom(p.Care, millis(cmp.Or(p.Retained, p.Now))).Time(), "a table's first cleanup waits a day")
+	return []Chore{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
+}

@@ -1,0 +1,57 @@
+package planner
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+const (
+	// lossPauses is how many intervals pass after a compaction that lost; twice as many after each further one.
+	lossPauses = 6
+	// wastedShare is how much of a table's size the files of lost compactions may have.
+	wastedShare = 0.5
+	// leftovers is how long Lance keeps such files.
+	leftovers = 7 * 24 * time.Hour
+)
+
+func (p *planner) fragments() job.Fragments {
+	return job.Fragments{Small: int32(p.report.SmallFragments), ManyDeleted: int32(p.report.WornFragments)} //nolint:gosec // a manifest's are bounded
+}
+
+// worseThan reports whether the fragments beyond these are worth a compaction.
+func (p *planner) worseThan(f job.Fragments) bool {
+	now := p.fragments()
+	return !p.report.Tiered && now.Small-f.Small >= health.SmallFragments || now.ManyDeleted > f.ManyDeleted
+}
+
+func (p *planner) compact() []Chore {
+	small, worn, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
+	if p.report.Deferred || p.report.Rows == job.RowsUnknown || !p.worseThan(p.status.Compaction.Settled) {
+		return nil
+	}
+	c := Chore{
+		Mutation: job.MutationCompact, At: millis(p.last(job.MutationCompact).Add(p.interval())),
+		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
+	}
+	if small < health.SmallFragments || p.report.Tiered {
+		c.Text = "compact " + counted(worn, "fragment") + " with many deleted rows"
+		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(worn, "fragment"))
+	}
+	if !p.worseThan(p.status.Compaction.Left) {
+		c.notBefore(p.Written.Add(interval), "the last compaction left them, and the table is not quiet yet")
+	}
+	if p.Care != nil && p.Care.Lost > 0 {
+		// A table that is quiet since then is tried sooner.
+		lost, pause := p.Care.LostAt.Time(), min(interval<<min(p.Care.Lost-1, 16), leftovers)
+		quiet := later(p.Written.Add(interval), lost.Add(pause))
+		c.notBefore(earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
+	}
+	if wasted := p.Care.Wasted(millis(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
+		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
+	}
+	c.notBefore(p.roomToCompact(), waitsForSpace)
+	return []Chore{c}
+}

@@ -1,0 +1,65 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// remembered returns the index that has answered to a rule's and is gone, as after an overwrite.
+func (p *planner) remembered(x job.RuleIndex) (was job.IndexStatus, found bool) {
+	for _, st := range p.status.Indexes {
+		_, there := p.health(st.Name)
+		taken := slices.ContainsFunc(p.wanted, func(w job.RuleIndex) bool { return w.Name == st.Name }) ||
+			slices.ContainsFunc(p.Rule.Indexes, func(o job.RuleIndex) bool { return o.Name == st.Name })
+		if there || !strings.EqualFold(st.Column, strings.ReplaceAll(x.Column, "`", "")) {
+			continue
+		}
+		if job.NormalizeIndexName(st.Name) == job.NormalizeIndexName(x.IndexName()) {
+			return st, true
+		}
+		if x.Name == "" && !found && !taken && (x.Type == "" || st.Type == "" || st.Type == string(x.Type)) {
+			was, found = st, true
+		}
+	}
+	return was, found
+}
+
+// tuning are the parameters that change only the size and speed of an index. The others change what a search finds.
+var tuning = []string{"num_bits", "num_sub_vectors", "m", "ef_construction"}
+
+// restore gives a missing index the definition that it had, where the rule says nothing else. An index that would answer
+// differently is not built.
+func restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.IndexType, *job.Refusal)) {
+	x := &m.index
+	if _, refusal := choose(job.RuleIndex{Type: job.IndexType(was.Type)}); x.Type == "" && refusal == nil { // else the column has changed
+		x.Type = job.IndexType(was.Type)
+	}
+	kind, refusal := choose(*x)
+	if refusal != nil {
+		return
+	}
+	for _, pair := range was.Set {
+		name, _, _ := strings.Cut(pair, "=")
+		optional := slices.Contains(tuning, name)
+		if sets(x.Set, name) || !kind.Takes(name) || optional && string(kind) != was.Type {
+			continue
+		}
+		with := *x
+		with.Set = append(slices.Clip(x.Set), pair)
+		if _, refusal := choose(with); refusal == nil {
+			*x = with
+		} else if !optional {
+			m.wrong, m.waits = true, "it had "+pair+", which only Lance itself can build; do that, or set another value in the rule"
+		}
+	}
+	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || job.IndexType(was.Type).Takes("metric")) {
+		m.wrong, m.waits = true, "the metric that it had is not known; set one in the rule, or run: lancemaster index create --set metric=METRIC"
+	}
+}
+
+// sets reports whether one of the pairs gives a parameter.
+func sets(pairs []string, name string) bool {
+	return slices.ContainsFunc(pairs, func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), name+"=") })
+}

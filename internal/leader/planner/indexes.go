@@ -1,0 +1,140 @@
+package planner
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// missing is an index that the rule asks for and the table lacks.
+type missing struct {
+	index   job.RuleIndex // with its name
+	kind    job.IndexType // that it would get
+	instead string        // how the one in its place differs
+	former  string        // the name under which the table had it before
+	waits   string        // why it cannot be built yet
+	wrong   bool          // and never will be
+}
+
+// compare finds the indexes of the rule that the table does not have, and those that only the table has.
+func (p *planner) compare() {
+	asked := map[string]bool{}
+	for _, x := range p.Rule.Indexes {
+		m, found := seek(x, p.Manifest, asked)
+		if !found {
+			p.define(&m)
+			p.missing = append(p.missing, m)
+		}
+		p.wanted = append(p.wanted, m.index)
+	}
+	for _, x := range p.report.Indexes {
+		if !asked[x.Name] {
+			p.extra = append(p.extra, x.Name)
+		}
+	}
+}
+
+// seek finds the index that a rule asks for. What the table has because of it is marked as asked for.
+func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, found bool) {
+	m.index = x
+	column, err := d.Column(x.Column)
+	key := job.NormalizeIndexName(x.IndexName())
+	for _, has := range d.Indexes {
+		named := key == job.NormalizeIndexName(has.Name)
+		same := err == nil && slices.Equal(has.FieldIDs, []int32{column.ID})
+		differs := difference(x, has)
+		fits := same && differs == ""
+		// If the rule names no index, any on the column will do.
+		switch {
+		case fits && (named || x.Name == "" && !found):
+			found, m.index.Name = true, has.Name
+		case named && !same && err == nil:
+			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
+		case named && same && (has.Type == job.IndexInverted || has.Type == lance.OtherIndex):
+			m.wrong, m.waits = true, "searches may need the index of another type that has this name; drop it, or give the new one a name of its own"
+		case named:
+			m.instead = differs
+		}
+		if named || fits && x.Name == "" {
+			asked[has.Name] = true
+		}
+	}
+	return m, found
+}
+
+// difference says what a rule asks of an index that is there, or nothing. What the manifest does not say is no difference.
+func difference(x job.RuleIndex, has lance.Index) string {
+	if x.Type != "" && !has.MayBe(x.Type) {
+		return "type " + string(x.Type)
+	}
+	if metric := strings.ToLower(x.Properties()["metric"]); metric != "" && has.Metric != "" && metric != string(has.Metric) {
+		return "metric=" + metric
+	}
+	return ""
+}
+
+func (p *planner) differs(name string) bool {
+	return slices.ContainsFunc(p.missing, func(m missing) bool { return m.instead != "" && m.index.Name == name })
+}
+
+// enoughRows are enough for every type of index.
+const enoughRows = 1 << 20
+
+// define says what a missing index is to be, or why it cannot be built yet. That is wrong if more rows do not help. A rule
+// for many tables may name a column that some of them lack.
+func (p *planner) define(m *missing) {
+	was, remembered := p.remembered(m.index)
+	m.index.Name = m.index.IndexName()
+	if m.waits != "" {
+		return
+	}
+	if remembered && m.instead == "" {
+		if m.former = was.Name; job.CheckIndexName(was.Name) == nil {
+			m.index.Name = was.Name
+		}
+	}
+	column, err := p.Manifest.Column(m.index.Column)
+	var contract lance.Contract
+	if err == nil {
+		contract, err = lance.SchemaContract(column)
+	}
+	if err != nil {
+		m.waits, m.wrong = err.Error(), true
+		if problem, ok := errors.AsType[*lance.Error](err); ok {
+			m.waits, m.wrong = problem.Reason, !p.Rule.Pattern() || problem.Code != lance.ColumnMissing
+		}
+		return
+	}
+	choose := func(x job.RuleIndex, rows int64) (job.IndexType, *job.Refusal) {
+		kind, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), contract.Fields[0].Column(column.Path, rows), p.Settings, true)
+		return kind, refusal
+	}
+	if m.former != "" {
+		restore(m, was, func(x job.RuleIndex) (job.IndexType, *job.Refusal) { return choose(x, enoughRows) })
+	}
+	if _, permanent := choose(m.index, enoughRows); permanent != nil {
+		m.waits, m.wrong = cmp.Or(m.waits, permanent.Error()), true
+	} else if kind, refusal := choose(m.index, p.Manifest.Rows); refusal != nil {
+		m.waits = cmp.Or(m.waits, refusal.Message)
+	} else {
+		m.kind = kind
+	}
+}
+
+// prunable returns the indexes that the rule does not name, if it names any. Until those are there and cover something,
+// queries need the old ones.
+func (p *planner) prunable() []string {
+	if len(p.Rule.Indexes) == 0 || len(p.missing) > 0 {
+		return nil
+	}
+	for _, x := range p.report.Indexes {
+		if !slices.Contains(p.extra, x.Name) && p.report.Rows > 0 && x.Coverage != nil && x.Coverage.Fragments == 0 {
+			return nil
+		}
+	}
+	return p.extra
+}

@@ -1,0 +1,156 @@
+package planner
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// observe brings the status up to date with the manifest. It changes only on a transition, never with each write, so that
+// a busy table keeps the journal quiet.
+func (p *planner) observe() {
+	s := p.status
+	s.GoneAt = 0
+	s.Indexes = slices.DeleteFunc(s.Indexes, func(x job.IndexStatus) bool { return !p.keeps(x) })
+	for _, x := range p.report.Indexes {
+		if s.Index(x.Name) == nil && len(s.Indexes) < job.MaxIndexStatuses && len(x.Name)+len(strings.Join(x.Columns, ",")) <= job.MaxName {
+			s.Indexes = append(s.Indexes, job.IndexStatus{Name: x.Name})
+		}
+	}
+	for i := range s.Indexes {
+		st := &s.Indexes[i]
+		if x, there := p.health(st.Name); there {
+			p.observeTraining(st, x)
+			p.observeCoverage(st, x)
+		} else {
+			*st = job.IndexStatus{Name: st.Name, Column: st.Column, Type: st.Type, Set: st.Set}
+		}
+	}
+	p.observeCompaction(&s.Compaction)
+	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
+	cleaned := max(millis(p.last(job.MutationCleanup).Add(-time.Duration(p.Rule.Keeps()))), p.History.Created)
+	s.Charges = slices.DeleteFunc(s.Charges, func(c job.Charge) bool { return c.Last < cleaned || p.expiry(c.Last).Before(p.Now) })
+}
+
+// keeps reports whether the status of an index is still needed: it exists, or the rule is about to bring it back.
+func (p *planner) keeps(x job.IndexStatus) bool {
+	_, there := p.health(x.Name)
+	return there || slices.ContainsFunc(p.missing, func(m missing) bool { return m.former == x.Name })
+}
+
+// reconfigured is when something last happened after which earlier failures prove nothing.
+func (p *planner) reconfigured() job.Millis {
+	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.History.Overwritten), millis(p.Now))
+}
+
+// observeTraining notes the definition, and starts the count of rows for an index that somebody else has built.
+func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
+	column := strings.Join(x.Columns, ",")
+	if column != st.Column {
+		*st = job.IndexStatus{Name: x.Name, Column: column}
+	}
+	kind, set := string(p.Manifest.Definitions[x.Name].Type), p.Manifest.Definitions[x.Name].Set
+	redefined := set != nil && st.Set != nil && (kind != st.Type || !slices.Equal(set, st.Set))
+	if set != nil || kind != "" && kind != st.Type { // what a manifest no longer says still holds
+		st.Type, st.Set = kind, set
+	}
+	overwritten := st.TrainedAt < p.History.Overwritten && p.History.Overwritten <= millis(p.Now)
+	if st.TrainedAt == 0 || redefined || overwritten || st.TrainedRows == 0 && p.covered(x) > 0 {
+		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = millis(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
+	}
+	if st.TrainedAt < p.reconfigured() || !p.coversNothing(x) && !p.differs(x.Name) {
+		st.Rebuilt = false
+	}
+}
+
+// legacyAddedRows takes over the count of a release that had one for all indexes of a table, where that is the same.
+func (p *planner) legacyAddedRows(x health.IndexHealth) int64 {
+	if p.Status != nil || len(p.report.Indexes) > 1 {
+		return 0
+	}
+	return p.Care.FoldedInto(x.Name)
+}
+
+func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
+	covered := p.covered(x)
+	if !p.coversNothing(x) {
+		st.Futile = 0
+	}
+	switch {
+	case !p.stale(x):
+		if st.StaleSince != 0 {
+			st.StaleSince, st.CoveredRows = 0, covered
+		}
+	case st.StaleSince == 0:
+		st.StaleSince, st.CoveredRows = millis(earlier(later(p.changedAt(), x.At), p.Now)), covered
+	case covered > st.CoveredRows: // somebody else has optimized it; a compaction makes new segments, too, but adds no rows
+		st.StaleSince, st.CoveredRows = max(st.StaleSince, millis(earlier(x.At, p.Now))), covered
+	case covered == 0:
+		st.CoveredRows = 0
+	}
+}
+
+// changedAt is since when rows can be unindexed. On first sight that is a guess: an earlier leader would have seen them
+// within half of the lag, and the last write need not be the first.
+func (p *planner) changedAt() time.Time {
+	lag := p.Rule.MaxLag()
+	return cmp.Or(p.ChangedAt, earlier(later(p.Written, p.Now.Add(-lag/2)), p.Now.Add(-lag/4)))
+}
+
+func (p *planner) observeCompaction(c *job.CompactionStatus) {
+	now := p.fragments()
+	if c.Ended != 0 {
+		c.Left = now
+		if c.Ended != job.StateCommitted {
+			c.Settled = now
+		}
+		c.Ended = 0
+	}
+	for _, f := range []*job.Fragments{&c.Left, &c.Settled} {
+		f.Small, f.ManyDeleted = min(f.Small, now.Small), min(f.ManyDeleted, now.ManyDeleted)
+	}
+	switch {
+	case !p.worseThan(job.Fragments{}):
+		c.NeededSince = 0
+	case c.NeededSince == 0 && len(p.status.Charges) > 0: // only the space budget asks
+		c.NeededSince = millis(p.Now)
+	}
+}
+
+// conclude drops the backoffs that hold no task back any more, and says whether the status has changed.
+func (p *planner) conclude(tasks []Chore) (_ *job.TableStatus, changed bool) {
+	p.status.Backoffs = slices.DeleteFunc(slices.Clone(p.status.Backoffs), func(b job.Backoff) bool {
+		return b.RetryAt <= millis(p.Now) &&
+			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Chore) bool { return p.holdsBack(b, c) }))
+	})
+	if next := p.status.Next(); !reflect.DeepEqual(next, p.Status.Clone().Next()) {
+		return next, true
+	}
+	return p.Status, false
+}
+
+// covered returns the rows in an index. Where that is not known, all count.
+func (p *planner) covered(x health.IndexHealth) int64 {
+	if x.Coverage == nil {
+		return max(p.report.Rows, 0)
+	}
+	if p.report.Rows == job.RowsUnknown {
+		return int64(x.Coverage.Fragments) // enough to tell an empty index
+	}
+	return p.report.Rows - x.Coverage.UncoveredRows
+}
+
+// stale reports whether an index has unindexed rows. One that is empty may stay so while the table has few rows.
+func (p *planner) stale(x health.IndexHealth) bool {
+	few := p.report.Rows != job.RowsUnknown && p.report.Rows < health.FewRows
+	return x.Coverage != nil && x.Coverage.UncoveredFragments > 0 && (!few || x.Coverage.Fragments > 0)
+}
+
+func (p *planner) coversNothing(x health.IndexHealth) bool {
+	return p.stale(x) && x.Coverage.Fragments == 0
+}

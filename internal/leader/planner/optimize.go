@@ -1,0 +1,87 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
+// failure each goes its own way.
+func (p *planner) optimize() (list []Chore) {
+	together := !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
+		return b.Mutation == job.MutationOptimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
+	})
+	for _, x := range p.report.Indexes {
+		c, needed := p.optimizeOf(x)
+		if !needed {
+			continue
+		}
+		st := p.index(x.Name)
+		last := st.OptimizedAt.Time()
+		if together {
+			c.scope, last = joinable, p.last(job.MutationOptimize)
+		}
+		c.notBefore(last.Add(p.interval()), "the last optimize was less than "+job.FormatDuration(p.interval())+" ago")
+		c.notBefore(p.roomToOptimize(x), waitsForSpace)
+		if st.Futile > 0 {
+			const why = "it covered nothing after the last optimize; see whether its column has values"
+			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
+			c.Waits, c.Wrong = why, st.Futile >= attention
+		}
+		list = append(list, c)
+	}
+	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(p.index(a.Index).StaleSince, p.index(b.Index).StaleSince) })
+	return list
+}
+
+// optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
+func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
+	c = Chore{Mutation: job.MutationOptimize, Index: x.Name, Text: "index new rows in " + x.Name}
+	st, lag := p.index(x.Name), p.Rule.MaxLag()
+	var at time.Time
+	switch {
+	case x.Coverage == nil && p.Manifest.Version != st.OptimizedVersion:
+		at, c.Reason = p.last(job.MutationOptimize).Add(lag/2), "the table was written, and does not say what "+x.Name+" covers"
+	case p.stale(x):
+		if c.Rows = max(x.Coverage.UncoveredRows, 0); c.Rows > 0 {
+			c.Text = fmt.Sprintf("index %s in %s", counted(c.Rows, "new row"), x.Name)
+		}
+		if c.Reason = p.excess(x); c.Reason == "" {
+			at = cmp.Or(st.StaleSince.Time(), x.At).Add(lag / 2)
+			c.Reason = fmt.Sprintf("%s has %s, and the rule allows a lag of %s", x.Name, counted(c.Rows, "unindexed row"), job.FormatDuration(lag))
+		}
+	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
+		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
+	default:
+		return c, false
+	}
+	c.At = millis(later(at, p.Now))
+	return c, true
+}
+
+// excess says which limit an index is over, or nothing.
+func (p *planner) excess(x health.IndexHealth) string {
+	switch c, rows := x.Coverage, p.report.Rows; {
+	case p.Rule.Rows > 0 && c.UncoveredRows >= p.Rule.Rows:
+		return fmt.Sprintf("%s has %s, and the rule's limit is %d", x.Name, counted(c.UncoveredRows, "unindexed row"), p.Rule.Rows)
+	case p.Rule.Rows == 0 && rows > 0 && float64(c.UncoveredRows) >= health.UncoveredShare*float64(rows):
+		return fmt.Sprintf("%d %% of the rows are not in %s", 100*c.UncoveredRows/rows, x.Name)
+	case p.Rule.Rows == 0 && c.UncoveredFragments >= health.UncoveredFragments:
+		return fmt.Sprintf("%d fragments are not in %s", c.UncoveredFragments, x.Name)
+	case x.Segments > health.Segments:
+		return fmt.Sprintf("%s has more than %d segments", x.Name, health.Segments)
+	}
+	return ""
+}
+
+func counted[N int | int64](n N, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}

@@ -1,0 +1,190 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// Input is all that a plan depends on.
+type Input struct {
+	Rule     *job.Rule
+	Manifest *lance.Dataset   // as a reader that is Whole returns it
+	Care     *job.Care        // may be nil
+	Status   *job.TableStatus // may be nil
+	Evidence
+	Settings job.Settings
+	Level    int32 // of the cluster
+	Now      time.Time
+}
+
+// Evidence is what is known of a table beside its manifest and its status. The zero value says that nothing is.
+type Evidence struct {
+	History lance.History
+	Loss    lance.Loss
+	// Written stands in for the manifest's timestamp, as the writer's clock may be ahead.
+	Written time.Time
+	// ChangedAt is the earliest time at which rows can have come that the status does not know of.
+	ChangedAt time.Time
+	// FirstWritten is when version 1 was written, if it is there. OnlyVersion says that there is no old version at all.
+	FirstWritten time.Time
+	OnlyVersion  bool
+	// Retained stands in for job.Facts.RetainedSince until the journal has that.
+	Retained time.Time
+	// CatalogChanged ends backoffs as a change of the rule does, since new credentials may help.
+	CatalogChanged job.Millis
+	// StoredBytes are those of all of the table's files, if somebody has counted them.
+	StoredBytes int64
+}
+
+// Plan is how a table is, and what it needs.
+type Plan struct {
+	Report   health.Report
+	Problems []health.Problem // the worst first
+	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
+	Tasks        []Chore
+	Blocked      string // why there are none before a person has acted
+	OldestReader job.LanceVersion
+	// Prunable are the indexes that the rule does not name, once those that it names are in use.
+	Prunable []string
+	// Status is that of the input, brought up to date. Transition says that it differs, and should be stored.
+	Status     *job.TableStatus
+	Transition bool
+}
+
+// attention is after how many failures in a row a person is asked to look.
+const attention = 3
+
+// planner is the work on one plan.
+type planner struct {
+	Input
+	report  health.Report
+	status  *job.TableStatus
+	reader  job.LanceVersion
+	wanted  []job.RuleIndex // of the rule, with the names that they have in the table
+	missing []missing
+	extra   []string // indexes that the rule does not ask for
+}
+
+// For returns the plan for a table.
+func For(in Input) Plan {
+	in.Written = earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
+	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
+	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
+	p.compare()
+	p.observe()
+	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
+	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
+	if out.Blocked == "" {
+		out.Tasks = p.tasks()
+	}
+	out.Status, out.Transition = p.conclude(out.Tasks)
+	return out
+}
+
+func (p *planner) tasks() []Chore {
+	list := slices.Concat(p.compact(), p.build(), p.optimize())
+	if cleanup, overdue := p.cleanup(); overdue {
+		list = slices.Concat(cleanup, list) // or it would never have its turn while workers are busy
+	} else {
+		list = append(list, cleanup...)
+	}
+	for i := range list {
+		c := &list[i]
+		if !p.Rule.Allows(c.Mutation) {
+			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
+			continue
+		}
+		if !c.Stuck {
+			p.check(c)
+		}
+		if c.Stuck {
+			c.At = millis(p.Now)
+		} else {
+			p.schedule(c)
+		}
+	}
+	return list
+}
+
+// schedule puts a task off while it backs off, and until the hours of the rule.
+func (p *planner) schedule(c *Chore) {
+	c.At = max(c.At, millis(p.Now))
+	for _, b := range p.status.Backoffs {
+		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
+			continue
+		}
+		c.notBefore(b.RetryAt.Time(), b.Message)
+		// A compaction loses for as long as others write, which is no fault.
+		if b.Cause == job.CausePermanent || b.Cause == job.CauseFailed && b.Failures >= attention && c.Mutation != job.MutationCompact {
+			c.Wrong, c.Waits = true, b.Message
+		}
+	}
+	c.notBefore(p.Rule.Opens(c.At.Time()), "work may begin in the hours "+p.Rule.Hours+" UTC")
+	if c.Due(p.Now) && !c.Wrong {
+		c.Waits = ""
+	}
+}
+
+// holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.
+func (p *planner) holdsBack(b job.Backoff, c Chore) bool {
+	if b.Mutation != c.Mutation || b.Index != "" || c.Index == "" {
+		return b.Mutation == c.Mutation && b.Index == c.Index
+	}
+	return max(p.index(c.Index).OptimizedAt, p.status.Backoff(c.Mutation, c.Index).TriedAt) <= b.TriedAt
+}
+
+// index returns the status of an index. Beyond job.MaxIndexStatuses, it is empty.
+func (p *planner) index(name string) job.IndexStatus {
+	if x := p.status.Index(name); x != nil {
+		return *x
+	}
+	return job.IndexStatus{}
+}
+
+func (p *planner) health(name string) (health.IndexHealth, bool) {
+	if i := slices.IndexFunc(p.report.Indexes, func(x health.IndexHealth) bool { return x.Name == name }); i >= 0 {
+		return p.report.Indexes[i], true
+	}
+	return health.IndexHealth{}, false
+}
+
+// interval is the least time between two jobs of the same kind. It must leave time to keep the rule.
+func (p *planner) interval() time.Duration { return min(p.Settings.UpkeepInterval, p.Rule.MaxLag()/2) }
+
+func (p *planner) last(m job.Mutation) time.Time { return p.Care.Last(m).Time() }
+
+// Overdue is by how much an index that is stale since a time lags more than a rule allows; 0 or less is on time. Only the
+// hours in which the rule lets work begin count.
+func Overdue(rule *job.Rule, staleSince, now time.Time) time.Duration {
+	if staleSince.IsZero() || !rule.Allows(job.MutationOptimize) {
+		return 0
+	}
+	return rule.OpenTime(staleSince, later(now, staleSince)) - rule.MaxLag()
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func millis(t time.Time) job.Millis {
+	if t.IsZero() {
+		return 0
+	}
+	return job.Millis(t.UnixMilli())
+}

@@ -1,0 +1,124 @@
+package planner
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// What maintenance replaces stays on disk until retention has passed. Within that time it may write as many bytes as the
+// table would take without it, so that the table takes at most twice that space.
+const (
+	// leastBudget is granted to compaction and to optimize each, so that tiny tables do not wait over a few kilobytes.
+	leastBudget = 1e6
+	// indexShare of the budget is reserved for indexing new rows.
+	indexShare = 0.1
+	// manifestEntry is the least that a fragment adds to each manifest.
+	manifestEntry = 60
+	// slowScan is from how many unindexed bytes on searches matter more than space.
+	slowScan = 64e6
+	// cleanupGrace is how long after retention replaced files count, if no cleanup succeeds.
+	cleanupGrace = 48 * time.Hour
+
+	waitsForSpace = "it could take the table past twice its unmaintained size before old versions expire; a shorter --keep-versions frees space sooner"
+)
+
+// account is the space budget of a table, in bytes.
+type account struct {
+	budget float64    // the estimated size of the table without maintenance
+	spent  job.Charge // against it
+	data   int64      // of the newest version
+	merge  int64      // of the segments that the next optimize may have to merge
+}
+
+// account is false where nothing was spent, or an old writer noted no sizes.
+func (p *planner) account() (a account, binds bool) {
+	for _, c := range p.status.Charges {
+		a.spent = a.spent.Plus(c)
+	}
+	if a.spent.Written == 0 {
+		return a, false
+	}
+	for _, f := range p.Manifest.Fragments {
+		if f.Bytes == lance.BytesUnknown {
+			return a, false
+		}
+		a.data += f.Bytes
+	}
+	live, byName := a.data, map[string][]int64{}
+	for _, x := range p.Manifest.Indexes {
+		if x.Bytes != lance.BytesUnknown {
+			live, byName[x.Name] = live+x.Bytes, append(byName[x.Name], x.Bytes)
+		}
+	}
+	for _, sizes := range byName {
+		for i := 1; len(sizes) >= health.Segments && i < len(sizes); i++ {
+			a.merge += sizes[i]
+		}
+	}
+	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
+	a.budget = float64(live-a.spent.Written+a.spent.Replaced) + manifestEntry*appends*appends/2
+	return a, a.data > 0
+}
+
+// reserved is what optimize may still write, whatever other jobs have written.
+func (a account) reserved() float64 {
+	return max(indexShare*a.budget, leastBudget) - float64(a.spent.Indexed)
+}
+
+// expiry is when a charge ends without a cleanup.
+func (p *planner) expiry(charged job.Millis) time.Time {
+	at := charged.Time().Add(time.Duration(p.Rule.Keeps()))
+	if p.Rule.Allows(job.MutationCleanup) {
+		return at.Add(cleanupGrace)
+	}
+	return at
+}
+
+// roomToCompact returns when the budget allows a compaction at the latest; the zero time is now. One that rewrites nearly
+// all of a table never fits beside other work, so none waits longer than a charge lasts.
+func (p *planner) roomToCompact() time.Time {
+	a, binds := p.account()
+	if !binds {
+		return time.Time{}
+	}
+	room := a.budget - float64(a.spent.Written)
+	if len(p.report.Indexes) > 0 { // new rows come first
+		room -= max(a.reserved(), indexShare*a.budget+float64(2*p.status.OptimizeBytes))
+	}
+	room = max(room, leastBudget-float64(a.spent.Written-a.spent.Indexed))
+	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
+		return time.Time{}
+	}
+	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, millis(p.Now)))
+}
+
+// roomToOptimize is roomToCompact for an index.
+func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
+	a, binds := p.account()
+	if !binds || p.status.OptimizeBytes == 0 || p.urgent(x.Coverage, a.data) {
+		return time.Time{}
+	}
+	// The same share is left over, as a job may write more than the last one.
+	room := max((1-indexShare)*a.budget-float64(a.spent.Written), a.reserved())
+	jobs := (room - float64(a.merge)) / float64(p.status.OptimizeBytes)
+	switch first, last := a.spent.First.Time(), a.spent.Last.Time(); {
+	case jobs < 1:
+		return p.expiry(p.status.Charges[0].Last)
+	case room < float64(a.spent.Indexed): // slow down, so that the rest lasts as long again
+		return last.Add(time.Duration(float64(last.Sub(first)) / jobs))
+	}
+	return time.Time{}
+}
+
+// urgent reports whether so many rows are unindexed that they do not wait for space.
+func (p *planner) urgent(c *health.Coverage, data int64) bool {
+	if c == nil || p.report.Rows <= 0 {
+		return false
+	}
+	share := float64(c.UncoveredRows) / float64(p.report.Rows)
+	return p.Rule.Rows > 0 && c.UncoveredRows >= p.Rule.Rows || share >= health.UncoveredShare && share*float64(data) >= slowScan
+}

@@ -1,0 +1,91 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// Chore is a task: something that a table needs, now or later. The API has released this name.
+type Chore struct {
+	Mutation job.Mutation `json:"mutation"`
+	Index    string       `json:"index,omitzero"`
+	Text     string       `json:"text" doc:"what will be done"`
+	Reason   string       `json:"reason,omitzero" doc:"why it is needed"`
+	At       job.Millis   `json:"at" doc:"when it is due"`
+	Waits    string       `json:"waits,omitzero" doc:"why it is not done yet"`
+	Stuck    bool         `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
+	Wrong    bool         `json:"wrong,omitzero" doc:"a person has to change something"`
+
+	Rows      int64        `json:"-"` // that wait for it
+	OlderThan job.Duration `json:"-"` // of a cleanup
+
+	build *job.RuleIndex // the definition of what it builds
+	kind  job.IndexType  // that a new index gets
+	scope scope
+}
+
+// scope says whether an optimize may be done by a job on all indexes.
+type scope uint8
+
+const (
+	alone scope = iota
+	joinable
+	joinedOnly // no job can name the index
+)
+
+// Due reports whether the task can begin.
+func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= millis(now) }
+
+// notBefore puts the task off.
+func (c *Chore) notBefore(at time.Time, why string) {
+	if millis(at) <= c.At {
+		return
+	}
+	if c.At = millis(at); !c.Wrong {
+		c.Waits = why
+	}
+}
+
+// Submission returns the request that does the task on a table.
+func (c *Chore) Submission(table job.Target, rule *job.Rule) job.Submission {
+	s := job.Submission{
+		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
+		Origin: job.Origin{Rule: rule.Tables, Reason: job.SanitizeMessage(c.Reason)},
+	}
+	if c.scope == joinedOnly {
+		s.IndexName = ""
+	}
+	if c.build != nil {
+		s.Column, s.IndexType, s.Properties = c.build.Column, string(c.build.Type), c.build.Properties()
+	}
+	return s
+}
+
+// Candidates returns the tasks that are due, the best first. Before the first of several optimizes stands one of all
+// indexes, which costs a single job.
+func Candidates(tasks []Chore, now time.Time) []Chore {
+	due := slices.DeleteFunc(slices.Clone(tasks), func(c Chore) bool { return !c.Due(now) })
+	first, all := -1, Chore{Mutation: job.MutationOptimize}
+	var reasons []string
+	for i, c := range due {
+		if c.scope == alone {
+			continue
+		}
+		if reasons = append(reasons, c.Reason); first < 0 {
+			first = i
+		}
+	}
+	if len(reasons) < 2 {
+		return due
+	}
+	all.Reason = strings.Join(reasons, "; ")
+	return slices.Insert(due, first, all)
+}
+
+// Covers reports whether a job for this task does another one, too.
+func (c *Chore) Covers(other Chore) bool {
+	return c.Mutation == other.Mutation && (c.Index == other.Index || c.Index == "" || c.scope == joinedOnly)
+}

@@ -1,0 +1,154 @@
+package upkeep
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+const (
+	// inspectEvery is how old the listing of a table's files, and its history, may be when a task is ordered.
+	inspectEvery = 24 * time.Hour
+	// auditEvery is how often the files of a table without tasks are listed. On local disks that costs little.
+	auditEvery, auditLocally = 7 * 24 * time.Hour, 10 * time.Minute
+	// youngVersion is an age at which no sensible cleanup removes a version.
+	youngVersion = time.Hour
+)
+
+// auditDue reports whether to look for missing files: before work, now and then, after a failure, and until they are back.
+func (v *visit) auditDue(work bool) bool {
+	age := v.began.Sub(v.audited)
+	switch {
+	case v.suspect, work && age >= inspectEvery:
+		return true
+	case v.Loss.String() != "":
+		return v.outdated || age >= auditLocally
+	case local(v.target.Locator):
+		return age >= auditLocally
+	}
+	return v.began.Sub(later(v.audited, v.firstRead)) >= auditEvery
+}
+
+// historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.
+func (v *visit) historyDue(due []planner.Chore) bool {
+	d, facts := v.input.Manifest, v.input.Care.Known()
+	replaced := slices.ContainsFunc(facts.Writers, func(w job.Writer) bool { // perhaps, by a newer one
+		return d.Timestamp.After(w.At.Time()) && v.began.Sub(w.At.Time()) >= job.WriterMemory
+	})
+	vanished := slices.ContainsFunc(facts.Creations, func(c job.Creation) bool { // by an overwrite, or not
+		_, there, _ := d.FindIndex(c.Key)
+		return !there
+	})
+	builds := slices.ContainsFunc(due, func(c planner.Chore) bool { return c.Mutation.Builds() })
+	return replaced || vanished || builds || len(due) > 0 && v.began.Sub(v.inspected) >= inspectEvery
+}
+
+// inspect lists the table's files, or reads its history, or both.
+func (v *visit) inspect(files, history bool) (err error) {
+	if files {
+		v.Loss, err = paid(v, func(ctx context.Context) (lance.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
+		v.audited = v.began
+	}
+	if history && err == nil {
+		v.History, err = paid(v, func(ctx context.Context) (lance.History, error) { return v.cfg.Tables.History(ctx, v.target) })
+		v.inspected = v.began
+	}
+	return err
+}
+
+// supplement finds out what a plan needs and no manifest says.
+func (v *visit) supplement() (err error) {
+	v.readSegments()
+	if v.input.Care.Last(job.MutationCleanup) != 0 {
+		v.OnlyVersion = false
+		return nil
+	}
+	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !v.rule.Allows(job.MutationCleanup) {
+		return nil
+	}
+	if v.FirstWritten, err = v.written(1); err != nil || !v.FirstWritten.IsZero() {
+		return err
+	}
+	before, err := v.written(v.version - 1)
+	v.OnlyVersion = before.IsZero()
+	return err
+}
+
+// readSegments fills in what old writers leave out of the manifest: the sizes of index segments for the space budget, and
+// the definitions of the vector indexes that a rule may have to bring back. What fails is tried with the next reading.
+func (v *visit) readSegments() {
+	d, known := v.input.Manifest, v.segments
+	v.segments = nil
+	charged := len(v.input.Status.Clone().Charges) > 0
+	for i := range d.Indexes {
+		x := &d.Indexes[i]
+		s := known[x.UUID]
+		if x.Bytes == lance.BytesUnknown && charged {
+			if s.bytes == 0 {
+				s.bytes, _ = paid(v, func(ctx context.Context) (int64, error) { return v.cfg.Tables.SegmentBytes(ctx, v.target, x.UUID) })
+			}
+			if s.bytes > 0 {
+				x.Bytes = s.bytes
+			}
+		}
+		if d.Definitions[x.Name].Set == nil && (x.Vector() || x.TypeURL == "") && len(v.rule.Indexes) > 0 {
+			if s.definition == nil {
+				s.definition = v.definition(x.UUID)
+			}
+			if s.definition != nil {
+				d.Define(x.Name, *s.definition)
+			}
+		}
+		if s != (segment{}) {
+			put(&v.segments, x.UUID, s)
+		}
+	}
+}
+
+func (v *visit) definition(uuid string) *lance.Definition {
+	x, err := paid(v, func(ctx context.Context) (lance.Definition, error) {
+		return v.cfg.Tables.VectorDefinition(ctx, v.target, uuid)
+	})
+	if err != nil {
+		return nil
+	}
+	return &x
+}
+
+// noticeOthers sees what no job has done: somebody else maintains the table, too. That does no harm.
+func (v *visit) noticeOthers(previous cache, now health.Report) {
+	if previous.version == 0 || previous.version >= v.version || v.worked || v.hasJobs() {
+		return
+	}
+	note := func(what string) {
+		v.others = maps.Clone(v.others)
+		put(&v.others, what, v.read)
+	}
+	before := v.before.report
+	for _, x := range now.Indexes {
+		if slices.ContainsFunc(before.Indexes, func(was health.IndexHealth) bool {
+			return was.Name == x.Name && x.Coverage != nil && was.Coverage != nil && x.Coverage.Fragments > was.Coverage.Fragments
+		}) {
+			note("optimizes its indexes")
+		}
+	}
+	if now.Fragments < before.Fragments-1 && float64(now.Rows) > 0.9*float64(before.Rows) {
+		note("compacts it")
+	}
+	if v.read.Sub(v.polled) < youngVersion && v.read.Sub(v.input.Care.Last(job.MutationCleanup).Time()) > 2*youngVersion {
+		if at, err := v.written(previous.version); err == nil && at.IsZero() {
+			note("removes versions that are less than an hour old, which can make jobs fail")
+		}
+	}
+}
+
+func (v *visit) hasJobs() (found bool) {
+	v.cfg.State.Read(func(l *job.Live) { found = l.UnresolvedAtTable(v.target.TableKey()) > 0 })
+	return found
+}

@@ -1,0 +1,105 @@
+package upkeep
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// places are what says which tables there are, and how they are to be.
+type places struct {
+	rules    []*job.Rule
+	catalogs []*job.Catalog
+	settings job.Settings
+	level    int32
+}
+
+func placesOf(l *job.Live) places {
+	return places{l.Rules(), l.Catalogs(), l.Settings(), l.Cluster().Level}
+}
+
+// ruled returns a table's name and the rule that counts for it, or nil. A folder that no job can name has none.
+func (p places) ruled(locator string) (target job.Target, name string, rule *job.Rule) {
+	name = job.TableName(p.catalogs, locator)
+	if normal, err := job.NormalizeLocator(locator); err == nil && normal == locator && name != locator {
+		rule = job.RuleFor(p.rules, name)
+	}
+	return job.TargetIn(p.catalogs, locator), name, rule
+}
+
+// catalog returns an empty one if there is none of the name.
+func (p places) catalog(name string) *job.Catalog {
+	if i, found := slices.BinarySearchFunc(p.catalogs, name, func(c *job.Catalog, name string) int { return cmp.Compare(c.Name, name) }); found {
+		return p.catalogs[i]
+	}
+	return &job.Catalog{}
+}
+
+// folder returns the place below which the tables of a rule are. Its locator is empty if the catalog has no root.
+func (p places) folder(rule *job.Rule) job.Target {
+	name, rest, _ := strings.Cut(rule.Tables, "/")
+	at, parts := p.catalog(name).Root, strings.Split(rest, "/")
+	for n, part := range parts {
+		if at == "" || strings.ContainsAny(part, `*?[\`) {
+			break
+		}
+		if n == len(parts)-1 {
+			part += lance.Suffix
+		}
+		at += "/" + part
+	}
+	return job.Target{Catalog: name, Locator: at}
+}
+
+// folders are those of some rules, none inside another of its catalog.
+func (p places) folders(rules []*job.Rule) (outer []job.Target) {
+	var list []job.Target
+	for _, rule := range rules {
+		if f := p.folder(rule); f.Locator != "" {
+			list = append(list, f)
+		}
+	}
+	slices.SortFunc(list, func(a, b job.Target) int {
+		return cmp.Or(cmp.Compare(a.Catalog, b.Catalog), cmp.Compare(a.Locator+"/", b.Locator+"/"))
+	})
+	for _, f := range list {
+		if n := len(outer); n == 0 || outer[n-1].Catalog != f.Catalog || !within(f.Locator, outer[n-1].Locator) {
+			outer = append(outer, f)
+		}
+	}
+	return outer
+}
+
+// changedSince returns the folders in which a table may have another catalog or rule than it had.
+func (p places) changedSince(was places) (folders []string) {
+	for _, pair := range [][2]places{{p, was}, {was, p}} {
+		for _, c := range pair[0].catalogs {
+			if pair[1].catalog(c.Name) != c {
+				folders = append(folders, c.Root)
+			}
+		}
+		for _, rule := range pair[0].rules {
+			if !slices.Contains(pair[1].rules, rule) {
+				folders = append(folders, pair[0].folder(rule).Locator)
+			}
+		}
+	}
+	slices.Sort(folders)
+	return slices.DeleteFunc(slices.Compact(folders), func(f string) bool { return f == "" })
+}
+
+// plansAlike reports whether the settings and the level lead to the same plans as others.
+func (p places) plansAlike(o places) bool {
+	a, b := p.settings, o.settings
+	return p.level == o.level && a.UpkeepInterval == b.UpkeepInterval && a.MaxNumPartitions == b.MaxNumPartitions &&
+		a.MaxNumSubVectors == b.MaxNumSubVectors && job.LeastRetention(p.level, a) == job.LeastRetention(o.level, b)
+}
+
+// within reports whether a locator is a folder, or lies in it.
+func within(locator, folder string) bool {
+	rest, inside := strings.CutPrefix(locator, folder)
+	return inside && (rest == "" || rest[0] == '/')
+}

@@ -1,0 +1,171 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// visit is one reading of a table. It works on copies, so it needs no lock.
+type visit struct {
+	*Service
+	ctx    context.Context
+	run    *run // nil: a person has asked, so nothing waits for the budget of requests
+	table  *table
+	target job.Target
+	rule   *job.Rule
+	places places
+	began  time.Time
+	forJob bool // it reads just before or after one, so the workers set the pace, and not the budget
+
+	events
+	cache
+	polled   time.Time
+	before   outlook
+	volatile *job.TableStatus
+
+	input    planner.Input
+	revision int64 // of the status that the journal has
+}
+
+func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rule *job.Rule) *visit {
+	return &visit{Service: s, ctx: ctx, target: target, rule: rule, places: p, began: s.cfg.Now()}
+}
+
+// visit begins one for the loop.
+func (r *run) visit(t *table) *visit {
+	v := r.newVisit(r.ctx, r.places, job.TargetIn(r.places.catalogs, t.locator), t.rule)
+	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.worked && t.faults == 0
+	v.recall(t)
+	return v
+}
+
+func (v *visit) recall(t *table) {
+	v.cache, v.polled, v.before, v.volatile = t.cache, t.polled, t.outlook, t.volatile
+}
+
+// reconcile plans a table, and journals its status if that has changed. Before any task is ordered, the table is inspected
+// for what could make it harmful.
+func (v *visit) reconcile() (*planner.Plan, error) {
+	previous := v.cache
+	err := v.open()
+	if lance.CodeOf(err) == lance.DatasetMissing && v.places.level >= 2 {
+		_ = v.run.noteGone(v.target.TableKey(), v.input.Care) // else the sweep does
+	}
+	if err != nil {
+		return nil, err
+	}
+	plan := v.plan()
+	due := planner.Candidates(plan.Tasks, v.read)
+	files, history := v.auditDue(len(due) > 0), v.historyDue(due)
+	if files || history {
+		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
+		if err := v.inspect(files, history); err != nil {
+			return nil, err
+		}
+		plan = v.plan()
+	}
+	v.noticeOthers(previous, plan.Report)
+	return &plan, v.store(plan)
+}
+
+// open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
+func (v *visit) open() (err error) {
+	in := &v.input
+	*in = planner.Input{Rule: v.rule, Settings: v.places.settings, Level: v.places.level}
+	if in.Care, err = v.cfg.State.Care(v.target.TableKey()); err != nil {
+		return err
+	}
+	if in.Status = in.Care.State(); in.Level < 2 {
+		in.Status = v.volatile
+	}
+	v.revision = in.Status.Rev()
+	in.Manifest, err = paid(v, func(ctx context.Context) (*lance.Dataset, error) { return v.cfg.Tables.Examine(ctx, v.target) })
+	if err != nil {
+		return err
+	}
+	v.take(in.Manifest)
+	return v.supplement()
+}
+
+// take notes which version was read.
+func (v *visit) take(d *lance.Dataset) {
+	now := v.cfg.Now()
+	if d.Version < v.version || d.Version == v.version && !d.Stored.Equal(v.stored) { // it was created again
+		v.cache = cache{Evidence: planner.Evidence{ChangedAt: v.ChangedAt}}
+	}
+	if d.Timestamp.Before(now) {
+		v.Written = d.Timestamp
+	} else if v.version != d.Version { // the writer's clock is ahead
+		v.Written = earlier(cmp.Or(d.Stored, now), now)
+	}
+	if v.Retained.IsZero() && v.rule.DefaultRetention() {
+		v.Retained = now
+	}
+	v.firstRead, v.OnlyVersion = cmp.Or(v.firstRead, now), v.OnlyVersion && v.version == d.Version
+	v.CatalogChanged = v.places.catalog(v.target.Catalog).UpdatedAt
+	v.version, v.scheme, v.stored, v.read = d.Version, d.NamingScheme, d.Stored, now
+}
+
+func (v *visit) plan() planner.Plan {
+	v.input.Evidence, v.input.Now = v.Evidence, v.read
+	return planner.For(v.input)
+}
+
+// store journals a transition. While an optimize is under way it waits: the job's end credits the indexes with their rows,
+// and must find them as they were.
+func (v *visit) store(plan planner.Plan) error {
+	note := job.NoteTable{Retained: v.rule.DefaultRetention() && v.version > 1 && v.input.Care.Known().RetainedSince == 0}
+	if facts := v.input.Care.Known(); v.inspected.Equal(v.began) {
+		note.Writers = v.History.Recent(facts.Writers, v.read)
+		note.SetWriters = !facts.Remembers(note.Writers)
+	}
+	deferred := plan.Transition && v.optimizing()
+	if plan.Transition && !deferred {
+		note.Status, v.revision = plan.Status, plan.Status.Rev()
+	}
+	if !deferred {
+		v.ChangedAt = v.began
+	}
+	return v.run.save(v.table, v.target.TableKey(), v.places.level, note)
+}
+
+func (v *visit) optimizing() (found bool) {
+	v.cfg.State.Read(func(l *job.Live) {
+		key := v.target.TableKey()
+		found = l.UnresolvedAtTable(key) > 0 && slices.ContainsFunc(l.Running(), func(r *job.Record) bool {
+			return r.Spec.Mutation == job.MutationOptimize && r.HoldsSlot() && r.Target.TableKey() == key
+		})
+	})
+	return found
+}
+
+// save journals a note. Until all masters can read one, the status stays in memory.
+func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) error {
+	switch {
+	case level >= 2 && (note.Status != nil || note.Retained || note.SetWriters):
+		return r.note(key, note)
+	case note.Status == nil:
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if note.Status.Rev() != t.volatile.Rev()+1 {
+		return &job.Refusal{Code: job.CodeRevisionMismatch}
+	}
+	t.volatile = note.Status
+	return nil
+}
+
+func (r *run) note(key job.TableKey, note job.NoteTable) error {
+	ctx, cancel := context.WithTimeout(r.ctx, idle)
+	defer cancel()
+	note.Header, note.Store, note.Locator = job.Header{At: millis(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
+	_, err := r.cfg.Propose(ctx, note)
+	return err
+}

@@ -1,0 +1,179 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"hash/crc32"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+const (
+	// A table is polled after a tenth of the time that it has been quiet, within these bounds and half of its rule's lag.
+	soonestPoll                 = 10 * time.Second
+	latestPoll, latestLocalPoll = time.Hour, 30 * time.Second
+	quietParts                  = 10
+	// readEvery is how often a manifest is read though no change was seen: a cleanup may have removed the next version.
+	readEvery, readLocally = 24 * time.Hour, 10 * time.Minute
+	// atOnce is how many tables of one catalog are polled at the same time.
+	atOnce = 32
+	// absentPolls is how often a table that has vanished is looked for, since it may be about to be created again.
+	absentPolls = 5
+)
+
+// never is later than any poll.
+var never = time.Unix(1<<40, 0)
+
+// startPolls starts those of a catalog that are due.
+func (r *run) startPolls(c *catalog, now time.Time) (next time.Time) {
+	for t := c.polls.first(); t != nil && c.polling < atOnce; t = c.polls.first() {
+		if t.pollAt.After(now) {
+			return t.pollAt
+		}
+		c.polls.remove(t)
+		c.polling, c.progress = c.polling+1, now
+		v := r.visit(t)
+		t.polling, t.events, t.pollAt = true, events{}, never
+		r.running.Go(func() {
+			plan, err := v.poll()
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			c.polling--
+			c.poller.send()
+			if t.polling = false; r.tracks(t) && r.ctx.Err() == nil {
+				r.polled(t, v, plan, err)
+			}
+		})
+	}
+	return now.Add(idle)
+}
+
+// poll plans the table again if it has changed, or if its plan is outdated. Otherwise the plan is nil.
+func (v *visit) poll() (*planner.Plan, error) {
+	if !v.outdated && !v.expired() {
+		if changed, err := v.probe(); !changed || err != nil {
+			return nil, err
+		}
+	}
+	return v.reconcile()
+}
+
+// expired reports whether time alone calls for a new plan: a task has become due, or the table was not read for long.
+func (v *visit) expired() bool {
+	every := readEvery
+	if local(v.target.Locator) {
+		every = readLocally
+	}
+	return v.began.Sub(v.read) >= every || v.auditDue(false) || !v.before.nextTask(v.read).After(v.began)
+}
+
+// nextTask is when the first task becomes due that was not at a time.
+func (o *outlook) nextTask(after time.Time) time.Time {
+	next := never
+	for _, c := range o.tasks {
+		if !c.Stuck && !c.Due(after) {
+			next = earlier(next, c.At.Time())
+		}
+	}
+	return next
+}
+
+// probe asks for the next version, and for the known one: a table that was created again has it no more, or a newer file
+// of its name. Both requests together cost a sixth of a listing.
+func (v *visit) probe() (changed bool, err error) {
+	next, err := v.written(v.version + 1)
+	if err != nil || !next.IsZero() {
+		if next.After(v.ChangedAt) && v.ChangedAt.Equal(v.polled) {
+			v.ChangedAt = earlier(next, v.began)
+		}
+		return true, err
+	}
+	known, err := v.written(v.version)
+	if changed = known.IsZero() || !known.Equal(v.stored) && !known.Equal(v.probed); err == nil {
+		v.probed = known
+	}
+	return changed, err
+}
+
+func (v *visit) written(version int64) (time.Time, error) {
+	return paid(v, func(ctx context.Context) (time.Time, error) {
+		return v.cfg.Tables.Written(ctx, v.target, version, v.scheme)
+	})
+}
+
+// polled takes in what a poll has found.
+func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
+	now := r.cfg.Now()
+	switch {
+	case job.IsCode(err, job.CodeRevisionMismatch): // a job has ended meanwhile
+		t.events.add(v.events)
+		r.refresh(t, time.Time{})
+	case err != nil:
+		r.pollFailed(t, v, err, now)
+	default:
+		first := t.polled.IsZero()
+		if plan == nil && v.ChangedAt.Equal(v.polled) {
+			v.ChangedAt = v.began
+		}
+		t.cache, t.polled, t.failed, t.faults = v.cache, v.began, "", 0
+		r.setAbsent(t, false)
+		if plan != nil {
+			t.outlook = outlookOf(*plan)
+			t.outlook.revision, t.ready = v.revision, planner.Candidates(plan.Tasks, v.read)
+		}
+		pause := t.pace(r.places.settings, now)
+		if first { // spread the tables that were found together
+			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.locator))%1000)
+		}
+		if !t.events.outdated { // a notice that came during the poll
+			t.pollAt = later(t.pollAt, now.Add(min(soonestPoll, pause)))
+		}
+		r.pollBy(t, earlier(now.Add(pause), t.outlook.nextTask(v.read)))
+		r.offer(t)
+	}
+}
+
+func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
+	if lance.CodeOf(err) != lance.DatasetMissing {
+		if t.failed != err.Error() {
+			r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.name, "error", err.Error())
+		}
+		t.failed = err.Error()
+	} else {
+		if !t.absent {
+			t.faults, t.cache, t.outlook = 0, cache{}, outlook{}
+		}
+		r.setAbsent(t, true)
+	}
+	if t.absent && (t.polled.IsZero() || t.faults >= absentPolls) {
+		r.drop(t) // a listing finds it if it comes back
+		return
+	}
+	t.events.add(v.events)
+	t.pollAt, t.ready = never, nil
+	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.rule.MaxLag()/2, soonestPoll), latestPoll)))
+	t.faults++
+}
+
+func (e *events) add(o events) {
+	e.worked, e.suspect = e.worked || o.worked, e.suspect || o.suspect
+}
+
+// pace is the time between two polls. In an object store, where they cost money, it also grows with the time for which the
+// table has been under its rule: no job could follow sooner than the interval anyway.
+func (t *table) pace(s job.Settings, now time.Time) time.Duration {
+	pause, most := now.Sub(t.cache.Written)/quietParts, min(latestLocalPoll, t.rule.MaxLag()/2)
+	if !t.local() {
+		most = min(latestPoll, t.rule.MaxLag()/2)
+		created := t.cache.FirstWritten
+		if t.cache.version == 1 {
+			created = cmp.Or(created, t.cache.Written)
+		}
+		watched := now.Sub(later(t.rule.UpdatedAt.Time(), created))
+		pause = max(pause, min(watched/quietParts, s.UpkeepInterval/2, most/2))
+	}
+	return min(max(pause, soonestPoll), most)
+}

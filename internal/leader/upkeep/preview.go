@@ -1,0 +1,183 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// Plan is what changed rules would lead to.
+type Plan struct {
+	Rules []job.RuleChange `json:"rules" doc:"what would change"`
+	// Tables are those under the given rules for which something is due.
+	Tables int           `json:"tables" doc:"under these rules"`
+	Others int           `json:"others,omitzero" doc:"tables that fit, but have a more specific rule"`
+	Work   []PlannedJob  `json:"work" doc:"jobs that follow, the most expensive first"`
+	More   int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
+	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
+
+	Lost     []LostProtection `json:"lost_protections,omitzero"`
+	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+}
+
+// PlannedJob is a job that would follow for a table.
+type PlannedJob struct {
+	Table   string `json:"table"`
+	Locator string `json:"locator"`
+	planner.Chore
+}
+
+// UnreadTable is a table that could not be read.
+type UnreadTable struct {
+	Table string `json:"table"`
+	Error string `json:"error"`
+}
+
+// mostWork is how many jobs a plan lists.
+const mostWork = 1000
+
+// fewTables is for how many tables a plan has the time to look for old writers, and to ask admission.
+const fewTables = 100
+
+// Plan says what would change and which jobs would follow at once if rules were put in force. With prune it also lists the
+// indexes that no rule names, so that they can be dropped.
+func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan, error) {
+	var p places
+	var refusal *job.Refusal
+	out := Plan{Rules: []job.RuleChange{}, Work: []PlannedJob{}, Failed: []UnreadTable{}}
+	s.cfg.State.Read(func(l *job.Live) {
+		p, out.Halted = placesOf(l), s.halted(l)
+		out.Rules, refusal = job.TryRules(l, rules)
+	})
+	if refusal != nil {
+		return out, refusal
+	}
+	before := p
+	var given []*job.Rule
+	for _, rule := range rules {
+		checked, _ := job.CheckRule(rule)
+		checked.UpdatedAt = millis(s.cfg.Now())
+		if i := slices.IndexFunc(before.rules, func(r *job.Rule) bool { return job.SameRule(r, &checked) }); i >= 0 {
+			checked = *before.rules[i]
+		}
+		given = append(given, &checked)
+		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *job.Rule) bool { return r.Tables == checked.Tables })
+	}
+	p.rules = append(p.rules, given...)
+	var found []string
+	for _, place := range p.folders(given) {
+		below, err := s.cfg.Tables.List(ctx, place, func() error { return nil })
+		if err != nil {
+			out.Failed = append(out.Failed, UnreadTable{place.Locator, err.Error()})
+		}
+		for _, locator := range below {
+			switch target, name, rule := p.ruled(locator); {
+			case target.Catalog != place.Catalog:
+			case slices.Contains(given, rule):
+				found = append(found, locator)
+			case job.RuleFor(given, name) != nil:
+				out.Others++
+			}
+		}
+	}
+	s.foresee(ctx, p, found, prune, &out)
+	out.Lost, out.Cleanups = lostProtections(before, p, found), s.count(ctx, out.Cleanups)
+	slices.SortStableFunc(out.Work, func(a, b PlannedJob) int {
+		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Table, b.Table))
+	})
+	if n := len(out.Work); n > mostWork {
+		out.Work, out.More = out.Work[:mostWork], n-mostWork
+	}
+	return out, ctx.Err()
+}
+
+// expense orders mutations by what they cost. Drops come first, since they take something away.
+func expense(m job.Mutation) int {
+	return slices.Index([]job.Mutation{job.MutationCleanup, job.MutationOptimize, job.MutationCompact, job.MutationCreate, job.MutationReplace, job.MutationDrop}, m)
+}
+
+// foresee reads the tables and adds what would be done as soon as work may begin.
+func (s *Service) foresee(ctx context.Context, p places, found []string, prune bool, out *Plan) {
+	var mu sync.Mutex
+	var reading errgroup.Group
+	reading.SetLimit(atOnce)
+	for _, locator := range found {
+		target, name, rule := p.ruled(locator)
+		reading.Go(func() error {
+			v := s.newVisit(ctx, p, target, rule)
+			plan, err := v.preview(false, len(found) <= fewTables)
+			if err == nil && prune {
+				plan.Tasks = append(plan.Tasks, s.drops(target, plan.Prunable)...)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				v.addTo(out, name, plan.Tasks)
+			} else if lance.CodeOf(err) != lance.DatasetMissing {
+				out.Failed = append(out.Failed, UnreadTable{name, err.Error()})
+			}
+			return nil
+		})
+	}
+	_ = reading.Wait() // each has its own error
+}
+
+func (v *visit) addTo(p *Plan, name string, tasks []planner.Chore) {
+	p.Tables++
+	for _, c := range tasks {
+		if c.Mutation == job.MutationCleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
+			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, keep: c.OlderThan})
+		}
+		if !c.At.Time().After(v.rule.Opens(v.read)) {
+			p.Work = append(p.Work, PlannedJob{name, v.target.Locator, c})
+		}
+	}
+}
+
+// preview plans a table for a person, and stores nothing. If it is thorough, it also asks admission about each task that is
+// due: some refusals depend on other tables and on the cluster.
+func (v *visit) preview(files, thorough bool) (planner.Plan, error) {
+	err := v.open()
+	if err == nil {
+		err = v.inspect(files, thorough)
+	}
+	if err != nil {
+		return planner.Plan{}, err
+	}
+	plan := v.plan()
+	for i, c := range plan.Tasks {
+		if !thorough || v.rule.Tables == "" || !c.Due(v.rule.Opens(v.read)) {
+			continue
+		}
+		s := c.Submission(v.target, v.rule)
+		s.DryRun, s.OldestReader = true, cmp.Or(plan.OldestReader, job.CurrentLance)
+		_, err := v.cfg.Submit(v.ctx, s)
+		if refusal, refused := job.AsRefusal(err); refused && !passing(refusal) && !overtaken(refusal) {
+			plan.Tasks[i].Stuck, plan.Tasks[i].Wrong, plan.Tasks[i].Waits = true, true, refusal.Error()
+		}
+	}
+	return plan, nil
+}
+
+// drops are the tasks that prune a table's indexes.
+func (s *Service) drops(target job.Target, indexes []string) (list []planner.Chore) {
+	s.cfg.State.Read(func(l *job.Live) {
+		for _, name := range indexes {
+			c := planner.Chore{Mutation: job.MutationDrop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
+			target.IndexName, target.IndexKey = name, job.FenceName(c.Mutation, name)
+			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(refusal.Holder).Creator != job.ActorSystem {
+				c.Stuck, c.Waits = true, refusal.Message // a drop on its way, mostly
+			}
+			list = append(list, c)
+		}
+	})
+	return list
+}

@@ -1,0 +1,443 @@
+package upkeep
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/test/await"
+)
+
+const day = 24 * hour
+
+func indexing(tables string, columns ...string) job.Rule {
+	r := job.Rule{Tables: tables, Never: []string{"CLEANUP", "COMPACT"}}
+	r.AskFor(columns)
+	return r
+}
+
+func (w *world) set(name, value string) {
+	w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: name, Value: value}}})
+}
+
+func (w *world) running() (list []*job.Record) {
+	w.Read(func(l *job.Live) { list = l.Running() })
+	return list
+}
+
+// recreate drops the table t, and writes it again with as many versions.
+func (w *world) recreate(pause time.Duration) {
+	var versions int64
+	w.locked(func() {
+		versions = w.tables["s3://lake/t.lance"].Version
+		delete(w.tables, "s3://lake/t.lance")
+	})
+	w.wait(pause)
+	for range versions {
+		w.write("t", 1000)
+	}
+}
+
+func TestEachIndexCountsItsOwnRows(t *testing.T) {
+	for _, level := range []int32{1, job.CurrentLevel} {
+		playAt(t, level, func(w *world) {
+			w.write("t", 1000)
+			w.index(lance.Index{Name: "id_idx", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+			for range 60 {
+				w.write("t", 20)
+			}
+			rule := indexing("lake/t", "vec")
+			w.keep(job.Rule{Tables: rule.Tables, Indexes: rule.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
+			w.wait(hour)
+			w.write("t", 200)
+			w.keep(rule) // one job indexes the old rows of one index, and the new ones of both
+			w.wait(2 * day)
+			if jobs := w.jobs(); !maps.Equal(jobs, map[string]int{"create t": 1, "optimize t": 1}) {
+				t.Errorf("at level %d the jobs were %v", level, jobs)
+			}
+			if x := w.show("t").Status.Index("vec_idx"); x.TrainedRows != 2200 || x.AddedRows != 200 {
+				t.Errorf("at level %d the vector index is %+v", level, x)
+			}
+		})
+	}
+}
+
+// Whether the table grows or its rows are replaced, the count outlives the jobs and the leader.
+func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
+	for name, want := range map[string]int{"grows": 2, "rolls": 2} {
+		play(t, func(w *world) {
+			for range 5 {
+				w.write("t", 1000)
+			}
+			w.keep(indexing("lake/t", "vec"))
+			w.wait(day)
+			for month := range 6 {
+				if name == "rolls" {
+					w.write("t", 1000)
+					w.edit(func(d *lance.Dataset) { d.Fragments, d.Rows = d.Fragments[1:], d.Rows-1000 })
+				} else {
+					w.write("t", int64(1500*(month+1)))
+				}
+				w.wait(30 * day)
+				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+				w.restart()
+			}
+			if jobs := w.jobs(); jobs["replace t"] != want {
+				t.Errorf("for a table that %s the jobs were %v", name, jobs)
+			}
+		})
+	}
+}
+
+func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		w.expect(hour, "create t", 1)
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
+		w.write("t", 1000)
+		written := millis(time.Now())
+		for range 24 * 12 {
+			w.wait(5 * time.Minute)
+			w.restart()
+		}
+		w.wait(time.Second)
+		if jobs := w.jobs(); jobs["optimize t"] != 8 { // after 0, 10, 30, 70, 150, 310, 630 and 1270 minutes
+			t.Errorf("the jobs were %v", jobs)
+		}
+		v := w.worst()
+		if since := v.Behind["id_idx"]; since > written || written-since > 30*60*1000 || v.Status.Backoffs[0].Failures != 8 || v.Undone() == "" {
+			t.Errorf("the table is %+v with %+v", v, v.Status)
+		}
+		if behind := w.service.Behind(); len(behind) != 1 || behind[0].Overdue < job.Duration(23*hour) {
+			t.Errorf("behind: %+v", behind)
+		}
+		w.outcome = nil
+		rule := indexing("lake/t", "id")
+		rule.Lag = job.Duration(2 * hour)
+		w.keep(rule) // a changed rule may be the cure
+		w.expect(time.Minute, "optimize t", 1)
+	})
+}
+
+func TestALongBuildHoldsUpNoOtherTable(t *testing.T) {
+	for _, short := range []int32{0, 2} {
+		play(t, func(w *world) {
+			w.locked(func() { w.more, w.short, w.slow = 2-slots, short, map[string]time.Duration{"large": 10 * hour} })
+			w.write("large", 100_000)
+			for n := range 10 {
+				w.write(fmt.Sprint("t", n), 1000)
+			}
+			w.keep(indexing("lake/*", "id"))
+			w.expect(hour, "create t9", 1)
+			w.write("t0", 1000)
+			w.expect(hour, "optimize t0", 1)
+		})
+	}
+	play(t, func(w *world) { // and builds in all their slots hold up no optimize
+		w.locked(func() { w.more, w.short, w.slow = 1-slots, 1, map[string]time.Duration{"large": 10 * hour} })
+		w.write("t", 1000)
+		w.keep(indexing("lake/*", "vec"))
+		w.expect(hour, "create t", 1)
+		w.write("large", 100_000)
+		w.wait(hour)
+		w.write("t", 5000) // it is to be rebuilt, too
+		w.expect(hour, "optimize t", 1)
+		w.expect(10*hour, "replace t", 1)
+	})
+}
+
+func TestAnIndexComesBackAsItWas(t *testing.T) {
+	vector := lance.Index{Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}}
+	tuned := vector
+	tuned.Type, tuned.Metric = job.IndexIVFHNSWPQ, "cosine"
+	hamming := vector
+	hamming.Type, hamming.Metric = job.IndexIVFFlat, "hamming"
+	for _, c := range []struct {
+		has    lance.Index
+		inFile lance.Definition
+		set    []string // of the rule
+		want   []string // in the job, or in why there is none
+	}{
+		{has: tuned, want: []string{"mine IVF_HNSW_PQ", `"metric":"cosine"`, `"m":"11"`, `"num_sub_vectors":"8"`, "lake/t: index mine is gone"}},
+		{has: vector, inFile: lance.Definition{Type: job.IndexIVFSQ, Set: []string{"metric=dot"}}, want: []string{"IVF_SQ", `"metric":"dot"`}},
+		{has: vector, want: []string{"the metric that it had is not known"}},
+		{has: vector, set: []string{"metric=dot"}, want: []string{`"metric":"dot"`}},
+		{has: hamming, want: []string{"it had metric=hamming"}},
+	} {
+		for how, lose := range map[string]func(*world){
+			"overwritten":               func(w *world) { w.edit(func(d *lance.Dataset) { d.Indexes = nil }) },
+			"created again":             func(w *world) { w.recreate(0) },
+			"created again a day later": func(w *world) { w.recreate(day); w.restart() },
+		} {
+			play(t, func(w *world) {
+				w.write("t", 1000)
+				c.has.Covers, w.inFile, w.parameters = roaring.BitmapOf(0), c.inFile, []string{"m=11", "num_bits=4", "num_sub_vectors=8"}
+				w.index(c.has)
+				rule := indexing("lake/t", "vec")
+				rule.Indexes[0].Set, rule.Lag = c.set, job.Duration(10*time.Minute)
+				w.keep(rule)
+				w.wait(day)
+				lose(w)
+				w.wait(6 * time.Minute)
+				got := w.worst().Undone()
+				for _, r := range w.done {
+					got += fmt.Sprint(r.Target.IndexName, " ", r.Spec.IndexType, r.Spec.PropertiesJSON, r.Spec.Origin.Rule, ": ", r.Spec.Origin.Reason)
+				}
+				if slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(got, want) }) {
+					t.Errorf("%s: got %q, want %q", how, got, c.want)
+				}
+			})
+		}
+	}
+}
+
+func TestAStatusIsKeptAsLongAsItsTable(t *testing.T) {
+	play(t, func(w *world) {
+		for _, name := range []string{"stays", "dropped", "unruled"} {
+			w.write(name, 1000)
+			w.keep(indexing("lake/"+name, "id"))
+		}
+		w.wait(hour)
+		w.locked(func() { delete(w.tables, "s3://lake/dropped.lance") })
+		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/unruled"}})
+		for _, want := range []int{3, 1} {
+			w.wait(20 * day)
+			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+			if kept := w.state.Cares(); len(kept) != want || kept[want/2].Locator != "s3://lake/stays.lance" {
+				t.Fatalf("%d statuses are kept, want %d", len(kept), want)
+			}
+		}
+	})
+}
+
+func TestACancelledOptimizeStaysCancelled(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 10_000)
+		w.keep(indexing("lake/t", "id", "vec"))
+		w.expect(hour, "create t", 2)
+		w.write("t", 1000)
+		for len(w.running()) == 0 {
+			w.wait(time.Second)
+		}
+		rec := w.running()[0]
+		w.must(job.Cancel{Header: w.head("ann"), Job: rec.ID, Expected: rec.Revision})
+		w.wait(time.Second)
+		w.restart()
+		w.expect(9*time.Minute, "optimize t", 1)
+		if next := w.worst().Next; len(next) != 2 || !strings.Contains(next[1].Waits, "ann cancelled") {
+			t.Errorf("what is next: %+v", next)
+		}
+		w.expect(2*time.Minute, "optimize t", 1) // of all indexes again
+		if lag, where := w.lag(); lag > 0 {
+			t.Errorf("%s lags", where)
+		}
+	})
+}
+
+func TestOneFailingIndexHoldsUpNoOther(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 10_000)
+		rule := indexing("lake/t")
+		for i := range 12 {
+			rule.Indexes = append(rule.Indexes, job.RuleIndex{Column: "id", Name: fmt.Sprint("id", i)})
+		}
+		w.keep(rule)
+		w.wait(hour)
+		w.said, w.outcome = job.OutcomeDamaged, func(r *job.Record) (job.ResultCode, job.Work) {
+			if name := r.Target.IndexName; name == "" || name == "id5" {
+				return job.CodeResourceRejected, job.Work{}
+			}
+			return job.CodeNativeOK, job.Work{}
+		}
+		for range 5 {
+			w.write("t", 2000)
+			w.wait(30 * time.Minute)
+			if v := w.worst(); len(v.Behind) != 1 || !strings.Contains(v.Undone(), "id5") {
+				t.Fatalf("stale are %v, and a person is told %q", v.Behind, v.Undone())
+			}
+		}
+	})
+}
+
+func TestNothingIsOverdueWhenTheHoursBegin(t *testing.T) {
+	play(t, func(w *world) { // the bubble's clock begins at midnight
+		w.write("t", 1000)
+		rule := indexing("lake/t", "id")
+		rule.Hours = "22:00-06:00"
+		w.keep(rule)
+		w.wait(8 * hour)
+		w.set("upkeep.paused", "true")
+		w.write("t", 1000)
+		w.wait(14*hour + time.Minute)
+		for _, want := range []time.Duration{0, 7 * hour, 9*hour + time.Minute} { // at 22:01, at 11:01, and at 00:01
+			if got := w.service.List("", 0, 0).Summary.Overdue; got != job.Duration(want) {
+				t.Errorf("at %s the table is %s overdue, want %s", time.Now().UTC().Format(time.Kitchen), got, want)
+			}
+			w.wait(13 * hour)
+		}
+	})
+}
+
+func TestAnEventCostsWhatItChanged(t *testing.T) {
+	play(t, func(w *world) {
+		for n := range 100 {
+			w.write(fmt.Sprint("t", n), 1000)
+		}
+		w.write("inner/t", 1000)
+		w.keep(indexing("lake/**"))
+		w.wait(2*hour + 2*time.Minute)
+		catalog := func(name, root string) func() {
+			return func() {
+				w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: name, Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}}})
+			}
+		}
+		notice := func(name string) func() {
+			return func() { w.service.Changed([]string{"s3://lake/" + name + ".lance"}) }
+		}
+		for _, c := range []struct {
+			what                 string
+			do                   func()
+			reads, lists, tables int
+		}{
+			{"an unrelated catalog", catalog("other", "s3://other"), 0, 0, 101},
+			{"a catalog inside", catalog("inner", "s3://lake/inner"), 0, 1, 100},
+			{"a setting", func() { w.set("job.max_attempts", "3") }, 0, 0, 100},
+			{"a rule for one table", func() { w.keep(indexing("lake/t1")) }, 1, 1, 100},
+			{"a notice of no table", notice("none"), 1, 0, 100},
+			{"a notice of a table in a table", notice("t1.lance/copy"), 0, 0, 100},
+			{"a notice of a new table", func() { w.write("new", 10); notice("new")() }, 1, 0, 101},
+		} {
+			w.locked(func() { w.reads, w.lists = 0, 0 })
+			c.do()
+			w.wait(time.Second)
+			if tables := w.service.List("", 0, 0).Summary.Tables; w.reads != c.reads || w.lists != c.lists || tables != c.tables {
+				t.Errorf("%s costs %d reads and %d listings, and there are %d tables", c.what, w.reads, w.lists, tables)
+			}
+		}
+	})
+}
+
+func TestAStoreThatHangsHoldsUpNoOther(t *testing.T) {
+	play(t, func(w *world) {
+		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "slow", Root: "s3://lake/slow", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+		for n := range 2000 {
+			w.write(fmt.Sprint("slow/t", n), 1000)
+		}
+		w.down = func(locator string) error {
+			if !strings.Contains(locator, "slow") {
+				return nil
+			}
+			await.Pass(15 * time.Second)
+			return &lance.Error{Code: lance.Unreadable, Reason: "not read within 15s"}
+		}
+		w.keep(indexing("slow/*"))
+		w.wait(time.Second)
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		w.expect(w.took+time.Second, "create t", 1)
+	})
+}
+
+// What admission would refuse is said beforehand, and never submitted.
+func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
+	play(t, func(w *world) {
+		long := strings.Repeat("x", job.MaxIndexName+1)
+		w.write("t", 1000)
+		w.index(lance.Index{Name: long, Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		w.expect(hour, "optimize t", 1) // of all indexes, since none can name that one
+		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		w.expect(hour, "create t", 1) // under the default name
+		w.index(lance.Index{Name: "ID_IDX", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0, 1)})
+		w.keep(indexing("lake/t", "id:bitmap"))
+		w.expect(hour, "replace t", 0)
+		if v := w.worst(); len(v.Status.Backoffs) > 0 || !strings.Contains(v.Undone(), "differ only in case") {
+			t.Errorf("a person is told %q, after %+v", v.Undone(), v.Status.Backoffs)
+		}
+	})
+	play(t, func(w *world) { // this depends on other tables
+		w.write("t", 1000)
+		w.write("t", 1000)
+		w.history.AutoCleanup, w.cloned = true, true
+		rule := indexing("lake/t", "id")
+		plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
+		if err != nil || len(plan.Work) != 1 || !plan.Work[0].Stuck {
+			t.Errorf("the plan is %+v, %v", plan.Work, err)
+		}
+		w.keep(rule)
+		w.expect(time.Minute, "create t", 0)
+		for _, v := range []TableHealth{w.worst(), w.show("t")} {
+			if !strings.Contains(v.Undone(), "a clone") {
+				t.Errorf("a person is told %q", v.Undone())
+			}
+		}
+	})
+}
+
+// The loop, plan and table show say the same.
+func TestAllViewsAgree(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "id_idx", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		for range 60 {
+			w.write("t", 20)
+		}
+		w.set("upkeep.paused", "true")
+		rule := job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec"}}, Never: []string{"CLEANUP"}}
+		plan, _ := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
+		w.keep(rule)
+		w.wait(time.Minute)
+		var planned []planner.Chore
+		for _, p := range plan.Work {
+			planned = append(planned, p.Chore)
+		}
+		want := []string{
+			"compact 61 small fragments: the table has 61 small fragments, and the limit is 50",
+			"create index vec_idx on vec: the rule asks for an index on vec",
+			"index 1200 new rows in id_idx: 54 % of the rows are not in id_idx",
+		}
+		for _, tasks := range [][]planner.Chore{planned, w.worst().Next, w.show("t").Next} {
+			var got []string
+			for _, c := range tasks {
+				got = append(got, c.Text+": "+c.Reason)
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("got %q", got)
+			}
+		}
+	})
+}
+
+// A table that is written all day writes its status on transitions only, and its estimate of requests is near the truth.
+func TestWhatABusyTableCosts(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1_000_000)
+		w.keep(indexing("lake/t", "id"))
+		w.wait(day)
+		w.locked(func() { w.notes, w.requests = 0, nil })
+		w.jobs()
+		for range 24 * 60 {
+			w.write("t", 10)
+			w.wait(time.Minute)
+		}
+		jobs, said := w.jobs()["optimize t"], w.service.List("", 0, 0).Summary.Requests
+		if jobs < 100 || w.notes > jobs+2 {
+			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
+		}
+		listings := int64(day / listEvery)
+		polled := w.requests[lance.List] - listings - 2*int64(jobs) // admission and worker read once each
+		if estimated := said.List - listings; polled > estimated*3/2 || polled < estimated*2/3 || polled > 450 {
+			t.Errorf("polling took %d LIST requests, and the estimate is %d", polled, estimated)
+		}
+	})
+}

@@ -1,0 +1,233 @@
+package upkeep
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+const (
+	// retry is the time between two passes while tasks wait for a slot.
+	retry = time.Second
+	// fairTurn: every so many jobs, the table that has waited longest comes first, and not the one with the most rows.
+	fairTurn = 4
+)
+
+// scheduling is the part of a run that turns tasks into jobs.
+type scheduling struct {
+	lanes    [slotKinds]lane
+	crowded  map[*catalog]struct{} // that have held tables
+	ordering [slotKinds]int        // jobs that are being submitted
+	fleet    fleet
+	started  time.Time // when a job was last submitted
+}
+
+// lane has the tables that wait for one kind of slot.
+type lane struct {
+	byRows, byAge queue
+	turns         int
+}
+
+// first returns the table with the most rows that wait. So that none waits for ever, some turns go by age.
+func (l *lane) first() *table {
+	if l.turns%fairTurn == fairTurn-1 {
+		return l.byAge.first()
+	}
+	return l.byRows.first()
+}
+
+func (l *lane) remove(t *table) {
+	l.byRows.remove(t)
+	l.byAge.remove(t)
+}
+
+// offer queues a table for the slots that its due tasks need.
+func (r *run) offer(t *table) {
+	r.withdraw(t)
+	if t.events.outdated || t.ordering || !r.tracks(t) {
+		return
+	}
+	if len(t.ready) == 0 {
+		t.dueSince = time.Time{}
+		return
+	}
+	if t.dueSince.IsZero() {
+		t.dueSince = r.cfg.Now()
+	}
+	rows := slices.MaxFunc(t.ready, func(a, b planner.Chore) int { return int(a.Rows - b.Rows) }).Rows
+	for _, c := range t.ready {
+		l := &r.lanes[slotFor(c.Mutation)]
+		l.byRows.put(t, -rows)
+		l.byAge.put(t, t.dueSince.UnixNano())
+	}
+	r.scheduler.send()
+}
+
+func (r *run) withdraw(t *table) {
+	for i := range r.lanes {
+		r.lanes[i].remove(t)
+	}
+}
+
+// schedule submits due tasks as far as the workers have slots. People's jobs are dispatched before these.
+func (r *run) schedule(now time.Time) (next time.Time) {
+	if r.lanes[buildSlot].first() == nil && r.lanes[shortSlot].first() == nil && len(r.crowded) == 0 {
+		return now.Add(idle)
+	}
+	r.cfg.State.Read(func(l *job.Live) {
+		if paused(l) != "" {
+			return
+		}
+		room := r.room(l, now)
+		r.releaseHeld(room)
+		for kind := range r.lanes {
+			for lane := &r.lanes[kind]; room.slots[kind] > 0 && lane.first() != nil; {
+				t := lane.first()
+				lane.remove(t) // if nothing is ordered, the release of a lock or its next poll offers it again
+				if r.order(t, l, room, now) {
+					lane.turns++
+				}
+			}
+		}
+	})
+	return now.Add(retry)
+}
+
+// order starts to submit the first of a table's tasks that has a slot, and that no lock is in the way of.
+func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
+	target := job.TargetIn(r.places.catalogs, t.locator)
+	switch {
+	case t.rule.Opens(now).After(now):
+		r.refresh(t, now)
+		return false
+	case room.waiting[t.catalog.name] >= room.mayWait:
+		r.hold(t)
+		return false
+	case 2*l.UnresolvedAtTable(target.TableKey()) >= r.places.settings.MaxUnresolvedPerTable: // the other half is for people
+		return false
+	}
+	for _, c := range t.ready {
+		s, kind := c.Submission(target, t.rule), slotFor(c.Mutation)
+		lock := target
+		lock.IndexName, lock.IndexKey = s.IndexName, job.FenceName(s.Mutation, s.IndexName)
+		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil {
+			continue
+		}
+		r.withdraw(t)
+		room.take(kind, t.catalog.name)
+		r.ordering[kind]++
+		t.ordering, t.dueSince, r.started = true, time.Time{}, now
+		v := r.visit(t)
+		r.running.Go(func() { r.submitted(t, c, v.submit(s)) })
+		return true
+	}
+	return false
+}
+
+// hold puts a table aside until fewer of its catalog's jobs wait.
+func (r *run) hold(t *table) {
+	r.withdraw(t)
+	if !t.held {
+		t.held, t.catalog.held = true, append(t.catalog.held, t)
+		put(&r.crowded, t.catalog, struct{}{})
+	}
+}
+
+func (r *run) releaseHeld(room *room) {
+	for c := range r.crowded {
+		n := min(len(c.held), max(room.mayWait-room.waiting[c.name], 0))
+		for _, t := range c.held[:n] {
+			t.held = false
+			r.offer(t)
+		}
+		if c.held = c.held[n:]; len(c.held) == 0 {
+			delete(r.crowded, c)
+		}
+	}
+}
+
+// verdict is what became of a submission.
+type verdict int
+
+const (
+	admitted  verdict = iota
+	outdated          // the table is to be planned again
+	postponed         // likewise, after a pause
+)
+
+// submit makes a task a job. One that admission refuses backs off like one that failed.
+func (v *visit) submit(s job.Submission) verdict {
+	status := v.volatile
+	if v.places.level >= 2 {
+		care, err := v.cfg.State.Care(v.target.TableKey())
+		if err != nil {
+			return postponed
+		}
+		status = care.State()
+	}
+	if status.Rev() != v.before.revision { // a job has ended since the plan, and may have done this
+		return outdated
+	}
+	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
+	defer cancel()
+	outcome, err := v.cfg.Submit(ctx, s)
+	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: millis(v.began), Cause: job.CauseFailed}
+	switch refusal, refused := job.AsRefusal(err); {
+	case err == nil && outcome.Kind != job.SubmissionNoop:
+		return admitted
+	case err == nil:
+		b.Message = "nothing to do: " + outcome.Detail
+	case !refused || passing(refusal):
+		if v.ctx.Err() == nil && (!refused || refusal.Holder == 0) {
+			v.cfg.Logger.Warn("a maintenance job was not submitted; it is tried again", "table", s.Table, "error", err.Error())
+		}
+		return postponed
+	default:
+		if b.Message = "refused: " + refusal.Error(); !overtaken(refusal) {
+			b.Cause = job.CausePermanent
+		}
+		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
+	}
+	b.Message, status = job.SanitizeMessage(b.Message), status.Clone()
+	status.BackOff(b, millis(v.cfg.Now()), v.places.settings.UpkeepInterval)
+	if v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: status.Next()}) != nil {
+		return postponed
+	}
+	return outdated
+}
+
+// submitTime bounds an admission, which may have to search the catalogs for clones.
+const submitTime = 30 * time.Minute
+
+// passing reports whether a refusal says nothing of the task: other jobs, an operator or an outage are in its way.
+func passing(r *job.Refusal) bool {
+	return r.Holder != 0 || slices.Contains([]job.Code{
+		job.CodeGateClosed, job.CodeQuarantined, job.CodeQuotaTable, job.CodeQuotaCatalog, job.CodeQuotaGlobal,
+		job.CodeDatasetMissing, job.CodeDatasetUnreadable,
+	}, r.Code)
+}
+
+// overtaken reports whether a refusal most likely means that the table has changed since the plan.
+func overtaken(r *job.Refusal) bool {
+	return r.Code == job.CodeIndexExists || r.Code == job.CodeIndexMissing
+}
+
+func (r *run) submitted(t *table, c planner.Chore, v verdict) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.scheduler.send()
+	r.ordering[slotFor(c.Mutation)]--
+	t.ordering = false
+	switch v {
+	case admitted:
+		t.ready = slices.DeleteFunc(t.ready, func(o planner.Chore) bool { return c.Covers(o) || o.Covers(c) })
+		r.offer(t)
+	case outdated:
+		r.refresh(t, time.Time{})
+	case postponed:
+		r.refresh(t, r.cfg.Now().Add(soonestPoll))
+	}
+}

@@ -1,0 +1,139 @@
+package upkeep
+
+import (
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
+)
+
+// slotKind is what a job needs of a worker.
+type slotKind int
+
+const (
+	buildSlot slotKind = iota
+	shortSlot
+	slotKinds
+)
+
+func slotFor(m job.Mutation) slotKind {
+	if m.Builds() {
+		return buildSlot
+	}
+	return shortSlot
+}
+
+// patience is how long a job may wait beside a free slot. After that, no worker is taken to be able to do it.
+const patience = 5 * time.Second
+
+// fleet is the slots of the workers that take jobs.
+type fleet struct {
+	counted time.Time
+	own     [slotKinds]int
+	shared  int // of workers that have one limit for both kinds
+	workers map[job.BackendID]bool
+}
+
+// countFleet asks for the heartbeat of each worker, so its answer is used for a second.
+func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
+	f := fleet{counted: now, workers: map[job.BackendID]bool{}}
+	for _, b := range l.Backends() {
+		status, ok := s.cfg.Heartbeats(b.ID)
+		if !ok || !status.Alive || !b.Worker || b.State != job.BackendActive {
+			continue
+		}
+		f.workers[b.ID] = true
+		if limits := dispatch.LimitsOf(b, status.Worker, l.Settings()); limits.Short == 0 {
+			f.shared += limits.Slots
+		} else {
+			f.own[buildSlot] += limits.Slots
+			f.own[shortSlot] += limits.Short
+		}
+	}
+	return f
+}
+
+// free returns how many more jobs of each kind fit beside some.
+func (f fleet) free(jobs [slotKinds]int) (free [slotKinds]int) {
+	shared := f.shared
+	for kind, n := range jobs {
+		shared -= max(n-f.own[kind], 0)
+	}
+	for kind, n := range jobs {
+		free[kind] = max(f.own[kind]-n, 0) + max(shared, 0)
+	}
+	return free
+}
+
+// room is what one pass of the scheduler may order.
+type room struct {
+	fleet fleet
+	jobs  [slotKinds]int // that hold a slot, or are about to
+	slots [slotKinds]int // that are left
+	// waiting counts the maintenance jobs of each catalog that need no slot now: they wait for their store, for a worker that
+	// can do them, or for a refresh. So they hold up no other table, up to mayWait.
+	waiting map[string]int
+	mayWait int
+	// quota is what is left of half of the cluster's, until feature level 2. Then each job counts as waiting, too.
+	quota *int
+}
+
+func (r *run) room(l *job.Live, now time.Time) *room {
+	if now.Sub(r.fleet.counted).Abs() >= retry || len(r.fleet.workers) == 0 {
+		r.fleet = r.countFleet(l, now)
+	}
+	s, open := l.Settings(), l.Jobs()
+	m := &room{fleet: r.fleet, waiting: map[string]int{}, mayWait: max(s.MaxUnresolvedPerCatalog/2, 1)}
+	if l.Cluster().Level < 2 {
+		m.quota = new(max(s.MaxUnresolvedGlobal/2, 1) - r.ordering[buildSlot] - r.ordering[shortSlot])
+	}
+	for _, rec := range open {
+		if rec.HoldsSlot() && r.fleet.workers[rec.Dispatch.BackendID] {
+			m.jobs[slotOf(rec)]++
+		}
+	}
+	unused := r.fleet.free(m.jobs)
+	for _, rec := range open {
+		if rec.Creator != job.ActorSystem || !rec.HoldsFence() {
+			continue
+		}
+		queued := rec.State == job.StatePending && (unused[slotOf(rec)] == 0 || now.Sub(rec.CreatedAt.Time()) < patience)
+		if queued {
+			m.jobs[slotOf(rec)]++
+		}
+		if m.quota != nil {
+			*m.quota--
+		}
+		if m.quota != nil || !queued && !rec.HoldsSlot() && now.Sub(rec.UpdatedAt.Time()) >= retry {
+			m.waiting[rec.Target.Catalog]++
+		}
+	}
+	for kind, n := range r.ordering {
+		m.jobs[kind] += n
+	}
+	m.fleet.own[shortSlot] *= 2 // one job runs while the next is admitted; a build would hold its lock for too long meanwhile
+	m.recount()
+	return m
+}
+
+func slotOf(rec *job.Record) slotKind {
+	if rec.Short() {
+		return shortSlot
+	}
+	return buildSlot
+}
+
+func (m *room) take(kind slotKind, catalog string) {
+	m.jobs[kind]++
+	if m.quota != nil {
+		*m.quota--
+		m.waiting[catalog]++
+	}
+	m.recount()
+}
+
+func (m *room) recount() {
+	if m.slots = m.fleet.free(m.jobs); m.quota != nil && *m.quota <= 0 {
+		m.slots = [slotKinds]int{}
+	}
+}

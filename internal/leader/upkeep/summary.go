@@ -1,0 +1,141 @@
+package upkeep
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// worstShown is how many tables have series of their own.
+const worstShown = 20
+
+// Summary is what upkeep knows of all tables.
+type Summary struct {
+	Tables     int          `json:"tables" doc:"under a rule"`
+	Late       int          `json:"late" doc:"of which an index lags longer than its rule allows"`
+	Unreadable int          `json:"unreadable" doc:"that could not be looked at the last time"`
+	Wrong      int          `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
+	Waiting    int          `json:"waiting" doc:"with work that is due and has not begun"`
+	Rows       int64        `json:"unindexed_rows"`
+	Overdue    job.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
+	Stalled    job.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
+	Looks      int64        `json:"looks_a_day" doc:"requests to see whether tables have changed"`
+	Requests   Requests     `json:"requests_a_day" doc:"those of them that go to object stores, by kind"`
+	Rules      int          `json:"rules"`
+	Halted     string       `json:"halted,omitzero" doc:"why no work begins anywhere"`
+
+	worst []standing
+}
+
+// standing is how far a table is behind its rule.
+type standing struct {
+	name string
+	rows int64
+	late time.Duration
+}
+
+// Tolerance is how much longer than its rule allows an index may lag before people are told. An optimize takes time, too.
+const Tolerance = 15 * time.Minute
+
+// Behind is a table of which an index lags too long.
+type Behind struct {
+	Table   string       `json:"table"` // CATALOG/NAME
+	Locator string       `json:"locator"`
+	Rows    int64        `json:"unindexed_rows"`
+	Overdue job.Duration `json:"overdue"` // beyond what the rule allows
+}
+
+// Behind lists the tables that are behind their rules by more than Tolerance, the worst first.
+func (s *Service) Behind() (behind []Behind) {
+	r := s.current()
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.cfg.Now()
+	for _, t := range r.tables {
+		if late := t.overdue(now); late > Tolerance {
+			behind = append(behind, Behind{t.name, t.locator, t.rows(), job.Duration(late)})
+		}
+	}
+	slices.SortFunc(behind, func(a, b Behind) int {
+		return cmp.Or(cmp.Compare(b.Overdue, a.Overdue), cmp.Compare(a.Locator, b.Locator))
+	})
+	return behind
+}
+
+func (t *table) overdue(now time.Time) time.Duration {
+	return planner.Overdue(t.rule, t.outlook.staleSince, now)
+}
+
+func (r *run) sum() (s Summary) {
+	works := false // or somebody has paused it
+	r.cfg.State.Read(func(l *job.Live) {
+		settings := l.Settings()
+		s.Rules, s.Halted = len(l.Rules()), r.halted(l)
+		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
+	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.cfg.Now()
+	var stalled time.Duration
+	var requests estimate
+	for _, t := range r.tables {
+		if t.absent {
+			continue
+		}
+		s.add(t, now)
+		requests.poll(t, r.places.settings, now)
+		if !t.dueSince.IsZero() && !works {
+			stalled = max(stalled, now.Sub(later(t.dueSince, r.started)))
+		}
+		stalled = max(stalled, now.Sub(later(t.pollAt, t.catalog.progress)))
+	}
+	for folder, l := range r.listings {
+		requests.list += float64(l.requests) * daily(listPause(folder.Locator))
+	}
+	s.Requests, s.Looks = requests.requests(), int64(requests.head+requests.get+requests.list+requests.local)
+	s.Stalled = job.Duration(stalled.Truncate(time.Second))
+	s.Overdue = job.Duration(time.Duration(s.Overdue).Truncate(time.Second))
+	slices.SortFunc(s.worst, func(a, b standing) int {
+		return cmp.Or(cmp.Compare(b.late, a.late), cmp.Compare(b.rows, a.rows), cmp.Compare(a.name, b.name))
+	})
+	s.worst = s.worst[:min(len(s.worst), worstShown)]
+	return s
+}
+
+func (s *Summary) add(t *table, now time.Time) {
+	late, rows := t.overdue(now), t.rows()
+	s.Tables++
+	s.Rows += rows
+	s.Overdue = max(s.Overdue, job.Duration(late))
+	if late > 0 {
+		s.Late++
+	}
+	switch t.attention() {
+	case unreadable:
+		s.Unreadable++
+	case wrong:
+		s.Wrong++
+	}
+	if !t.dueSince.IsZero() {
+		s.Waiting++
+	}
+	if rows > 0 || late > 0 {
+		s.worst = append(s.worst, standing{t.name, rows, max(late, 0)})
+	}
+}
+
+// rows are those missing from the index that misses the most.
+func (t *table) rows() (most int64) {
+	for _, x := range t.outlook.report.Indexes {
+		if x.Coverage != nil {
+			most = max(most, x.Coverage.UncoveredRows)
+		}
+	}
+	return most
+}
