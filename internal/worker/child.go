@@ -157,7 +157,7 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	if c.group.outOfMemory() {
 		c.starved.Store(true)
 	}
-	_ = c.group.remove()      // what is left goes with the worker's own group
+	_ = c.group.remove() // what is left goes with the worker's own group
 	_ = os.RemoveAll(cmd.Dir)
 	close(c.gone)
 }

@@ -37,10 +37,15 @@ class File:
     index: str = ""  # that it belongs to
 
 
-def find(table: Table, index: str, error: BaseException) -> str | None:
-    """Describe the damage behind an error, if there is any. An empty index name stands for all."""
+def find(table: Table, index: str | None, error: BaseException) -> str | None:
+    """Describe the damage behind an error, if there is any.
+
+    The job has read the data and this index. An empty name stands for all indexes, and None for the manifest alone.
+    """
     try:
         ds = table.open()
+        if index is None:
+            return None
         suspects = sorted(files(table, ds, index), key=lambda file: file.path not in str(error))
         found = first(suspects, lambda file: flaw(table, file))
         if not found and (re.search(SIGNS, str(error)) or not isinstance(error, Exception)):

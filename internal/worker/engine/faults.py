@@ -12,8 +12,8 @@ from engine.table import Table
 UNWRITABLE = "cannot be written by this version of Lance"
 
 
-def classify(error: BaseException, table: Table, index: str) -> Failure:
-    """Turn an error into a failure. The job worked on this index of the table, or on all if the name is empty."""
+def classify(error: BaseException, table: Table, index: str | None) -> Failure:
+    """Turn an error into a failure. For the index, see damage.find."""
     if isinstance(error, Failure):
         return error
     if failure := told(error, table):

@@ -23,6 +23,7 @@ from engine.settle import settle
 class Operation:
     run: Callable[[Job], Result]
     idempotent: bool = False  # it proves nothing from the table's history, so it may cache what it reads
+    reads_data: bool = True  # or only manifests
     creates_files: bool = True
     frees_space: bool = False  # so it may use the disk's reserve
 
@@ -31,20 +32,23 @@ class Operation:
 OPERATIONS = {
     "CREATE": Operation(create),
     "REPLACE": Operation(create),
-    "DROP": Operation(drop, frees_space=True),
+    "DROP": Operation(drop, reads_data=False, frees_space=True),
     "OPTIMIZE": Operation(optimize, idempotent=True),
     "COMPACT": Operation(compact, idempotent=True),
-    "CLEANUP": Operation(cleanup, idempotent=True, creates_files=False, frees_space=True),
+    "CLEANUP": Operation(cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True),
 }
 
 
 def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
     """Do what the request says, and say how it ended."""
-    job = Job(request, supervisor, cluster)
+    job, operation = Job(request, supervisor, cluster), OPERATIONS.get(request["mutation_type"])
+    if not operation:
+        return failed(job, Failure(Outcome.REFUSED, f"this worker runs no {request['mutation_type']} jobs; upgrade it"))
     try:
-        result = perform(job)
+        result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
-        result = failed(job, faults.classify(error, job.table, job.index))
+        index = job.index if operation.reads_data and not request.get("settle") else None
+        result = failed(job, faults.classify(error, job.table, index))
     if job.figures:
         result["figures"] = job.figures
     if job.probed:
@@ -52,11 +56,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
     return result
 
 
-def perform(job: Job) -> Result:
+def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
-    operation = OPERATIONS.get(job.request["mutation_type"])
-    if not operation:
-        raise Failure(Outcome.REFUSED, f"this worker runs no {job.request['mutation_type']} jobs; upgrade it")
     with owner.adopted(job.table.uri, creates=operation.creates_files):
         if job.request.get("settle"):
             return settle(job)
