@@ -169,6 +169,10 @@ func TestIndexes(t *testing.T) {
 func TestRightAfterAJob(t *testing.T) {
 	c := serve(t)
 	m, head := c.master, job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: job.ActorSystem}
+	var lake job.Catalog
+	m.Config.State.Read(func(l *job.Live) { lake = *l.Catalog("lake") })
+	lake.Refresher = job.Refresher{Kind: job.RefresherHTTP, URL: "http://refresh"}
+	m.Must(t, job.PutCatalog{Header: head, Catalog: lake, Expected: lake.Revision})
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
 	rec := m.Must(t, job.MarkRunning{
 		Header: head, Job: 1, Backend: 1, ProcessEpoch: 1, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: head.At + 60_000, Slots: 1,

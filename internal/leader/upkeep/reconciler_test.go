@@ -435,7 +435,7 @@ func TestWhatABusyTableCosts(t *testing.T) {
 			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
 		}
 		listings := int64(day / listEvery)
-		polled := w.requests[lance.List] - listings - 2*int64(jobs) // admission and worker read once each
+		polled := w.requests[lance.List] - listings - 3*int64(jobs) // admission lists twice, and the worker once
 		if estimated := said.List - listings; polled > estimated*3/2 || polled < estimated*2/3 || polled > 450 {
 			t.Errorf("polling took %d LIST requests, and the estimate is %d", polled, estimated)
 		}

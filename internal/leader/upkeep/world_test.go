@@ -256,15 +256,15 @@ func (w *world) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) 
 }
 
 // History says who wrote the tables.
-func (w *world) History(context.Context, job.Target) (h lance.History, _ error) {
+func (w *world) History(ctx context.Context, t job.Target) (h lance.History, _ error) {
 	w.locked(func() { h = w.history })
-	return h, nil
+	return h, w.request(ctx, t.Locator, lance.List, lance.Get)
 }
 
 // Missing says which files the tables have lost.
-func (w *world) Missing(context.Context, job.Target) (l lance.Loss, _ error) {
+func (w *world) Missing(ctx context.Context, t job.Target) (l lance.Loss, _ error) {
 	w.locked(func() { l = w.loss })
-	return l, nil
+	return l, w.request(ctx, t.Locator, lance.List, lance.Get, lance.List, lance.List, lance.List)
 }
 
 // CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.
@@ -310,7 +310,9 @@ func (w *world) List(ctx context.Context, below job.Target, turn func() error) (
 	w.lists++
 	for locator := range w.tables {
 		if locator == below.Locator || strings.HasPrefix(locator, below.Locator+"/") {
-			found = append(found, locator)
+			if found = append(found, locator); len(found)%1000 == 0 { // a page
+				lance.Count(ctx, lance.List)
+			}
 		}
 	}
 	return found, nil
