@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -62,34 +63,53 @@ func parameters(x Index, details []byte) (set []string) {
 	return set
 }
 
-// VectorDefinition reads the type and the metric of a vector index from a segment's file, since old writers left them out
-// of the manifest. The definition is empty if the file does not tell.
+// VectorDefinition reads that of a vector index from a segment's files, since old writers left it out of the manifest. It
+// is empty if they do not tell the metric.
 func (r *Reader) VectorDefinition(ctx context.Context, locator string, options map[string]string, uuid string) (Definition, error) {
-	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (x Definition, _ error) {
-		files, err := listFiles(ctx, in, indicesDir+uuid+"/")
-		i := slices.IndexFunc(files, func(f entry) bool { return strings.HasSuffix(f.path, "/index.idx") })
-		if i < 0 {
-			return x, err
-		}
-		file, err := in.openFile(ctx, files[i])
-		if err != nil {
-			return x, err
-		}
-		defer file.Close()
-		text, err := fileMetadata(ctx, file, "lance:index")
-		var said struct {
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (def Definition, _ error) {
+		var index struct {
 			Type   string `json:"type"`
-			Metric string `json:"distance_type"`
+			Metric Metric `json:"distance_type"`
 		}
-		if json.Unmarshal(text, &said) == nil && slices.Contains(metrics[:], Metric(said.Metric)) {
-			x.Type, _ = job.ParseIndexType(said.Type)
-			x.Set = []string{"metric=" + said.Metric}
+		var storage []string // each is JSON again
+		files, err := listFiles(ctx, in, indicesDir+uuid+"/")
+		for _, f := range files {
+			switch path.Base(f.path) {
+			case "index.idx":
+				err = cmp.Or(err, readMetadata(ctx, in, f, "lance:index", &index))
+			case "auxiliary.idx":
+				err = cmp.Or(err, readMetadata(ctx, in, f, "storage_metadata", &storage))
+			}
 		}
-		if errors.Is(err, errOtherFormat) {
-			err = nil
+		if err != nil || !slices.Contains(metrics[:], index.Metric) {
+			return def, err
 		}
-		return x, err
+		var codes struct {
+			Bits       uint32 `json:"nbits"`
+			SubVectors uint32 `json:"num_sub_vectors"`
+		}
+		if len(storage) > 0 {
+			_ = json.Unmarshal([]byte(storage[0]), &codes) // only product quantization has these
+		}
+		def.Type, _ = job.ParseIndexType(index.Type)
+		def.Set = parameters(Index{Metric: index.Metric, NumBits: codes.Bits, NumSubVectors: codes.SubVectors}, nil)
+		return def, nil
 	})
+}
+
+// readMetadata decodes a JSON value of a Lance file's metadata, if there is one.
+func readMetadata(ctx context.Context, in folder, f entry, key string, into any) error {
+	file, err := in.openFile(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	text, err := fileMetadata(ctx, file, key)
+	_ = json.Unmarshal(text, into) // then the file tells nothing
+	if errors.Is(err, errOtherFormat) {
+		return nil
+	}
+	return err
 }
 
 var errOtherFormat = errors.New("it is no Lance file of format 2")
