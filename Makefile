@@ -163,6 +163,11 @@ upkeep-trial: build $(BIN)/tools/versitygw ## Write to 20 tables, kill masters a
 		$(GO) test -tags real -count=1 -v -timeout 24h -run '^TestUpkeepTrial$$' ./internal/test/real/ | tee '$(BIN)/upkeep-trial.log'
 	@grep '^upkeep trial: .* passed' '$(BIN)/upkeep-trial.log'
 
+.PHONY: bench
+bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Measure speed, memory and cost beside baselines; ONLY=regexp, SCALE=0.1 (etcd)
+	@GO='$(GO)' LANCEMASTER_BIN='$(BIN)' LANCEMASTER_LANCEDB_PYTHON='$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
+		LANCEMASTER_BENCH_SCALE='$(or $(SCALE),1)' bash .ci/bench.sh '$(ONLY)'
+
 .PHONY: bench-build
 bench-build: build ## Compare builds through a master and a worker with the same in bare pylance (pylance: make pylance)
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 20m -run '^$$' -bench Build -benchtime 1x ./internal/test/real/
