@@ -54,6 +54,10 @@ func (r *run) discover(now time.Time) (next time.Time) {
 		case l.busy: // it wakes the loop when it is done
 		case l.at.After(now):
 			next = earlier(next, l.at)
+		case r.tables[folder.Locator] != nil: // the folder is a table, and known
+			if l.at, l.complete = now.Add(listPause(folder.Locator)), true; !l.repeats {
+				delete(r.listings, folder)
+			}
 		case busy[folder.Catalog] < listsAtOnce:
 			busy[folder.Catalog]++
 			l.busy, l.at = true, now.Add(listPause(folder.Locator))
@@ -179,12 +183,12 @@ func (r *run) add(locators []string, catalog string) {
 		if rule == nil || target.Catalog != catalog || r.ctx.Err() != nil {
 			continue
 		}
-		at := r.cfg.Now()
-		if care, _ := r.cfg.State.Care(target.TableKey()); active(care, at.Add(-rule.MaxLag())) { // its poll reports an error
-			at = at.Add(-rule.MaxLag())
-		}
+		care, _ := r.cfg.State.Care(target.TableKey()) // its poll reports an error
+		now := r.cfg.Now()
 		r.mu.Lock()
-		r.admit(locator, at)
+		if t := r.admit(locator, now); t != nil && active(care, now.Add(-rule.MaxLag())) {
+			r.hurry(t)
+		}
 		r.mu.Unlock()
 	}
 }

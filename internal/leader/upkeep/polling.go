@@ -30,11 +30,11 @@ var never = time.Unix(1<<40, 0)
 // startPolls starts those of a catalog that are due.
 func (r *run) startPolls(c *catalog, now time.Time) (next time.Time) {
 	for t := c.polls.first(); t != nil && c.polling < atOnce; t = c.polls.first() {
-		if t.pollAt.After(now) {
+		if t.pollAt.After(now) && !t.events.urgent {
 			return t.pollAt
 		}
 		c.polls.remove(t)
-		c.polling, c.progress = c.polling+1, now
+		c.polling++
 		v := r.visit(t)
 		t.polling, t.events, t.pollAt = true, events{}, never
 		r.running.Go(func() {
@@ -110,7 +110,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 	switch {
 	case job.IsCode(err, job.CodeRevisionMismatch): // a job has ended meanwhile
 		t.events.add(v.events)
-		r.refresh(t, time.Time{})
+		r.hurry(t)
 	case err != nil:
 		r.pollFailed(t, v, err, now)
 	default:
@@ -153,7 +153,7 @@ func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 		return
 	}
 	t.events.add(v.events)
-	t.pollAt, t.ready = never, nil
+	t.pollAt, t.ready, t.dueSince, t.events.urgent = never, nil, time.Time{}, false
 	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.rule.MaxLag()/2, soonestPoll), latestPoll)))
 	t.faults++
 }

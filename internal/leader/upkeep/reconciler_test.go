@@ -311,7 +311,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 			{"an unrelated catalog", catalog("other", "s3://other"), 0, 0, 101},
 			{"a catalog inside", catalog("inner", "s3://lake/inner"), 0, 1, 100},
 			{"a setting", func() { w.set("job.max_attempts", "3") }, 0, 0, 100},
-			{"a rule for one table", func() { w.keep(indexing("lake/t1")) }, 1, 1, 100},
+			{"a rule for one table", func() { w.keep(indexing("lake/t1")) }, 1, 0, 100},
 			{"a notice of no table", notice("none"), 1, 0, 100},
 			{"a notice of a table in a table", notice("t1.lance/copy"), 0, 0, 100},
 			{"a notice of a new table", func() { w.write("new", 10); notice("new")() }, 1, 0, 101},
@@ -434,9 +434,8 @@ func TestWhatABusyTableCosts(t *testing.T) {
 		if jobs < 100 || w.notes > jobs+2 {
 			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
 		}
-		listings := int64(day / listEvery)
-		polled := w.requests[lance.List] - listings - 3*int64(jobs) // admission lists twice, and the worker once
-		if estimated := said.List - listings; polled > estimated*3/2 || polled < estimated*2/3 || polled > 450 {
+		polled := w.requests[lance.List] - 3*int64(jobs) // admission lists twice, and the worker once
+		if estimated := said.List; polled > estimated*11/10 || polled < estimated*9/10 || polled > 450 {
 			t.Errorf("polling took %d LIST requests, and the estimate is %d", polled, estimated)
 		}
 	})

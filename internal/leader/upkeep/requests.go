@@ -83,7 +83,7 @@ func (e *estimate) poll(t *table, s job.Settings, now time.Time) {
 		return
 	}
 	if now.Sub(t.cache.Written) < 2*pace {
-		reads = polls
+		reads = polls + daily(min(s.UpkeepInterval, t.rule.MaxLag()/2)) // and after each job
 	}
 	const auditLists = 4
 	audits := daily(auditEvery)

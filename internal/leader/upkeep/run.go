@@ -115,7 +115,7 @@ func (r *run) released(rec *job.Record, ended bool) {
 		t.volatile = t.volatile.After(rec, r.places.settings.UpkeepInterval)
 	}
 	t.events.worked, t.events.suspect = true, t.events.suspect || !rec.WentWell() && rec.Cancelled == nil
-	r.refresh(t, time.Time{})
+	r.hurry(t)
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -226,7 +226,7 @@ func (r *run) submitted(t *table, c planner.Chore, v verdict) {
 		t.ready = slices.DeleteFunc(t.ready, func(o planner.Chore) bool { return c.Covers(o) || o.Covers(c) })
 		r.offer(t)
 	case outdated:
-		r.refresh(t, time.Time{})
+		r.hurry(t)
 	case postponed:
 		r.refresh(t, r.cfg.Now().Add(soonestPoll))
 	}

@@ -93,7 +93,7 @@ func (r *run) sum() (s Summary) {
 		if !t.dueSince.IsZero() && !works {
 			stalled = max(stalled, now.Sub(later(t.dueSince, r.started)))
 		}
-		stalled = max(stalled, now.Sub(later(t.pollAt, t.catalog.progress)))
+		stalled = max(stalled, now.Sub(t.pollAt))
 	}
 	for folder, l := range r.listings {
 		requests.list += float64(l.requests) * daily(listPause(folder.Locator))

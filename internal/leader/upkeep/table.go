@@ -11,13 +11,12 @@ import (
 
 // catalog is the tables of one catalog, and their queue.
 type catalog struct {
-	name     string
-	tables   map[*table]struct{}
-	polls    queue // by table.pollAt
-	polling  int
-	poller   signal
-	progress time.Time // when a poll last began
-	held     []*table  // have tasks that are due, while too many of the catalog's jobs wait
+	name    string
+	tables  map[*table]struct{}
+	polls   queue // by table.pollAt
+	polling int
+	poller  signal
+	held    []*table // have tasks that are due, while too many of the catalog's jobs wait
 }
 
 // table is a table under a rule. run.mu guards it.
@@ -47,6 +46,7 @@ type table struct {
 // events are what has happened since a poll last began.
 type events struct {
 	outdated bool // the plan is; the table is read whether or not it has changed
+	urgent   bool // it comes first in the queue
 	worked   bool // a job has ended
 	suspect  bool // files may be missing
 }
@@ -120,17 +120,27 @@ func (r *run) untrack(t *table) {
 
 func (r *run) tracks(t *table) bool { return r.tables[t.locator] == t }
 
-// refresh has a table planned again, at a time or sooner. No task is ordered until then. The zero time is before all others.
+// refresh has a table planned again, at a time or sooner. No task is ordered until then.
 func (r *run) refresh(t *table, at time.Time) {
 	t.events.outdated = true
 	r.withdraw(t)
 	r.pollBy(t, at)
 }
 
+// hurry has a table planned again before all that are only due for a poll.
+func (r *run) hurry(t *table) {
+	t.events.urgent = true
+	r.refresh(t, r.cfg.Now())
+}
+
 // pollBy moves the next poll of a table forward.
 func (r *run) pollBy(t *table, at time.Time) {
 	if t.pollAt = earlier(t.pollAt, at); !t.polling && r.tracks(t) {
-		t.catalog.polls.put(t, int64(millis(t.pollAt)))
+		rank := t.pollAt.UnixMilli()
+		if t.events.urgent {
+			rank -= 365 * 24 * time.Hour.Milliseconds()
+		}
+		t.catalog.polls.put(t, rank)
 		t.catalog.poller.send()
 	}
 }
