@@ -55,7 +55,7 @@ func (r *run) discover(now time.Time) (next time.Time) {
 		case l.at.After(now):
 			next = earlier(next, l.at)
 		case r.tables[folder.Locator] != nil: // the folder is a table, and known
-			if l.at, l.complete = now.Add(listPause(folder.Locator)), true; !l.repeats {
+			if l.at, l.complete, l.requests = now.Add(listPause(folder.Locator)), true, 0; !l.repeats {
 				delete(r.listings, folder)
 			}
 		case busy[folder.Catalog] < listsAtOnce:
