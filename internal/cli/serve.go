@@ -83,6 +83,7 @@ func (a *cli) serve(ctx context.Context, cfg config.Config, load func() (config.
 			return cfg.ShutdownTimeout
 		},
 		start: func(ctx context.Context) (_ node, err error) {
+			app.LimitHeapGrowth()
 			n, err = app.New(cfg, app.Options{Logger: log, LogLevel: level})
 			if err != nil {
 				return nil, err
