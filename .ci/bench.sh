@@ -24,4 +24,5 @@ measure Event leader/upkeep
 measure Day leader/upkeep
 measure Admissions test/bench
 measure EndedJobs test/bench
+measure Fleet test/bench
 exit $failed

@@ -100,10 +100,10 @@ func procFile(b *testing.B, p *programs.Process, name string) string {
 func cpuOf(b *testing.B, p *programs.Process) time.Duration {
 	b.Helper()
 	const utime, tick = 13, 10 * time.Millisecond
-	var user, system time.Duration
+	var user, system int64
 	_, err := fmt.Sscan(strings.Join(strings.Fields(procFile(b, p, "stat"))[utime:], " "), &user, &system)
 	must(b, err)
-	return (user + system) * tick
+	return time.Duration(user+system) * tick
 }
 
 func megabytes(b *testing.B, p *programs.Process, field string) int64 {
