@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -122,16 +121,14 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 	}
 }
 
-// conclude drops the backoffs that hold no task back any more, and says whether the status has changed.
-func (p *planner) conclude(tasks []Chore) (_ *job.TableStatus, changed bool) {
-	p.status.Backoffs = slices.DeleteFunc(slices.Clone(p.status.Backoffs), func(b job.Backoff) bool {
+// dropBackoffs removes those that have expired and hold no task back, and reports whether there were any.
+func (p *planner) dropBackoffs(tasks []Chore) bool {
+	before := p.status.Backoffs
+	p.status.Backoffs = slices.DeleteFunc(slices.Clone(before), func(b job.Backoff) bool {
 		return b.RetryAt <= millis(p.Now) &&
 			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Chore) bool { return p.holdsBack(b, c) }))
 	})
-	if next := p.status.Next(); !reflect.DeepEqual(next, p.Status.Clone().Next()) {
-		return next, true
-	}
-	return p.Status, false
+	return len(p.status.Backoffs) < len(before)
 }
 
 // covered returns the rows in an index. Where that is not known, all count.

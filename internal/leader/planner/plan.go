@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -81,9 +82,13 @@ func For(in Input) Plan {
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Blocked == "" {
-		out.Tasks = p.tasks()
+		if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
+			out.Tasks = p.tasks()
+		}
 	}
-	out.Status, out.Transition = p.conclude(out.Tasks)
+	if out.Status = in.Status; !reflect.DeepEqual(p.status.Next(), in.Status.Clone().Next()) {
+		out.Status, out.Transition = p.status, true
+	}
 	return out
 }
 
