@@ -22,7 +22,7 @@ type Attempt struct {
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as the worker says it"`
 }
 
-// MaxAttempts bounds job.max_attempts, and the attempts that are kept of a job.
+// MaxAttempts bounds job.max_attempts, and the attempts that are kept of a job beside one that settles.
 const MaxAttempts = 20
 
 // MaxTransaction bounds the id of a transaction, in bytes.
@@ -87,7 +87,7 @@ func endAttempt(v View, p Position, c Complete, r *Record) (Change, *Refusal) {
 	level := v.Cluster().Level
 	return one(transition(r, p, c.Header, EventCompleted, resultReason(c.Code, c.Proof), func(r *Record) {
 		if !over {
-			r.endDispatch(c, outcome)
+			r.endDispatch(c, outcome, level)
 		}
 		outcome, ended := r.verdict(c, outcome, int(v.Settings().MaxAttempts))
 		switch {
@@ -117,7 +117,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 }
 
 // endDispatch frees the slot, and notes how the attempt ended. One that was never sent is none.
-func (r *Record) endDispatch(c Complete, outcome Outcome) {
+func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 	d := &r.Dispatch
 	d.SlotHeld, d.EndedAt = false, c.At
 	d.addProof(c.Proof, c.At)
@@ -130,7 +130,10 @@ func (r *Record) endDispatch(c Complete, outcome Outcome) {
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
 		Code: c.Code, Message: c.Message, Outcome: c.Outcome,
 	}
-	if n := len(r.Attempts); n == MaxAttempts || n > 0 && r.Attempts[n-1].Settle || r.AwaitsStore() && !d.Settle {
+	// Settling must not displace the last attempt: that one says how long a commit may still come.
+	n := len(r.Attempts)
+	full := n >= MaxAttempts && (!d.Settle || level < OutcomeLevel)
+	if full || n > 0 && r.Attempts[n-1].Settle || r.AwaitsStore() && !d.Settle {
 		r.Attempts = r.Attempts[:n-1] // the newest tells enough
 	}
 	r.Attempts = append(r.Attempts, ended)
@@ -186,10 +189,11 @@ func (r *Record) settlesInVain(now Millis) bool {
 	if n > 1 {
 		tries, since = tries-r.Attempts[n-2].Number, max(since, r.Attempts[n-2].EndedAt)
 	}
-	// An attempt that never reported may run until its deadline. A store that is down is awaited as long.
+	// An attempt that never reported may run until its deadline, and a full list may have dropped one. A store that is
+	// down is awaited as long.
 	wait := lateCommit
 	lost := slices.ContainsFunc(r.Attempts, func(a Attempt) bool { return !a.Settle && a.Code == CodeNoTrustedResult })
-	if lost || r.QuarantinedAt > 0 || r.AwaitsStore() {
+	if lost || n > MaxAttempts || r.QuarantinedAt > 0 || r.AwaitsStore() {
 		wait += time.Duration(r.Spec.ExecuteDeadline)
 	}
 	return tries >= leastSettles && now >= since+Millis(wait.Milliseconds())

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 )
+
+const faultyDeadline = 2 * time.Hour
 
 // faulty is one build on one worker. Each step takes a minute.
 type faulty struct {
@@ -23,7 +26,7 @@ func newFaulty(t *testing.T, level int32) *faulty {
 	f.must(job.AddBackend{Header: f.head(), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
 	f.must(job.Admit{
 		Header: f.head(), Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller, SchemaContract: "{}"},
-		Spec:   job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "c", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000},
+		Spec:   job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "c", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(faultyDeadline)},
 		Target: job.Target{Catalog: "a", Store: "s", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/1", IndexName: "x", IndexKey: "x"},
 	})
 	return f
@@ -89,6 +92,26 @@ func TestGivingUpKeepsTheNextStep(t *testing.T) {
 		}
 	}
 	t.Error("it still settles after 20 minutes")
+}
+
+// The last attempt is lost, long after the others, and may run until its deadline.
+func TestSettlingOutlastsTheLastAttempt(t *testing.T) {
+	for _, most := range []int{2, job.MaxAttempts} {
+		f := newFaulty(t, 2)
+		f.must(job.ChangeSettings{Header: f.head(), Values: []job.SettingValue{{Name: "job.max_attempts", Value: fmt.Sprint(most)}}})
+		for range most - 1 {
+			f.must(f.send(job.CodeResourceRejected, job.OutcomeFailed))
+		}
+		f.now += 3_600_000
+		r := f.must(f.send(job.CodeNoTrustedResult, ""))
+		lostAt := f.now
+		for tries := 0; r.Open() && tries < 100; tries++ {
+			r = f.must(f.send(job.CodeNativeIO, job.OutcomeUnknown))
+		}
+		if waited := time.Duration(f.now-lostAt) * time.Millisecond; r.State != job.StateUnknown || waited < faultyDeadline+10*time.Minute {
+			t.Errorf("of %d attempts: the job is %s %s after the last was lost", most, r.State, waited)
+		}
+	}
 }
 
 func TestOutcomesAndFiguresAreBounded(t *testing.T) {

@@ -150,7 +150,7 @@ func quarantine(v View, p Position, c Quarantine) (Change, *Refusal) {
 	for _, id := range v.OpenJobs() {
 		if r := v.Job(id); r != nil && !r.State.Terminal() {
 			change.Jobs = append(change.Jobs, transition(r, p, c.Header, EventQuarantined, firstLine(c.Cause), func(r *Record) {
-				r.quarantine(c, cluster.Quarantined)
+				r.quarantine(c, cluster.Quarantined, cluster.Level)
 			}))
 		}
 	}
@@ -185,12 +185,12 @@ func onlyWorkers(v View) bool {
 }
 
 // quarantine ends a job that the journal shows as unsettled. One that is PENDING here may have been sent in what was lost.
-func (r *Record) quarantine(c Quarantine, unknown bool) {
+func (r *Record) quarantine(c Quarantine, unknown bool, level int32) {
 	const why = "the cluster was restored or recovered while the job was not settled"
 	r.QuarantinedAt = c.At
 	if !unknown || r.OnlySettles() {
 		if r.State == StateRunning && r.Dispatch.EndedAt == 0 {
-			r.endDispatch(Complete{Header: c.Header, Code: CodeNoTrustedResult, Message: why}, Outcome{State: StateUnknown})
+			r.endDispatch(Complete{Header: c.Header, Code: CodeNoTrustedResult, Message: why}, Outcome{State: StateUnknown}, level)
 		}
 		if !r.Spec.Mutation.Upkeep() { // which is done again
 			r.Settling, r.InDoubt = why, true
