@@ -4,6 +4,8 @@ package real
 
 import (
 	"fmt"
+	"io"
+	"log"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -37,6 +39,7 @@ func newFarStore(t testing.TB, to string, delay time.Duration) *farStore {
 		r.SetURL(target)
 		r.Out.Host = r.In.Host // it is signed
 	}}
+	proxy.ErrorLog = log.New(io.Discard, "", 0) // of requests that a stopping master drops
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		kind := r.Method
 		if query := r.URL.Query(); query.Has("list-type") {
