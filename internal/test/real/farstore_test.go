@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 // farStore stands before an S3 server. It delays each request, and counts them by kind.
@@ -50,7 +52,7 @@ func newFarStore(t testing.TB, to string, delay time.Duration) *farStore {
 		s.mu.Lock()
 		s.counts[kind]++
 		s.mu.Unlock()
-		<-time.After(delay)
+		await.Moment(delay)
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)

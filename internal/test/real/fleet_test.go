@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -61,10 +62,10 @@ func BenchmarkIdleTables(b *testing.B) {
 	pids := []int{beside.up().Pid(), alone.up().Pid()}
 	beside.keep("local")
 	alone.keep("local")
-	<-time.After(settle)
+	await.Moment(settle)
 	seconds, before, peak := scaled(b, window), []usage{usageOf(b, pids[0]), usageOf(b, pids[1])}, make([]float64, len(pids))
 	for range seconds {
-		<-time.After(time.Second)
+		await.Moment(time.Second)
 		for i, pid := range pids {
 			peak[i] = max(peak[i], usageOf(b, pid).megabytes)
 		}
