@@ -122,7 +122,7 @@ func (c *child) start(w *Worker, dir string, ray bool) (err error) {
 func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	keepCapabilities()
+	defer keepCapabilities()() // or whatever this thread starts later would inherit it
 	if err := cmd.Start(); err != nil {
 		started <- err
 		return

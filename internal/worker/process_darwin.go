@@ -12,7 +12,7 @@ func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: tr
 
 func awaitEnd(int) bool { return false }
 
-func keepCapabilities() {}
+func keepCapabilities() (restore func()) { return func() {} }
 
 func preferAsVictim(int) {}
 

@@ -21,9 +21,12 @@ func awaitEnd(pid int) bool {
 
 // keepCapabilities lets the children of this thread keep root's access to Python and to their own folder when they
 // become a table's owner; see engine/safety/owner.py. It fails for other users, who cannot become anybody.
-func keepCapabilities() {
+func keepCapabilities() (restore func()) {
 	const noSetuidFixup = 1 << 2 // SECBIT_NO_SETUID_FIXUP
-	if bits, err := unix.PrctlRetInt(unix.PR_GET_SECUREBITS, 0, 0, 0, 0); err == nil {
-		_ = unix.Prctl(unix.PR_SET_SECUREBITS, uintptr(bits|noSetuidFixup), 0, 0, 0)
+	bits, err := unix.PrctlRetInt(unix.PR_GET_SECUREBITS, 0, 0, 0, 0)
+	if err != nil {
+		return func() {}
 	}
+	_ = unix.Prctl(unix.PR_SET_SECUREBITS, uintptr(bits|noSetuidFixup), 0, 0, 0)
+	return func() { _ = unix.Prctl(unix.PR_SET_SECUREBITS, uintptr(bits), 0, 0, 0) }
 }
