@@ -183,15 +183,11 @@ func TestKills(t *testing.T) {
 					t.Fatalf("%v ended with exit code %d", args, code)
 				}
 			}
-			tb.awaitBuild()
+			builder := awaitBuilder(t, worker)
 			switch victim {
 			case "child":
-				found := children(t, worker.Pid())
-				for _, pid := range found {
-					_ = syscall.Kill(pid, syscall.SIGKILL)
-				}
-				if len(found) == 0 {
-					t.Fatal("the worker has no process")
+				if err := syscall.Kill(builder, syscall.SIGKILL); err != nil {
+					t.Fatal(err)
 				}
 			case "worker":
 				worker.Kill()
@@ -237,16 +233,19 @@ func portOf(address string) string {
 	return port
 }
 
-// awaitBuild waits until the worker is at work on job 1. On a fast machine that may be over before it is seen.
-func (tb *table) awaitBuild() {
-	tb.t.Helper()
-	programs.Eventually(tb.t, patience, func() string {
-		r := programs.Run(tb.t, tb.env, programs.Path(tb.t, "lancemaster"), "job", "show", "1", "-o", "json")
-		if !strings.Contains(r.Stdout, `"stage": "train`) && !strings.Contains(r.Stdout, `"state": "COMMITTED"`) {
-			return "nothing is built: " + r.String()
+// awaitBuilder waits until a process of the worker is in the middle of a build, and returns it. Heartbeats would tell too late.
+func awaitBuilder(t *testing.T, worker *programs.Process) (pid int) {
+	t.Helper()
+	const started = 0.7 // seconds of CPU: about twice the start of Python, and a fraction of the build
+	programs.Eventually(t, patience, func() string {
+		for _, pid = range children(t, worker.Pid()) {
+			if usageOf(t, pid).seconds > started {
+				return ""
+			}
 		}
-		return ""
+		return "nothing is built"
 	})
+	return pid
 }
 
 // children returns the processes that a process has started.

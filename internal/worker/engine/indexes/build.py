@@ -29,6 +29,7 @@ def build(job: Job, ds: LanceDataset) -> Index:
     job.supervisor.memory(memory(ds, name, column, rows))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
     settings = parameters(job, name, ds, rows, old)
+    job.supervisor.progress("building")  # Lance reports its training only afterwards
     try:
         segment = job.cluster.build(job, ds, name, settings) if job.cluster else None
         if not segment:
