@@ -28,8 +28,9 @@ func (a *App) startFlushes() {
 			case <-a.machine.FlushDue():
 			}
 			changed = a.machine.AppliedChanged()
+			finish := a.machine.BeginFlush() // not watched: it may wait for a long restore
 			end := a.disk.Begin("flushing the state file")
-			_ = a.machine.Flush() // the machine reports its own failure
+			_ = finish() // the machine reports its own failure
 			end()
 			_ = a.machine.Mapped(releasePages) // fails only when the machine has stopped
 		}

@@ -2,25 +2,28 @@ package fsm
 
 import "github.com/lancemaster/lancemaster/internal/state/store"
 
-// Flush makes the state file hold all that was applied before the call. Applying goes on meanwhile. Nothing is lost without
-// it, but then a batch has to wait for a flush now and then. A failure ends in Fatal.
-func (m *Machine) Flush() error {
+// BeginFlush waits for a batch or a restore that is under way. The caller must call finish once, which makes the state
+// file hold all that was applied before. Applying goes on meanwhile. Nothing is lost without flushes, but then a batch has
+// to wait for one now and then. A failure ends in Fatal.
+func (m *Machine) BeginFlush() (finish func() error) {
 	m.applying.Lock()
+	defer m.applying.Unlock()
 	h, err := m.acquire()
 	if err != nil {
-		m.applying.Unlock()
+		return func() error { return err }
+	}
+	write := h.store.BeginFlush()
+	return func() error {
+		defer h.drop()
+		err := write()
+		if err != nil && m.stop(err) {
+			m.tell(err)
+		}
 		return err
 	}
-	defer h.drop()
-	finish := h.store.BeginFlush()
-	m.applying.Unlock()
-	if err = finish(); err != nil && m.stop(err) {
-		m.tell(err)
-	}
-	return err
 }
 
-// FlushDue has a value when so much was applied that Flush should be called now.
+// FlushDue has a value when so much was applied that a flush should begin now.
 func (m *Machine) FlushDue() <-chan struct{} { return m.flushDue }
 
 func (m *Machine) askForFlush() {

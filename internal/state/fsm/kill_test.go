@@ -57,7 +57,7 @@ func flushOnAndOn(m *Machine) {
 	for {
 		<-m.AppliedChanged()
 		at := m.Applied()
-		if m.Flush() == nil {
+		if m.BeginFlush()() == nil {
 			fmt.Println("applied", at.Index)
 		}
 	}
