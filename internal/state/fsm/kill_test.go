@@ -29,7 +29,7 @@ func victim() {
 		fmt.Println("fatal", err)
 		os.Exit(3)
 	}
-	a := newAuthor(newSeeded(victimSeed))
+	a := newPackedAuthor(victimSeed)
 	var recent []written
 	for a.model.Position.Index < m.Applied().Index {
 		if recent = append(recent, a.next()); len(recent) > 4 {
@@ -72,7 +72,7 @@ func TestKill(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "state.db")
 	reference := openTemp(t)
-	a := newAuthor(newSeeded(victimSeed))
+	a := newPackedAuthor(victimSeed)
 	random := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	var last uint64
 	for round := range rounds {

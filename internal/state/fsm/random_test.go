@@ -32,7 +32,8 @@ type author struct {
 	choose chooser
 	model  *jobtest.State
 	now    job.Millis
-	opened int // how many of the opening commands are written
+	level  int32 // at which the cluster is formed
+	opened int   // how many of the opening commands are written
 	ids    []job.ID
 	// calm journals are never quarantined: after a Quarantine no job is admitted, and
 	// a long journal would try little.
@@ -45,7 +46,14 @@ func newAuthor(c chooser) *author {
 	_, long := c.(seeded)
 	// What a seed makes is the same in all builds.
 	later := mayBeLater && !long && c.below(2) == 0
-	return &author{choose: c, model: jobtest.New(), now: 1_000_000, calm: long, later: later}
+	return &author{choose: c, model: jobtest.New(), now: 1_000_000, level: 1, calm: long, later: later}
+}
+
+// newPackedAuthor writes a journal whose state the store packs in blocks.
+func newPackedAuthor(seed uint64) *author {
+	a := newAuthor(newSeeded(seed))
+	a.level = job.CurrentLevel
+	return a
 }
 
 // written is one entry of the journal and what the model says about it.
@@ -89,7 +97,7 @@ func (a *author) head() job.Header {
 
 func (a *author) command() job.Command {
 	opening := []job.Command{
-		job.Form{Header: a.head(), ClusterID: 7, Level: 1, Settings: job.DefaultSettings(), Members: jobtest.Members("master-1")},
+		job.Form{Header: a.head(), ClusterID: 7, Level: a.level, Settings: job.DefaultSettings(), Members: jobtest.Members("master-1")},
 		a.set("admission.enabled", "true"),
 		a.set("admission.max_unresolved_per_table", "100"),
 		a.catalog("c0"),
