@@ -131,7 +131,11 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		if !t.events.outdated { // a notice that came during the poll
 			t.pollAt = later(t.pollAt, now.Add(min(soonestPoll, pause)))
 		}
-		r.pollBy(t, earlier(now.Add(pause), t.outlook.nextTask(v.read)))
+		next := now.Add(pause)
+		if t.local() && pause >= soonestPoll { // waking up costs more than such a poll, so many share one instant
+			next = next.Round(soonestPoll / 2)
+		}
+		r.pollBy(t, earlier(next, t.outlook.nextTask(v.read)))
 		r.offer(t)
 	}
 }
