@@ -5,6 +5,9 @@ import "slices"
 // careDays is how many days with upkeep are kept of a table.
 const careDays = 30
 
+// maxBuilt is the longest list that a record can store.
+const maxBuilt = 256
+
 // Care is what upkeep has done for a table. Its jobs are many and alike. So those that went well are added up here, and
 // only the newest of each kind is kept as a job.
 type Care struct {
@@ -109,7 +112,7 @@ func tended(v View, c Complete, change Change) Change {
 	}
 	if builds {
 		next.Built = slices.DeleteFunc(next.Built, func(b CareBuilt) bool { return b.Key == r.Target.IndexKey })
-		next.Built = append(next.Built, CareBuilt{Key: r.Target.IndexKey, Folded: next.Folded})
+		next.Built = append(next.Built[max(len(next.Built)-maxBuilt+1, 0):], CareBuilt{Key: r.Target.IndexKey, Folded: next.Folded})
 		change.Care = []CareChange{{Table: r.Target.TableKey(), New: &next}}
 		return change
 	}
