@@ -17,7 +17,8 @@ func (r *Rule) CleanupFrom(c *Care, seen Millis) Millis {
 	if noted := c.Known().RetainedSince; noted != 0 {
 		seen = noted
 	}
-	if c.Last(MutationCleanup) == 0 { // the rule may have forbidden it until it was changed
+	// Without a recent cleanup, the rule may have forbidden it until it was changed.
+	if last := c.Last(MutationCleanup); last == 0 || r.UpdatedAt.Time().Sub(last.Time()) > time.Duration(r.Keeps()) {
 		seen = max(seen, r.UpdatedAt)
 	}
 	return seen + Millis(FirstCleanupWait.Milliseconds())
