@@ -75,6 +75,7 @@ func (s *TableStatus) failed(r *Record, interval time.Duration) {
 
 // built starts the count of an index anew. The planner fills in the new definition, and what an older worker does not report.
 func (s *TableStatus) built(r *Record) {
+	s.clearBackoff(MutationOptimize, r.Target.IndexName) // it was about the old index
 	x := s.Index(r.Target.IndexName)
 	if x == nil {
 		if len(s.Indexes) >= MaxIndexStatuses {
