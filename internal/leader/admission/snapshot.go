@@ -80,6 +80,8 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		r := missing(p, d)
 		r.Next += "; to have this be no error ask with --if-exists"
 		return "", r
+	case p.sub.Mutation == job.MutationReplace && !found && p.sub.Actor == job.ActorSystem: // it has no definition to inherit
+		return "", missing(p, d)
 	}
 	if found { // REPLACE and DROP send what the dataset stores
 		p.target.IndexName = index.Name
