@@ -44,7 +44,15 @@ func (p *planner) keeps(x job.IndexStatus) bool {
 
 // reconfigured is when something last happened after which earlier failures prove nothing.
 func (p *planner) reconfigured() job.Millis {
-	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.History.Overwritten), millis(p.Now))
+	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), millis(p.Now))
+}
+
+// overwritten is when the table last was, or 0. A writer's clock may be ahead, and then all would seem to be from before.
+func (p *planner) overwritten() job.Millis {
+	if p.History.Overwritten > millis(p.Now) {
+		return 0
+	}
+	return p.History.Overwritten
 }
 
 // observeTraining notes the definition, and starts the count of rows for an index that somebody else has built.
@@ -58,8 +66,7 @@ func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
 	if set != nil || kind != "" && kind != st.Type { // what a manifest no longer says still holds
 		st.Type, st.Set = kind, set
 	}
-	overwritten := st.TrainedAt < p.History.Overwritten && p.History.Overwritten <= millis(p.Now)
-	if st.TrainedAt == 0 || redefined || overwritten || st.TrainedRows == 0 && p.covered(x) > 0 {
+	if st.TrainedAt == 0 || redefined || st.TrainedAt < p.overwritten() || st.TrainedRows == 0 && p.covered(x) > 0 {
 		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = millis(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
 	}
 	if st.TrainedAt < p.reconfigured() || !p.coversNothing(x) && !p.differs(x.Name) {
