@@ -1,6 +1,8 @@
 package upkeep
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
 // expect lets time pass, and checks how many jobs of a kind have ended since the last call.
@@ -182,5 +185,113 @@ func TestAVersionThatExpiresDuringACleanupGetsAnother(t *testing.T) {
 		w.write("t", 10)
 		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
 		w.expect(5*hour, "cleanup t", 2)
+	})
+}
+
+func TestACleanupThatIsAllowedAgainWaitsADay(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		w.keep(job.Rule{Tables: "lake/t"})
+		w.expect(25*hour, "cleanup t", 1)
+		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.withOldHistory()
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+		w.keep(job.Rule{Tables: "lake/t"})
+		w.expect(23*hour, "cleanup t", 0)
+		w.expect(2*hour, "cleanup t", 1)
+	})
+}
+
+// A rebuild takes its definition from the index, so without one it would build the default.
+func TestARebuildOfAnIndexThatIsGoneKeepsItsMetric(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "vec_idx", Type: job.IndexIVFFlat, Metric: "cosine", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		submit := w.submit
+		w.submit = func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error) {
+			if s.Mutation == job.MutationReplace {
+				w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+			}
+			return submit(ctx, s)
+		}
+		w.restart()
+		rule := indexing("lake/t", "vec")
+		rule.Never = append(rule.Never, "OPTIMIZE")
+		w.keep(rule)
+		w.wait(hour)
+		w.write("t", 5000)
+		w.wait(hour)
+		if len(w.done) != 1 {
+			t.Fatalf("the jobs are %v", w.jobs())
+		}
+		if spec := w.done[0].Spec; spec.Properties()["metric"] != "cosine" {
+			t.Errorf("the job is %s with %s", spec.Mutation, spec.PropertiesJSON)
+		}
+	})
+}
+
+func TestAWritersClockEndsNoBackoff(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.history.Overwritten = millis(time.Now().Add(8 * hour))
+		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
+		w.keep(indexing("lake/t", "id"))
+		w.expect(hour, "create t", 3) // after 0, 10 and 30 minutes
+	})
+}
+
+func TestASubmissionThatKeepsFailingSlowsDown(t *testing.T) {
+	play(t, func(w *world) {
+		var tries int
+		w.submit = func(context.Context, job.Submission) (job.SubmissionOutcome, error) {
+			w.locked(func() { tries++ })
+			return job.SubmissionOutcome{}, &job.Refusal{Code: job.CodeDatasetUnreadable}
+		}
+		w.restart()
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		if w.wait(day); tries < 24 || tries > 24*12 {
+			t.Errorf("it was submitted %d times in a day", tries)
+		}
+	})
+}
+
+func TestARebuildEndsTheBackoffOfItsIndex(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		w.wait(hour)
+		w.said, w.outcome = job.OutcomeDamaged, func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
+		w.write("t", 1000)
+		w.wait(day)
+		w.outcome = nil
+		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: job.MutationReplace}); err != nil {
+			t.Fatal(err)
+		}
+		w.expect(time.Minute, "replace t", 1)
+		w.write("t", 1000)
+		w.expect(hour, "optimize t", 1)
+	})
+}
+
+// A longer list cannot be stored, which would stop every master.
+func TestManyIndexNamesFitATablesRecord(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.keep(indexing("lake/t", "id"))
+		w.wait(hour)
+		w.write("t", 1000)
+		w.expect(hour, "optimize t", 1)
+		for n := range 300 {
+			s := job.Submission{Actor: "ann", Table: "lake/t", Column: "id", IndexName: fmt.Sprint("day", n), Mutation: job.MutationCreate}
+			if _, err := w.submit(t.Context(), s); err != nil {
+				t.Fatal(err)
+			}
+			w.wait(time.Minute)
+			w.edit(func(d *lance.Dataset) { d.Indexes = d.Indexes[:1] })
+		}
+		if _, err := journal.EncodeRecord(w.state.Cares()[0]); err != nil {
+			t.Error(err)
+		}
 	})
 }

@@ -223,11 +223,13 @@ func (r *run) submitted(t *table, c planner.Chore, v verdict) {
 	t.ordering = false
 	switch v {
 	case admitted:
+		t.putOff = 0
 		t.ready = slices.DeleteFunc(t.ready, func(o planner.Chore) bool { return c.Covers(o) || o.Covers(c) })
 		r.offer(t)
 	case outdated:
 		r.hurry(t)
 	case postponed:
-		r.refresh(t, r.cfg.Now().Add(soonestPoll))
+		r.refresh(t, r.cfg.Now().Add(min(soonestPoll<<min(t.putOff, 10), max(r.places.settings.UpkeepInterval, soonestPoll))))
+		t.putOff++
 	}
 }

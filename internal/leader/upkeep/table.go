@@ -40,6 +40,7 @@ type table struct {
 	ready    []planner.Chore // due when it was planned, and not yet ordered
 	dueSince time.Time
 	ordering bool
+	putOff   int  // submissions in a row that were postponed
 	held     bool // it is in catalog.held
 }
 
