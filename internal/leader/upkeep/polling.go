@@ -29,12 +29,12 @@ var never = time.Unix(1<<40, 0)
 
 // startPolls starts those of a catalog that are due.
 func (r *run) startPolls(c *catalog, now time.Time) (next time.Time) {
-	for t := c.polls.first(); t != nil && c.polling < atOnce; t = c.polls.first() {
+	for t := c.next(now); t != nil && c.polling < atOnce; t = c.next(now) {
 		if t.pollAt.After(now) && !t.events.urgent {
 			return t.pollAt
 		}
-		c.polls.remove(t)
-		c.polling++
+		c.dequeue(t)
+		c.polling, c.turns = c.polling+1, c.turns+1
 		v := r.visit(t)
 		t.polling, t.events, t.pollAt = true, events{}, never
 		r.running.Go(func() {

@@ -440,3 +440,28 @@ func TestWhatABusyTableCosts(t *testing.T) {
 		}
 	})
 }
+
+// A new leader reads all tables, here for longer than a rule allows. Those that it has read keep their lag meanwhile.
+func TestReadingAllTablesHoldsUpNoOther(t *testing.T) {
+	play(t, func(w *world) {
+		w.set("upkeep.requests_per_second", "2")
+		for n := range 1000 {
+			w.write(fmt.Sprint("t", n), 10)
+		}
+		w.write("busy", 100_000)
+		busy := indexing("lake/busy", "vec")
+		busy.Lag = job.Duration(10 * time.Minute)
+		w.keep(indexing("lake/**"))
+		w.keep(busy)
+		w.wait(day)
+		for minute := range 40 {
+			if w.write("busy", 10); minute == 10 {
+				w.restart()
+			}
+			w.wait(time.Minute)
+			if lag, _ := w.lag(); lag > busy.MaxLag() {
+				t.Fatalf("a lag of %s in minute %d", lag, minute)
+			}
+		}
+	})
+}

@@ -14,6 +14,8 @@ type catalog struct {
 	name    string
 	tables  map[*table]struct{}
 	polls   queue // by table.pollAt
+	unread  queue // likewise, those that wait for their first poll
+	turns   int   // polls that have begun
 	polling int
 	poller  signal
 	held    []*table // have tasks that are due, while too many of the catalog's jobs wait
@@ -113,7 +115,7 @@ func (r *run) track(t *table, target job.Target, name string, rule *job.Rule) {
 func (r *run) untrack(t *table) {
 	if r.tracks(t) {
 		r.withdraw(t)
-		t.catalog.polls.remove(t)
+		t.catalog.dequeue(t)
 		delete(t.catalog.tables, t)
 		delete(r.tables, t.locator)
 	}
@@ -141,7 +143,26 @@ func (r *run) pollBy(t *table, at time.Time) {
 		if t.events.urgent {
 			rank -= 365 * 24 * time.Hour.Milliseconds()
 		}
-		t.catalog.polls.put(t, rank)
+		if t.catalog.unread.remove(t); t.polled.IsZero() && t.faults == 0 && !t.events.urgent {
+			t.catalog.unread.put(t, rank)
+		} else {
+			t.catalog.polls.put(t, rank)
+		}
 		t.catalog.poller.send()
 	}
+}
+
+func (c *catalog) dequeue(t *table) {
+	c.polls.remove(t)
+	c.unread.remove(t)
+}
+
+// next returns the table to poll next. Known tables take turns with unread ones, since reading those takes many minutes
+// after a change of the leader.
+func (c *catalog) next(now time.Time) *table {
+	known, unread := c.polls.first(), c.unread.first()
+	if unread == nil || known != nil && (known.events.urgent || c.turns%2 == 0 && !known.pollAt.After(now)) {
+		return known
+	}
+	return unread
 }
