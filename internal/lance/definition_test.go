@@ -64,16 +64,21 @@ func TestTheDefinitionInAnIndexFile(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileIsMissing(t *testing.T) {
+// Else a cleanup would remove the older versions, which may have the only whole copy of its rows.
+func TestATruncatedFileIsMissing(t *testing.T) {
 	var r Reader
 	dir := copied(t, "typed.lance")
 	files, _ := filepath.Glob(filepath.Join(dir, "data", "*"))
-	for want := range 2 {
-		if loss, err := r.Missing(t.Context(), "file://"+dir, nil); err != nil || loss.Files != want {
-			t.Errorf("the loss is %+v, %v", loss, err)
-		}
-		if err := os.Truncate(files[0], 0); err != nil {
+	info, err := os.Stat(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, size := range []int64{info.Size(), info.Size() - 1, 0} {
+		if err := os.Truncate(files[0], size); err != nil {
 			t.Fatal(err)
+		}
+		if loss, err := r.Missing(t.Context(), "file://"+dir, nil); err != nil || loss.Files != min(i, 1) {
+			t.Errorf("with %d of %d bytes the loss is %+v, %v", size, info.Size(), loss, err)
 		}
 	}
 }

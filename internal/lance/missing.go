@@ -8,7 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// Loss is what the newest version of a table refers to, and is not there or empty.
+// Loss is what the newest version of a table refers to, and is not there or too short.
 type Loss struct {
 	Files   int      // that hold rows or deletions
 	Example string   // one of them
@@ -20,11 +20,11 @@ func (l Loss) String() string {
 	const cure = "restore from a backup, or go back to a version that is whole"
 	switch {
 	case l.Files == 1:
-		return fmt.Sprintf("the file %q is missing or empty; %s", l.Example, cure)
+		return fmt.Sprintf("the file %q is missing or truncated; %s", l.Example, cure)
 	case l.Files > 1:
-		return fmt.Sprintf("%d files are missing or empty, such as %q; %s", l.Files, l.Example, cure)
+		return fmt.Sprintf("%d files are missing or truncated, such as %q; %s", l.Files, l.Example, cure)
 	case len(l.Indexes) > 0:
-		return fmt.Sprintf("files of index %s are missing; rebuild it with: lancemaster index create --replace", clip(l.Indexes[0]))
+		return fmt.Sprintf("files of index %s are missing or empty; rebuild it with: lancemaster index create TABLE COLUMN --replace", clip(l.Indexes[0]))
 	}
 	return ""
 }
@@ -40,13 +40,18 @@ func (r *Reader) Missing(ctx context.Context, locator string, options map[string
 		if err != nil {
 			return l, err
 		}
+		sizes := make(map[string]int64, len(files))
 		for _, f := range files {
-			own[f.path] = f.size > 0 // Lance writes no empty file
+			sizes[f.path] = f.size
+		}
+		truncated := func(f ref) bool { // Lance writes no empty file
+			size, listed := sizes[f.path]
+			return listed && size < max(f.size, 1)
 		}
 		sources, absent := r.sources(ctx, o, job.LocatorScheme(locator), options), map[ref]string{}
 		for _, f := range o.refs {
 			switch {
-			case !f.borrowed && !own[f.path]:
+			case !f.borrowed && (!own[f.path] || truncated(f)):
 				absent[f] = f.path
 			case f.borrowed && sources[f.base] != nil && !sources[f.base][f.path]:
 				absent[f] = o.bases[f.base].path + "/" + f.path

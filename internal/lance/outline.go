@@ -39,6 +39,7 @@ type ref struct {
 	index    string // the name of the index that it is of
 	borrowed bool   // it is in a base
 	base     uint64
+	size     int64 // of a data file; 0: not noted
 }
 
 // Operations of a transaction.
@@ -173,6 +174,7 @@ func (o *outliner) fragment(f fields) {
 	for _, v := range f[2] {
 		data := o.fields(v)
 		o.add(dataDir+data.text(1), "", data, 7)
+		o.refs[len(o.refs)-1].size = signed(data.number(6))
 	}
 	for _, v := range f[3] {
 		d, suffix := o.fields(v), "arrow"
