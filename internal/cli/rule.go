@@ -401,7 +401,7 @@ func tableListing(out *page, l upkeep.Listing) {
 				next += " in " + out.age(c.At)
 			}
 		}
-		problem := cmp.Or(slices.Concat([]string{v.Error, v.Blocked}, v.Problems, []string{v.Undone()})...)
+		problem := cmp.Or(slices.Concat([]string{v.Error, v.Blocked, v.Undone()}, v.Problems)...)
 		rows, indexes := strconv.FormatInt(v.Health.Rows, 10), strconv.Itoa(len(v.Health.Indexes))
 		if v.LookedAt == 0 {
 			rows, indexes = "", ""
@@ -456,12 +456,14 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	for _, p := range v.Problems {
 		c.add("problem", p)
 	}
-	for _, n := range v.Next {
+	for i, n := range v.Next {
 		text := n.Text
 		if n.At.Time().After(out.now) {
 			text += ", in " + out.age(n.At)
 		}
-		if n.Waits != "" {
+		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
+			text += "; it waits likewise"
+		} else if n.Waits != "" {
 			text += "; it waits: " + n.Waits
 		}
 		c.add("next", text)
@@ -472,6 +474,8 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	switch {
 	case v.Rule == "":
 		c.addf("next", "nothing, as no rule is about it; make one with: lancemaster keep %s", text.Quoted(v.Name))
+	case v.Blocked != "" && len(v.Next) > 0:
+		c.add("next", "nothing else: the table needs attention")
 	case slices.Contains(v.Problems, v.Blocked):
 		c.add("next", "nothing: the table needs attention")
 	case v.Blocked != "":

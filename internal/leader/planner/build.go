@@ -64,7 +64,7 @@ func (p *planner) rebuild(want job.RuleIndex) (c Chore, needed bool) {
 		c.Text = fmt.Sprintf("rebuild index %s, as half of its rows are new", x.Name)
 		c.Reason = fmt.Sprintf("the index was trained on %d rows, and %d of %d are newer", st.TrainedRows, min(max(rows-st.TrainedRows, st.AddedRows), rows), rows)
 		if rows > manyRows {
-			c.Stuck, c.Wrong, c.Waits = true, true, "new rows would wait for long; choose a good time, and start it with: lancemaster index create --replace"
+			c.Stuck, c.Wrong, c.Waits = true, true, "new rows would wait for long; choose a good time, and start it with: lancemaster index create TABLE COLUMN --replace"
 		}
 	default:
 		return c, false

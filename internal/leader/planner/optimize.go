@@ -13,7 +13,7 @@ import (
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
 // failure each goes its own way.
 func (p *planner) optimize() (list []Chore) {
-	together := !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
+	together := len(p.Loss.Indexes) == 0 && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
 		return b.Mutation == job.MutationOptimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
 	})
 	for _, x := range p.report.Indexes {

@@ -49,7 +49,7 @@ type Plan struct {
 	Problems []health.Problem // the worst first
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
-	Blocked      string // why there are none before a person has acted
+	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
 	OldestReader job.LanceVersion
 	// Prunable are the indexes that the rule does not name, once those that it names are in use.
 	Prunable []string
@@ -81,10 +81,8 @@ func For(in Input) Plan {
 	p.observe()
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
-	if out.Blocked == "" {
-		if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
-			out.Tasks = p.tasks()
-		}
+	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
+		out.Tasks = p.tasks()
 	}
 	if out.Status = in.Status; !reflect.DeepEqual(p.status.Next(), in.Status.Clone().Next()) {
 		out.Status, out.Transition = p.status, true
@@ -98,6 +96,9 @@ func (p *planner) tasks() []Chore {
 		list = slices.Concat(cleanup, list) // or it would never have its turn while workers are busy
 	} else {
 		list = append(list, cleanup...)
+	}
+	if p.blocked() != "" {
+		list = p.despiteDamage(list)
 	}
 	for i := range list {
 		c := &list[i]

@@ -1,19 +1,33 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// blocked says why nothing can be done for the table before a person has repaired it.
-func (p *planner) blocked() string {
+// blocked says what a person has to repair.
+func (p *planner) blocked() string { return cmp.Or(p.contradiction(), p.Loss.String()) }
+
+func (p *planner) contradiction() string {
 	for _, x := range p.report.Indexes {
 		if x.Mixed || x.Coverage != nil && x.Coverage.DoubledFragments > 0 {
 			return fmt.Sprintf("index %s is damaged; drop it and create it again", x.Name)
 		}
 	}
-	return p.Loss.String()
+	return ""
+}
+
+// despiteDamage returns the tasks that go on: if only some indexes have lost files, the others stay fresh.
+func (p *planner) despiteDamage(tasks []Chore) []Chore {
+	if p.contradiction() != "" || p.Loss.Files > 0 {
+		return nil
+	}
+	return slices.DeleteFunc(tasks, func(c Chore) bool {
+		return c.Mutation != job.MutationOptimize || slices.Contains(p.Loss.Indexes, c.Index)
+	})
 }
 
 // check stops a task that could leave the table worse off, or that admission would refuse.

@@ -226,16 +226,17 @@ func (r *run) setAbsent(t *table, absent bool) {
 }
 
 // notified has tables polled soon. However often they are written, there is time for jobs between two polls. It returns how
-// many of them were known.
-func (r *run) notified(locators []string) (known int) {
+// many of them are under a rule.
+func (r *run) notified(locators []string) (ruled int) {
 	var unknown []string
 	r.mu.Lock()
 	p, now := r.places, r.cfg.Now()
 	for _, locator := range locators {
 		if t := r.tables[locator]; t == nil {
 			unknown = append(unknown, locator)
-		} else if r.pollBy(t, later(now, t.polled.Add(soonestPoll))); !t.absent {
-			known++
+		} else {
+			r.pollBy(t, later(now, t.polled.Add(soonestPoll)))
+			ruled++
 		}
 	}
 	r.mu.Unlock()
@@ -245,9 +246,10 @@ func (r *run) notified(locators []string) (known int) {
 	for _, locator := range unknown[:min(len(unknown), max(maxAbsent-r.absent, 0))] {
 		if t := r.admit(locator, now); t != nil {
 			r.setAbsent(t, true)
+			ruled++
 		}
 	}
-	return known
+	return ruled
 }
 
 // listable reports whether a listing would find a table under a rule at a locator. It looks neither into other tables nor

@@ -122,15 +122,27 @@ func (v *visit) definition(uuid string) *lance.Definition {
 }
 
 // noticeOthers sees what no job has done: somebody else maintains the table, too. That does no harm.
-func (v *visit) noticeOthers(previous cache, now health.Report) {
-	if previous.version == 0 || previous.version >= v.version || v.worked || v.hasJobs() {
+func (v *visit) noticeOthers(previous cache, plan planner.Plan) {
+	if previous.version == 0 || v.worked || v.hasJobs() {
 		return
 	}
 	note := func(what string) {
+		const most = 16
 		v.others = maps.Clone(v.others)
-		put(&v.others, what, v.read)
+		maps.DeleteFunc(v.others, func(_ string, at time.Time) bool { return v.read.Sub(at) > keepGone })
+		if _, again := v.others[what]; again || len(v.others) < most {
+			put(&v.others, what, v.read)
+		}
 	}
-	before := v.before.report
+	before, now := v.before.report, plan.Report
+	for _, was := range before.Indexes {
+		if plan.Status.Clone().Index(was.Name) == nil && len(now.Indexes) < job.MaxIndexStatuses {
+			note("removed index " + was.Name + ", which comes back only if the rule names its column")
+		}
+	}
+	if previous.version >= v.version {
+		return
+	}
 	for _, x := range now.Indexes {
 		if slices.ContainsFunc(before.Indexes, func(was health.IndexHealth) bool {
 			return was.Name == x.Name && x.Coverage != nil && was.Coverage != nil && x.Coverage.Fragments > was.Coverage.Fragments

@@ -70,7 +70,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 		}
 		plan = v.plan()
 	}
-	v.noticeOthers(previous, plan.Report)
+	v.noticeOthers(previous, plan)
 	return &plan, v.store(plan)
 }
 

@@ -44,7 +44,7 @@ type UnreadTable struct {
 // mostWork is how many jobs a plan lists.
 const mostWork = 1000
 
-// fewTables is for how many tables a plan has the time to look for old writers, and to ask admission.
+// fewTables is for how many tables a plan has the time to look for old writers and missing files, and to ask admission.
 const fewTables = 100
 
 // Plan says what would change and which jobs would follow at once if rules were put in force. With prune it also lists the
@@ -113,7 +113,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 		target, name, rule := p.ruled(locator)
 		reading.Go(func() error {
 			v := s.newVisit(ctx, p, target, rule)
-			plan, err := v.preview(false, len(found) <= fewTables)
+			plan, err := v.preview(len(found) <= fewTables)
 			if err == nil && prune {
 				plan.Tasks = append(plan.Tasks, s.drops(target, plan.Prunable)...)
 			}
@@ -144,10 +144,10 @@ func (v *visit) addTo(p *Plan, name string, tasks []planner.Chore) {
 
 // preview plans a table for a person, and stores nothing. If it is thorough, it also asks admission about each task that is
 // due: some refusals depend on other tables and on the cluster.
-func (v *visit) preview(files, thorough bool) (planner.Plan, error) {
+func (v *visit) preview(thorough bool) (planner.Plan, error) {
 	err := v.open()
 	if err == nil {
-		err = v.inspect(files, thorough)
+		err = v.inspect(thorough, thorough)
 	}
 	if err != nil {
 		return planner.Plan{}, err

@@ -465,3 +465,38 @@ func TestReadingAllTablesHoldsUpNoOther(t *testing.T) {
 		}
 	})
 }
+
+func TestAnIndexWithoutItsFilesHoldsUpNoOther(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 10_000)
+		rule := indexing("lake/t", "id", "vec")
+		w.keep(rule)
+		w.expect(hour, "create t", 2)
+		w.loss = lance.Loss{Indexes: []string{"vec_idx"}}
+		w.write("t", 1000)
+		rule.Never, rule.KeepVersions = nil, job.Duration(hour)
+		if plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {
+			t.Errorf("the plan is %+v, %v", plan.Work, err)
+		}
+		w.show("t")
+		w.keep(rule)
+		w.wait(day)
+		if v, jobs := w.worst(), w.jobs(); len(jobs) != 1 || len(v.Behind) != 1 || !strings.Contains(v.Blocked, "vec_idx") {
+			t.Errorf("after %v the table is %+v", jobs, v)
+		}
+	})
+}
+
+func TestAnIndexThatDoesNotComeBackIsNoted(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "mine", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.keep(indexing("lake/t", "vec"))
+		w.wait(hour)
+		w.recreate(0)
+		w.wait(hour)
+		if notes := w.worst().Notes; len(notes) != 1 || !strings.Contains(notes[0], "removed index mine") {
+			t.Errorf("the notes are %q", notes)
+		}
+	})
+}

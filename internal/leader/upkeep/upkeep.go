@@ -136,7 +136,7 @@ func (s *Service) Applied(c job.Change) {
 	}
 }
 
-// Changed says that tables were written, so that they are polled now. It returns how many of them were being watched.
+// Changed says that tables were written, so that they are polled now. It returns how many of them are under a rule.
 func (s *Service) Changed(locators []string) int {
 	if r := s.current(); r != nil {
 		return r.notified(locators)

@@ -23,7 +23,7 @@ type TableHealth struct {
 	Problems     []string              `json:"problems"`
 	Behind       map[string]job.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
 	Next         []planner.Chore       `json:"next" doc:"what will be done, in this order"`
-	Blocked      string                `json:"blocked,omitzero" doc:"why nothing will be done before a person has acted"`
+	Blocked      string                `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
 	Halted       string                `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Notes        []string              `json:"notes,omitzero" doc:"what others were seen to do"`
 	OldestReader job.LanceVersion      `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
@@ -178,7 +178,7 @@ func (s *Service) Show(ctx context.Context, target job.Target) (TableHealth, err
 	}
 	v := s.newVisit(ctx, p, target, cmp.Or(rule, &job.Rule{}))
 	v.recall(&shown)
-	plan, err := v.preview(true, true)
+	plan, err := v.preview(true)
 	if err != nil {
 		return TableHealth{}, err
 	}

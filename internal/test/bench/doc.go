@@ -1,6 +1,6 @@
-// Package bench measures storage beside a baseline from the same run: durable admissions beside etcd, and the size and
-// restore time of a long history. The benchmarks need the build tag bench, and print one line for each figure.
+// Package bench measures masters beside a baseline from the same run: durable admissions beside etcd, the size and restore
+// time of a long history, and a leader of 100,000 tables. make bench runs them, and docs/performance.md has the method.
 //
-// LANCEMASTER_BIN names the folder with the lancemaster program, and etcd must be in PATH. LANCEMASTER_BENCH_SCALE
-// shrinks the work, as in 0.1.
+// They need the build tag bench. LANCEMASTER_BIN names the folder with the lancemaster program, and etcd must be in PATH.
+// LANCEMASTER_BENCH_SCALE shrinks the work, as in 0.1.
 package bench
