@@ -181,6 +181,7 @@ def shared_uri(uri, monkeypatch):
     for name in ("prefix", "base_prefix"):  # which the owner has to reach
         monkeypatch.setattr(sys, name, "/")
     monkeypatch.setattr(tempfile, "tempdir", "/tmp")  # likewise; TMPDIR may be for root alone
+    monkeypatch.setenv("TMPDIR", "/tmp")
     with tempfile.TemporaryDirectory() as folder:
         copy = shutil.copytree(uri, Path(folder, "table"))
         for path in (folder, copy, *copy.rglob("*")) if os.geteuid() == 0 else ():
