@@ -456,6 +456,21 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	for _, p := range v.Problems {
 		c.add("problem", p)
 	}
+	nextLines(out, c, v)
+	for _, n := range v.Notes {
+		c.add("note", n)
+	}
+	if v.Done != nil {
+		for _, j := range v.Done.Newest {
+			c.addf("done", "%s, %s ago, job %d", strings.ToLower(j.Mutation.String()), out.age(j.At), j.Job)
+		}
+	}
+	c.add("rule", v.Rule)
+	c.end()
+}
+
+// nextLines says what will be done for a table, or why nothing is.
+func nextLines(out *page, c *card, v upkeep.TableHealth) {
 	for i, n := range v.Next {
 		text := n.Text
 		if n.At.Time().After(out.now) {
@@ -485,14 +500,4 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	case v.Halted != "":
 		c.add("halted", v.Halted)
 	}
-	for _, n := range v.Notes {
-		c.add("note", n)
-	}
-	if v.Done != nil {
-		for _, j := range v.Done.Newest {
-			c.addf("done", "%s, %s ago, job %d", strings.ToLower(j.Mutation.String()), out.age(j.At), j.Job)
-		}
-	}
-	c.add("rule", v.Rule)
-	c.end()
 }

@@ -126,18 +126,10 @@ func (v *visit) noticeOthers(previous cache, plan planner.Plan) {
 	if previous.version == 0 || v.worked || v.hasJobs() {
 		return
 	}
-	note := func(what string) {
-		const most = 16
-		v.others = maps.Clone(v.others)
-		maps.DeleteFunc(v.others, func(_ string, at time.Time) bool { return v.read.Sub(at) > keepGone })
-		if _, again := v.others[what]; again || len(v.others) < most {
-			put(&v.others, what, v.read)
-		}
-	}
 	before, now := v.before.report, plan.Report
 	for _, was := range before.Indexes {
 		if plan.Status.Clone().Index(was.Name) == nil && len(now.Indexes) < job.MaxIndexStatuses {
-			note("removed index " + was.Name + ", which comes back only if the rule names its column")
+			v.note("removed index " + was.Name + ", which comes back only if the rule names its column")
 		}
 	}
 	if previous.version >= v.version {
@@ -147,16 +139,26 @@ func (v *visit) noticeOthers(previous cache, plan planner.Plan) {
 		if slices.ContainsFunc(before.Indexes, func(was health.IndexHealth) bool {
 			return was.Name == x.Name && x.Coverage != nil && was.Coverage != nil && x.Coverage.Fragments > was.Coverage.Fragments
 		}) {
-			note("optimizes its indexes")
+			v.note("optimizes its indexes")
 		}
 	}
 	if now.Fragments < before.Fragments-1 && float64(now.Rows) > 0.9*float64(before.Rows) {
-		note("compacts it")
+		v.note("compacts it")
 	}
 	if v.read.Sub(v.polled) < youngVersion && v.read.Sub(v.input.Care.Last(job.MutationCleanup).Time()) > 2*youngVersion {
 		if at, err := v.written(previous.version); err == nil && at.IsZero() {
-			note("removes versions that are less than an hour old, which can make jobs fail")
+			v.note("removes versions that are less than an hour old, which can make jobs fail")
 		}
+	}
+}
+
+// note remembers the last few things that somebody else did.
+func (v *visit) note(what string) {
+	const most = 16
+	v.others = maps.Clone(v.others)
+	maps.DeleteFunc(v.others, func(_ string, at time.Time) bool { return v.read.Sub(at) > keepGone })
+	if _, again := v.others[what]; again || len(v.others) < most {
+		put(&v.others, what, v.read)
 	}
 }
 
