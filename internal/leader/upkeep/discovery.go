@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"maps"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -159,6 +160,8 @@ func (r *run) list(folder job.Target, l *listing) {
 	if err != nil && r.ctx.Err() == nil {
 		r.cfg.Logger.Warn("not all tables could be found; it is tried again", "below", folder.Locator, "error", err.Error())
 	}
+	// Or leaders that change faster than they read all tables would each stop at the same ones.
+	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] }) //nolint:gosec // no secret
 	for some := range slices.Chunk(found, 1000) {
 		r.add(some, folder.Catalog)
 	}
