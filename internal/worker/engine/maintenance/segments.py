@@ -65,10 +65,16 @@ class Index:
             old = self.ds.data_storage_version in ("0.1", "2.0", "2.1")
             major = VECTOR_SEGMENTS_SINCE if old else SCALAR_SEGMENTS_SINCE
         if self.description.type_url.endswith("VectorIndexDetails"):
-            return major >= VECTOR_SEGMENTS_SINCE
+            return major >= VECTOR_SEGMENTS_SINCE and not self.partitioned_graph()
         # With stable row ids, only a merge removes the old values of updated rows.
         known = self.description.index_type in SEGMENTED_SCALARS and not self.ds.has_stable_row_ids
         return known and major >= SCALAR_SEGMENTS_SINCE
+
+    def partitioned_graph(self) -> bool:
+        """A small segment of such an index has empty partitions, and Lance's compaction then resets its graph."""
+        if "HNSW" not in self.description.index_type:
+            return False
+        return any(len(s.get("partitions", [])) > 1 for s in self.ds.stats.index_stats(self.name)["indices"])
 
     def overgrown(self) -> bool:
         """Say whether an IVF partition may need a split, which Lance makes only when it chooses what to merge."""
