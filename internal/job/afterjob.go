@@ -73,7 +73,7 @@ func (s *TableStatus) failed(r *Record, interval time.Duration) {
 	s.BackOff(b, r.Result.At, interval)
 }
 
-// built starts the count of an index anew. The planner fills in the new definition, and what an older worker does not report.
+// built resets an index's row counts. The planner fills in the new definition, and what an older worker does not report.
 func (s *TableStatus) built(r *Record) {
 	s.clearBackoff(MutationOptimize, r.Target.IndexName) // it was about the old index
 	x := s.Index(r.Target.IndexName)

@@ -22,10 +22,10 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	}
 	switch {
 	case !last.IsZero():
-		c.At = millis(last.Add(every))
+		c.At = job.MillisOf(last.Add(every))
 	case !p.FirstWritten.IsZero():
-		c.At = millis(p.FirstWritten.Add(time.Duration(keep)))
+		c.At = job.MillisOf(p.FirstWritten.Add(time.Duration(keep)))
 	}
-	c.notBefore(p.Rule.CleanupFrom(p.Care, millis(cmp.Or(p.Retained, p.Now))).Time(), "a table's first cleanup waits a day")
+	c.notBefore(p.Rule.CleanupFrom(p.Care, job.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), "a table's first cleanup waits a day")
 	return []Chore{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
 }

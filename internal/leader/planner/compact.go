@@ -28,17 +28,17 @@ func (p *planner) worseThan(f job.Fragments) bool {
 }
 
 func (p *planner) compact() []Chore {
-	small, worn, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
+	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
 	if p.report.Deferred || p.report.Rows == job.RowsUnknown || !p.worseThan(p.status.Compaction.Settled) {
 		return nil
 	}
 	c := Chore{
-		Mutation: job.MutationCompact, At: millis(p.last(job.MutationCompact).Add(p.interval())),
+		Mutation: job.MutationCompact, At: job.MillisOf(p.last(job.MutationCompact).Add(p.interval())),
 		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
 	if small < health.SmallFragments || p.report.Tiered {
-		c.Text = "compact " + counted(worn, "fragment") + " with many deleted rows"
-		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(worn, "fragment"))
+		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
+		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
 	}
 	if !p.worseThan(p.status.Compaction.Left) {
 		c.notBefore(p.Written.Add(interval), "the last compaction left them, and the table is not quiet yet")
@@ -46,10 +46,10 @@ func (p *planner) compact() []Chore {
 	if p.Care != nil && p.Care.Lost > 0 {
 		// A table that is quiet since then is tried sooner.
 		lost, pause := p.Care.LostAt.Time(), min(interval<<min(p.Care.Lost-1, 16), leftovers)
-		quiet := later(p.Written.Add(interval), lost.Add(pause))
-		c.notBefore(earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
+		quiet := job.Later(p.Written.Add(interval), lost.Add(pause))
+		c.notBefore(job.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
 	}
-	if wasted := p.Care.Wasted(millis(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
+	if wasted := p.Care.Wasted(job.MillisOf(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
 		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
 	}
 	c.notBefore(p.roomToCompact(), waitsForSpace)

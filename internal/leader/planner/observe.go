@@ -32,7 +32,7 @@ func (p *planner) observe() {
 	}
 	p.observeCompaction(&s.Compaction)
 	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
-	cleaned := max(millis(p.last(job.MutationCleanup).Add(-time.Duration(p.Rule.Keeps()))), p.History.Created)
+	cleaned := max(job.MillisOf(p.last(job.MutationCleanup).Add(-time.Duration(p.Rule.Keeps()))), p.History.Created)
 	s.Charges = slices.DeleteFunc(s.Charges, func(c job.Charge) bool { return c.Last < cleaned || p.expiry(c.Last).Before(p.Now) })
 }
 
@@ -44,12 +44,12 @@ func (p *planner) keeps(x job.IndexStatus) bool {
 
 // reconfigured is when something last happened after which earlier failures prove nothing.
 func (p *planner) reconfigured() job.Millis {
-	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), millis(p.Now))
+	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), job.MillisOf(p.Now))
 }
 
 // overwritten is when the table last was, or 0. A writer's clock may be ahead, and then all would seem to be from before.
 func (p *planner) overwritten() job.Millis {
-	if p.History.Overwritten > millis(p.Now) {
+	if p.History.Overwritten > job.MillisOf(p.Now) {
 		return 0
 	}
 	return p.History.Overwritten
@@ -67,7 +67,7 @@ func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
 		st.Type, st.Set = kind, set
 	}
 	if st.TrainedAt == 0 || redefined || st.TrainedAt < p.overwritten() || st.TrainedRows == 0 && p.covered(x) > 0 {
-		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = millis(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
+		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = job.MillisOf(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
 	}
 	if st.TrainedAt < p.reconfigured() || !p.coversNothing(x) && !p.differs(x.Name) {
 		st.Rebuilt = false
@@ -93,9 +93,9 @@ func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
 			st.StaleSince, st.CoveredRows = 0, covered
 		}
 	case st.StaleSince == 0:
-		st.StaleSince, st.CoveredRows = millis(earlier(later(p.changedAt(), x.At), p.Now)), covered
+		st.StaleSince, st.CoveredRows = job.MillisOf(job.Earlier(job.Later(p.changedAt(), x.At), p.Now)), covered
 	case covered > st.CoveredRows: // somebody else has optimized it; a compaction makes new segments, too, but adds no rows
-		st.StaleSince, st.CoveredRows = max(st.StaleSince, millis(earlier(x.At, p.Now))), covered
+		st.StaleSince, st.CoveredRows = max(st.StaleSince, job.MillisOf(job.Earlier(x.At, p.Now))), covered
 	case covered == 0:
 		st.CoveredRows = 0
 	}
@@ -105,7 +105,7 @@ func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
 // within half of the lag, and the last write need not be the first.
 func (p *planner) changedAt() time.Time {
 	lag := p.Rule.MaxLag()
-	return cmp.Or(p.ChangedAt, earlier(later(p.Written, p.Now.Add(-lag/2)), p.Now.Add(-lag/4)))
+	return cmp.Or(p.ChangedAt, job.Earlier(job.Later(p.Written, p.Now.Add(-lag/2)), p.Now.Add(-lag/4)))
 }
 
 func (p *planner) observeCompaction(c *job.CompactionStatus) {
@@ -124,7 +124,7 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 	case !p.worseThan(job.Fragments{}):
 		c.NeededSince = 0
 	case c.NeededSince == 0 && len(p.status.Charges) > 0: // only the space budget asks
-		c.NeededSince = millis(p.Now)
+		c.NeededSince = job.MillisOf(p.Now)
 	}
 }
 
@@ -132,7 +132,7 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 func (p *planner) dropBackoffs(tasks []Chore) bool {
 	before := p.status.Backoffs
 	p.status.Backoffs = slices.DeleteFunc(slices.Clone(before), func(b job.Backoff) bool {
-		return b.RetryAt <= millis(p.Now) &&
+		return b.RetryAt <= job.MillisOf(p.Now) &&
 			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Chore) bool { return p.holdsBack(b, c) }))
 	})
 	return len(p.status.Backoffs) < len(before)

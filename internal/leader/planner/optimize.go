@@ -60,7 +60,7 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	default:
 		return c, false
 	}
-	c.At = millis(later(at, p.Now))
+	c.At = job.MillisOf(job.Later(at, p.Now))
 	return c, true
 }
 

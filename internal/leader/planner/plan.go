@@ -74,7 +74,7 @@ type planner struct {
 
 // For returns the plan for a table.
 func For(in Input) Plan {
-	in.Written = earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
+	in.Written = job.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
 	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
 	p.compare()
@@ -110,7 +110,7 @@ func (p *planner) tasks() []Chore {
 			p.check(c)
 		}
 		if c.Stuck {
-			c.At = millis(p.Now)
+			c.At = job.MillisOf(p.Now)
 		} else {
 			p.schedule(c)
 		}
@@ -120,7 +120,7 @@ func (p *planner) tasks() []Chore {
 
 // schedule puts a task off while it backs off, and until the hours of the rule.
 func (p *planner) schedule(c *Chore) {
-	c.At = max(c.At, millis(p.Now))
+	c.At = max(c.At, job.MillisOf(p.Now))
 	for _, b := range p.status.Backoffs {
 		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
 			continue
@@ -171,26 +171,5 @@ func Overdue(rule *job.Rule, staleSince, now time.Time) time.Duration {
 	if staleSince.IsZero() || !rule.Allows(job.MutationOptimize) {
 		return 0
 	}
-	return rule.OpenTime(staleSince, later(now, staleSince)) - rule.MaxLag()
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-func millis(t time.Time) job.Millis {
-	if t.IsZero() {
-		return 0
-	}
-	return job.Millis(t.UnixMilli())
+	return rule.OpenTime(staleSince, job.Later(now, staleSince)) - rule.MaxLag()
 }

@@ -41,9 +41,9 @@ func drawManifest(t *rapid.T, now time.Time) *lance.Dataset {
 
 func drawEnd(t *rapid.T, c Chore, now time.Time) *job.Record {
 	r := &job.Record{
-		Creator: job.ActorSystem, CreatedAt: millis(now), Target: job.Target{IndexName: c.Index}, Spec: job.Spec{Mutation: c.Mutation},
-		Dispatch: job.Dispatch{StartedAt: millis(now)}, State: rapid.SampledFrom([]job.State{job.StateCommitted, job.StateNotCommitted}).Draw(t, "end"),
-		Result: &job.Result{At: millis(now), Work: job.Work{Amount: c.Rows}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1e6}}},
+		Creator: job.ActorSystem, CreatedAt: job.MillisOf(now), Target: job.Target{IndexName: c.Index}, Spec: job.Spec{Mutation: c.Mutation},
+		Dispatch: job.Dispatch{StartedAt: job.MillisOf(now)}, State: rapid.SampledFrom([]job.State{job.StateCommitted, job.StateNotCommitted}).Draw(t, "end"),
+		Result: &job.Result{At: job.MillisOf(now), Work: job.Work{Amount: c.Rows}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1e6}}},
 	}
 	if c.build != nil {
 		r.Spec.Column = c.build.Column

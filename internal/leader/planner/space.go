@@ -93,7 +93,7 @@ func (p *planner) roomToCompact() time.Time {
 	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
 		return time.Time{}
 	}
-	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, millis(p.Now)))
+	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, job.MillisOf(p.Now)))
 }
 
 // roomToOptimize is roomToCompact for an index.

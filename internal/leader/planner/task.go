@@ -37,14 +37,14 @@ const (
 )
 
 // Due reports whether the task can begin.
-func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= millis(now) }
+func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= job.MillisOf(now) }
 
 // notBefore puts the task off.
 func (c *Chore) notBefore(at time.Time, why string) {
-	if millis(at) <= c.At {
+	if job.MillisOf(at) <= c.At {
 		return
 	}
-	if c.At = millis(at); !c.Wrong {
+	if c.At = job.MillisOf(at); !c.Wrong {
 		c.Waits = why
 	}
 }

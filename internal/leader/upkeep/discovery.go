@@ -54,7 +54,7 @@ func (r *run) discover(now time.Time) (next time.Time) {
 		switch {
 		case l.busy: // it wakes the loop when it is done
 		case l.at.After(now):
-			next = earlier(next, l.at)
+			next = job.Earlier(next, l.at)
 		case r.tables[folder.Locator] != nil: // the folder is a table, and known
 			if l.at, l.complete, l.requests = now.Add(listPause(folder.Locator)), true, 0; !l.repeats {
 				delete(r.listings, folder)
@@ -197,7 +197,7 @@ func (r *run) add(locators []string, catalog string) {
 }
 
 func active(care *job.Care, since time.Time) bool {
-	return care.Last(job.MutationOptimize) > millis(since) ||
+	return care.Last(job.MutationOptimize) > job.MillisOf(since) ||
 		slices.ContainsFunc(care.State().Clone().Indexes, func(x job.IndexStatus) bool { return x.StaleSince != 0 })
 }
 
@@ -238,7 +238,7 @@ func (r *run) notified(locators []string) (ruled int) {
 		if t := r.tables[locator]; t == nil {
 			unknown = append(unknown, locator)
 		} else {
-			r.pollBy(t, later(now, t.polled.Add(soonestPoll)))
+			r.pollBy(t, job.Later(now, t.polled.Add(soonestPoll)))
 			ruled++
 		}
 	}

@@ -32,7 +32,7 @@ func (v *visit) auditDue(work bool) bool {
 	case local(v.target.Locator):
 		return age >= auditLocally
 	}
-	return v.began.Sub(later(v.audited, v.firstRead)) >= auditEvery
+	return v.began.Sub(job.Later(v.audited, v.firstRead)) >= auditEvery
 }
 
 // historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.

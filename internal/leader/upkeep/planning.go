@@ -102,7 +102,7 @@ func (v *visit) take(d *lance.Dataset) {
 	if d.Timestamp.Before(now) {
 		v.Written = d.Timestamp
 	} else if v.version != d.Version { // the writer's clock is ahead
-		v.Written = earlier(cmp.Or(d.Stored, now), now)
+		v.Written = job.Earlier(cmp.Or(d.Stored, now), now)
 	}
 	if v.Retained.IsZero() && v.rule.DefaultRetention() {
 		v.Retained = now
@@ -165,7 +165,7 @@ func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) 
 func (r *run) note(key job.TableKey, note job.NoteTable) error {
 	ctx, cancel := context.WithTimeout(r.ctx, idle)
 	defer cancel()
-	note.Header, note.Store, note.Locator = job.Header{At: millis(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
+	note.Header, note.Store, note.Locator = job.Header{At: job.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
 	_, err := r.cfg.Propose(ctx, note)
 	return err
 }

@@ -75,7 +75,7 @@ func (o *outlook) nextTask(after time.Time) time.Time {
 	next := never
 	for _, c := range o.tasks {
 		if !c.Stuck && !c.Due(after) {
-			next = earlier(next, c.At.Time())
+			next = job.Earlier(next, c.At.Time())
 		}
 	}
 	return next
@@ -87,7 +87,7 @@ func (v *visit) probe() (changed bool, err error) {
 	next, err := v.written(v.version + 1)
 	if err != nil || !next.IsZero() {
 		if next.After(v.ChangedAt) && v.ChangedAt.Equal(v.polled) {
-			v.ChangedAt = earlier(next, v.began)
+			v.ChangedAt = job.Earlier(next, v.began)
 		}
 		return true, err
 	}
@@ -129,13 +129,13 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.locator))%1000)
 		}
 		if !t.events.outdated { // a notice that came during the poll
-			t.pollAt = later(t.pollAt, now.Add(min(soonestPoll, pause)))
+			t.pollAt = job.Later(t.pollAt, now.Add(min(soonestPoll, pause)))
 		}
 		next := now.Add(pause)
 		if t.local() && pause >= soonestPoll { // waking up costs more than such a poll, so many share one instant
 			next = next.Round(soonestPoll / 2)
 		}
-		r.pollBy(t, earlier(next, t.outlook.nextTask(v.read)))
+		r.pollBy(t, job.Earlier(next, t.outlook.nextTask(v.read)))
 		r.offer(t)
 	}
 }
@@ -176,7 +176,7 @@ func (t *table) pace(s job.Settings, now time.Time) time.Duration {
 		if t.cache.version == 1 {
 			created = cmp.Or(created, t.cache.Written)
 		}
-		watched := now.Sub(later(t.rule.UpdatedAt.Time(), created))
+		watched := now.Sub(job.Later(t.rule.UpdatedAt.Time(), created))
 		pause = max(pause, min(watched/quietParts, s.UpkeepInterval/2, most/2))
 	}
 	return min(max(pause, soonestPoll), most)

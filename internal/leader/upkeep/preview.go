@@ -47,7 +47,7 @@ const mostWork = 1000
 // fewTables is for how many tables a plan has the time to look for old writers and missing files, and to ask admission.
 const fewTables = 100
 
-// Plan says what would change and which jobs would follow at once if rules were put in force. With prune it also lists the
+// Plan says what would change and which jobs would follow at once if rules were applied. With prune it also lists the
 // indexes that no rule names, so that they can be dropped.
 func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan, error) {
 	var p places
@@ -64,7 +64,7 @@ func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan,
 	var given []*job.Rule
 	for _, rule := range rules {
 		checked, _ := job.CheckRule(rule)
-		checked.UpdatedAt = millis(s.cfg.Now())
+		checked.UpdatedAt = job.MillisOf(s.cfg.Now())
 		if i := slices.IndexFunc(before.rules, func(r *job.Rule) bool { return job.SameRule(r, &checked) }); i >= 0 {
 			checked = *before.rules[i]
 		}

@@ -87,7 +87,7 @@ func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
 					w.write("t", int64(1500*(month+1)))
 				}
 				w.wait(30 * day)
-				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
 				w.restart()
 			}
 			if jobs := w.jobs(); jobs["replace t"] != want {
@@ -104,7 +104,7 @@ func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
 		w.expect(hour, "create t", 1)
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
 		w.write("t", 1000)
-		written := millis(time.Now())
+		written := job.MillisOf(time.Now())
 		for range 24 * 12 {
 			w.wait(5 * time.Minute)
 			w.restart()
@@ -211,7 +211,7 @@ func TestAStatusIsKeptAsLongAsItsTable(t *testing.T) {
 		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/unruled"}})
 		for _, want := range []int{3, 1} {
 			w.wait(20 * day)
-			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
 			if kept := w.state.Cares(); len(kept) != want || kept[want/2].Locator != "s3://lake/stays.lance" {
 				t.Fatalf("%d statuses are kept, want %d", len(kept), want)
 			}

@@ -117,24 +117,3 @@ func (r *run) released(rec *job.Record, ended bool) {
 	t.events.worked, t.events.suspect = true, t.events.suspect || !rec.WentWell() && rec.Cancelled == nil
 	r.hurry(t)
 }
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-func millis(t time.Time) job.Millis {
-	if t.IsZero() {
-		return 0
-	}
-	return job.Millis(t.UnixMilli())
-}

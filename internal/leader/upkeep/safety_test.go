@@ -83,7 +83,7 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}})
 		for range 3 { // an overwrite takes the indexes along, which is no fault
 			w.expect(hour, "create t", 1)
-			w.history.Overwritten = millis(time.Now())
+			w.history.Overwritten = job.MillisOf(time.Now())
 			w.edit(erase)
 		}
 		for range 2 {
@@ -91,7 +91,7 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 			w.edit(erase)
 			w.restart()
 		}
-		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
 		w.expect(48*hour, "create t", 0)
 		if why := w.worst().Undone(); !strings.Contains(why, "vanished twice") {
 			t.Errorf("the table says %q", why)
@@ -104,7 +104,7 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 	play(t, func(w *world) {
 		writeWith := func(v job.LanceVersion) {
-			w.history.Writers = []job.Writer{{Version: v, At: millis(time.Now())}}
+			w.history.Writers = []job.Writer{{Version: v, At: job.MillisOf(time.Now())}}
 			w.write("t", 1000)
 		}
 		writeWith(job.Lance(7, 0))
@@ -195,7 +195,7 @@ func TestACleanupThatIsAllowedAgainWaitsADay(t *testing.T) {
 		w.expect(25*hour, "cleanup t", 1)
 		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 		w.withOldHistory()
-		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
 		w.keep(job.Rule{Tables: "lake/t"})
 		w.expect(23*hour, "cleanup t", 0)
 		w.expect(2*hour, "cleanup t", 1)
@@ -233,7 +233,7 @@ func TestARebuildOfAnIndexThatIsGoneKeepsItsMetric(t *testing.T) {
 func TestAWritersClockEndsNoBackoff(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.history.Overwritten = millis(time.Now().Add(8 * hour))
+		w.history.Overwritten = job.MillisOf(time.Now().Add(8 * hour))
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
 		w.keep(indexing("lake/t", "id"))
 		w.expect(hour, "create t", 3) // after 0, 10 and 30 minutes

@@ -174,7 +174,7 @@ func (v *visit) submit(s job.Submission) verdict {
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
 	defer cancel()
 	outcome, err := v.cfg.Submit(ctx, s)
-	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: millis(v.began), Cause: job.CauseFailed}
+	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: job.MillisOf(v.began), Cause: job.CauseFailed}
 	switch refusal, refused := job.AsRefusal(err); {
 	case err == nil && outcome.Kind != job.SubmissionNoop:
 		return admitted
@@ -192,7 +192,7 @@ func (v *visit) submit(s job.Submission) verdict {
 		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
 	}
 	b.Message, status = job.SanitizeMessage(b.Message), status.Clone()
-	status.BackOff(b, millis(v.cfg.Now()), v.places.settings.UpkeepInterval)
+	status.BackOff(b, job.MillisOf(v.cfg.Now()), v.places.settings.UpkeepInterval)
 	if v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: status.Next()}) != nil {
 		return postponed
 	}

@@ -91,7 +91,7 @@ func (r *run) sum() (s Summary) {
 		s.add(t, now)
 		requests.poll(t, r.places.settings, now)
 		if !t.dueSince.IsZero() && !works {
-			stalled = max(stalled, now.Sub(later(t.dueSince, r.started)))
+			stalled = max(stalled, now.Sub(job.Later(t.dueSince, r.started)))
 		}
 		stalled = max(stalled, now.Sub(t.pollAt))
 	}

@@ -60,7 +60,7 @@ func (r *run) noteGone(key job.TableKey, care *job.Care) error {
 	switch status, facts := care.State(), care.Known(); {
 	case status != nil && status.GoneAt == 0:
 		note.Status = status.Clone()
-		note.Status.GoneAt = millis(now)
+		note.Status.GoneAt = job.MillisOf(now)
 		note.Status.Next()
 	case status != nil && now.Sub(status.GoneAt.Time()) > keepGone:
 		note.Forget = true

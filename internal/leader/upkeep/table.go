@@ -138,7 +138,7 @@ func (r *run) hurry(t *table) {
 
 // pollBy moves the next poll of a table forward.
 func (r *run) pollBy(t *table, at time.Time) {
-	if t.pollAt = earlier(t.pollAt, at); !t.polling && r.tracks(t) {
+	if t.pollAt = job.Earlier(t.pollAt, at); !t.polling && r.tracks(t) {
 		rank := t.pollAt.UnixMilli()
 		if t.events.urgent {
 			rank -= 365 * 24 * time.Hour.Milliseconds()

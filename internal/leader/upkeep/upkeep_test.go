@@ -510,7 +510,7 @@ func TestQuietForLong(t *testing.T) {
 		})
 		w.jobs()
 		for range 4 {
-			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: millis(time.Now()), Limit: 100})
+			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
 			w.restart()
 			w.wait(10 * 24 * hour)
 		}

@@ -87,7 +87,7 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 	o := &t.outlook
 	v := TableHealth{
 		Name: t.name, Locator: t.locator, Health: o.report, Problems: []string{}, Next: append([]planner.Chore{}, o.tasks...), Blocked: o.blocked,
-		OldestReader: o.oldestReader, LookedAt: millis(t.polled), Error: t.failed, Halted: halted,
+		OldestReader: o.oldestReader, LookedAt: job.MillisOf(t.polled), Error: t.failed, Halted: halted,
 	}
 	if care != nil && len(care.Days) > 0 {
 		v.Done = care
@@ -99,10 +99,10 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 		v.Rule, v.Status = t.rule.Tables, status
 	}
 	if t.catalog != nil {
-		v.LookAt = millis(later(t.pollAt, now))
+		v.LookAt = job.MillisOf(job.Later(t.pollAt, now))
 	}
 	if t.pollAt.Equal(never) { // it is being polled
-		v.LookAt = millis(now)
+		v.LookAt = job.MillisOf(now)
 	}
 	for _, p := range o.problems {
 		v.Problems = append(v.Problems, p.Text)

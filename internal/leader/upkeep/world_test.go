@@ -122,7 +122,7 @@ func (w *world) wait(d time.Duration) {
 }
 
 func (w *world) head(actor string) job.Header {
-	return job.Header{At: millis(time.Now()), Actor: actor}
+	return job.Header{At: job.MillisOf(time.Now()), Actor: actor}
 }
 
 func (w *world) must(c job.Command) job.Answer {
@@ -358,7 +358,7 @@ func (w *world) work(id job.ID) {
 	}
 	answer := w.must(job.MarkRunning{
 		Header: w.head(job.ActorSystem), Job: id, Expected: rec.Revision, Backend: 1, ProcessEpoch: 1, InvocationID: fmt.Sprint(id), SecretHash: job.Hash{1},
-		DeadlineAt: millis(time.Now().Add(time.Hour)), Slots: 10_000,
+		DeadlineAt: job.MillisOf(time.Now().Add(time.Hour)), Slots: 10_000,
 	})
 	before, _ := w.Examine(w.t.Context(), rec.Target)
 	var took time.Duration

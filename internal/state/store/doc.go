@@ -5,7 +5,7 @@
 // Each applied batch is one Tx, which also stores the Raft index and term it reaches. Its writes go to a memtable, which
 // readers see on top of the file. A flush moves the memtable to the file in one synced transaction of bbolt. So after a
 // crash the file is the whole state at the position of some batch, and the Raft log has the rest. What is read is
-// decoded anew each time and belongs to the reader.
+// decoded on each read and belongs to the reader.
 //
 // # Buckets
 //
