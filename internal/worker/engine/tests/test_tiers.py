@@ -119,7 +119,7 @@ def test_a_graph_keeps_its_parameters_through_optimize_and_compaction(uri):
     lance.dataset(uri).create_index("vector", "IVF_HNSW_SQ", num_partitions=8, m=48, ef_construction=400)
     for i in range(8):
         for n in range(2):
-            lance.write_dataset(rows(1, ROWS + 2 * i + n), uri, mode="append")
+            lance.write_dataset(rows(1, ROWS + 50 * i + n), uri, mode="append")
         assert keep(uri, "OPTIMIZE")["outcome"] == Outcome.DONE
     assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
     graphs = [s["sub_index"]["params"] for s in lance.dataset(uri).stats.index_stats("vector_idx")["indices"]]
