@@ -58,7 +58,8 @@ func TestEachIndexCountsItsOwnRows(t *testing.T) {
 			w.keep(job.Rule{Tables: rule.Tables, Indexes: rule.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
 			w.wait(hour)
 			w.write("t", 200)
-			w.keep(rule) // one job indexes the old rows of one index, and the new ones of both
+			w.reporting = hour // so that a poll sees the commit before the journal hears of it
+			w.keep(rule)       // one job indexes the old rows of one index, and the new ones of both
 			w.wait(2 * day)
 			if jobs := w.jobs(); !maps.Equal(jobs, map[string]int{"create t": 1, "optimize t": 1}) {
 				t.Errorf("at level %d the jobs were %v", level, jobs)
@@ -92,6 +93,9 @@ func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
 			}
 			if jobs := w.jobs(); jobs["replace t"] != want {
 				t.Errorf("for a table that %s the jobs were %v", name, jobs)
+			}
+			if w.show("t").Done.Last(job.MutationOptimize) == 0 {
+				t.Errorf("for a table that %s the last optimize went with its job", name)
 			}
 		})
 	}
@@ -497,6 +501,30 @@ func TestAnIndexThatDoesNotComeBackIsNoted(t *testing.T) {
 		w.wait(hour)
 		if notes := w.worst().Notes; len(notes) != 1 || !strings.Contains(notes[0], "removed index mine") {
 			t.Errorf("the notes are %q", notes)
+		}
+	})
+}
+
+// The end of a job shows in the state before the loop is told, and after a lost answer of the journal it never is.
+func TestNoPlanOutlivesAJob(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.took, w.outcome = 5*time.Minute, func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
+		w.keep(indexing("lake/t", "id"))
+		w.wait(time.Minute)
+		w.write("t", 10) // it is planned again while its job runs
+		w.wait(time.Minute)
+		w.deaf = true
+		w.expect(12*time.Minute, "create t", 1)
+		if len(w.running()) > 0 {
+			t.Error("the job was ordered again during its backoff")
+		}
+		care := w.state.Cares()[0]
+		_, err := w.Propose(t.Context(), job.NoteTable{
+			Header: w.head(job.ActorSystem), Store: care.Store, Locator: care.Locator, Status: &job.TableStatus{Revision: care.Status.Revision},
+		})
+		if !job.IsCode(err, job.CodeRevisionMismatch) {
+			t.Errorf("a status from before the job's end is answered with %v", err)
 		}
 	})
 }

@@ -35,6 +35,8 @@ type world struct {
 	said              job.WorkerOutcome          // of jobs that fail
 	more              int32                      // slots that the worker offers besides
 	slow              map[string]time.Duration   // what jobs on some tables take
+	reporting         time.Duration              // between the commit of a job and its report
+	deaf              bool                       // the service is told of no change
 	// outcome says how a job ends; nil: well.
 	outcome     func(*job.Record) (job.ResultCode, job.Work)
 	idle        func(*job.Record) bool // jobs that no worker takes
@@ -150,11 +152,11 @@ func (w *world) Propose(_ context.Context, c job.Command) (job.Answer, error) {
 	if _, ok := c.(job.NoteTable); ok {
 		w.notes++
 	}
-	service, idle := w.service, w.idle
+	service, idle, deaf := w.service, w.idle, w.deaf
 	close(w.changed)
 	w.changed = make(chan struct{})
 	w.mu.Unlock()
-	if service != nil {
+	if service != nil && !deaf {
 		service.Applied(change)
 	}
 	if _, ok := c.(job.Admit); ok && !change.Answer.Existing && (idle == nil || !idle(change.Answer.Job)) {
@@ -395,6 +397,10 @@ func (w *world) work(id job.ID) {
 			end.Outcome = w.said
 		}
 	})
+	w.locked(func() { took = w.reporting })
+	if took > 0 {
+		await.Pass(took)
+	}
 	w.must(end)
 	refreshed := true
 	w.locked(func() { w.done, refreshed = append(w.done, w.state.Job(id)), !w.unrefreshed })
