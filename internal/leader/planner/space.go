@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -28,10 +29,11 @@ const (
 
 // account is the space budget of a table, in bytes.
 type account struct {
-	budget float64    // the estimated size of the table without maintenance
-	spent  job.Charge // against it
-	data   int64      // of the newest version
-	merge  int64      // of the segments that the next optimize may have to merge
+	budget   float64    // the estimated size of the table without maintenance
+	spent    job.Charge // against it
+	data     int64      // of the newest version
+	optimize float64    // what an optimize of all indexes is expected to write
+	merge    int64      // of the segments that it may have to merge besides
 }
 
 // account is false where nothing was spent, or an old writer noted no sizes.
@@ -54,14 +56,30 @@ func (p *planner) account() (a account, binds bool) {
 			live, byName[x.Name] = live+x.Bytes, append(byName[x.Name], x.Bytes)
 		}
 	}
-	for _, sizes := range byName {
+	for _, x := range p.report.Indexes {
+		sizes := byName[x.Name]
+		a.optimize += p.leastOptimize(x, sizes)
 		for i := 1; len(sizes) >= health.Segments && i < len(sizes); i++ {
 			a.merge += sizes[i]
 		}
 	}
+	a.optimize = max(a.optimize, float64(p.status.OptimizeBytes))
 	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
 	a.budget = float64(live-a.spent.Written+a.spent.Replaced) + manifestEntry*appends*appends/2
 	return a, a.data > 0
+}
+
+// leastOptimize is what an optimize of an index writes, by the sizes of its segments. The bytes of the last job are not
+// enough to go by, as it may have had work in a small index only.
+func (p *planner) leastOptimize(x health.IndexHealth, sizes []int64) float64 {
+	switch covered := p.covered(x); {
+	case len(sizes) == 0 || covered <= 0 || p.index(x.Name).AddedRows == 0:
+		return 0 // no optimize has shown yet how it takes new rows
+	case len(sizes) > 1:
+		return float64(slices.Min(sizes))
+	default: // its only segment is rewritten, with the new rows
+		return float64(sizes[0]) * max(float64(p.report.Rows)/float64(covered), 1)
+	}
 }
 
 // reserved is what optimize may still write, whatever other jobs have written.
@@ -87,9 +105,10 @@ func (p *planner) roomToCompact() time.Time {
 	}
 	room := a.budget - float64(a.spent.Written)
 	if len(p.report.Indexes) > 0 { // new rows come first
-		room -= max(a.reserved(), indexShare*a.budget+float64(2*p.status.OptimizeBytes))
+		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}
-	room = max(room, leastBudget-float64(a.spent.Written-a.spent.Indexed))
+	granted := min(leastBudget+float64(a.spent.Indexed), max(a.budget, 2*leastBudget)) // but not on top of a spent budget
+	room = max(room, granted-float64(a.spent.Written))
 	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
 		return time.Time{}
 	}
@@ -99,12 +118,12 @@ func (p *planner) roomToCompact() time.Time {
 // roomToOptimize is roomToCompact for an index.
 func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
 	a, binds := p.account()
-	if !binds || p.status.OptimizeBytes == 0 || p.urgent(x.Coverage, a.data) {
+	if !binds || a.optimize == 0 || p.urgent(x.Coverage, a.data) {
 		return time.Time{}
 	}
 	// The same share is left over, as a job may write more than the last one.
 	room := max((1-indexShare)*a.budget-float64(a.spent.Written), a.reserved())
-	jobs := (room - float64(a.merge)) / float64(p.status.OptimizeBytes)
+	jobs := (room - float64(a.merge)) / a.optimize
 	switch first, last := a.spent.First.Time(), a.spent.Last.Time(); {
 	case jobs < 1:
 		return p.expiry(p.status.Charges[0].Last)
