@@ -121,9 +121,9 @@ $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE):
 TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG),0.33.0 0.25.3 0.21.2))
 
 .PHONY: twins
-twins: build pylance $(TWINS:=/done) ## Compare maintained tables with untouched twins under LanceDB; SEED=n, EPOCHS=n, ONLY=regexp, LONG=1
+twins: build pylance $(TWINS:=/done) ## Compare maintained tables with untouched twins under LanceDB; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
-		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
+		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas)

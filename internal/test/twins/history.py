@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -31,12 +32,14 @@ class History:
     twin: Path
     master: Callable[..., str]
     app: Callable[..., Any]
+    pause: float  # the most seconds after a write
 
     def __post_init__(self) -> None:
         self.name = f"local/{self.kept.stem}"
         self.next_id = self.revision = 0
         self.references: list[dict[str, str]] = []
         self.peak = 0.0
+        self.pauses = Random(str(self.dice.getstate()))  # apart, so that a seed has the same writes at any pace
         self.own_rewrites = 0  # bytes that the application's optimize added here and not to the twin, until they expire
 
     def run(self, epochs: int) -> str:
@@ -48,6 +51,8 @@ class History:
             for turn in range(ROUNDS):
                 for _ in range(WRITES):
                     self.write()
+                    self.space()
+                    time.sleep(self.pauses.uniform(0, self.pause))
                 self.compare(recall=turn == ROUNDS - 1)  # while jobs run
                 wait(self.pending)
                 for event, when in events.items():

@@ -32,7 +32,8 @@ def play(args: argparse.Namespace, root: Path, master: Callable[..., str], envir
     kept, twin = (root / folder / f"{name}.lance" for folder in ("kept", "twins"))
     try:
         with processes.application(environment / "bin/python", root / f"{name}.log") as app:
-            history = History(s, version_of(environment), Random(f"{args.seed} {name}"), kept, twin, master, app)
+            dice = Random(f"{args.seed} {name}")
+            history = History(s, version_of(environment), dice, kept, twin, master, app, args.pause)
             print(f"ok   {name}: {history.run(args.epochs)}", flush=True)
     except processes.Failed as failure:
         print(f"FAIL {name}: {failure}\n     {s}", flush=True)
@@ -46,6 +47,7 @@ def main() -> None:
     parser.add_argument("environments", type=Path, nargs="+", help="virtual environments named lancedb-VERSION")
     parser.add_argument("--seed", type=int, default=Random().randrange(10**6))
     parser.add_argument("--epochs", type=int, default=1, help="how often retention passes in each history")
+    parser.add_argument("--pause", type=float, default=0, help="the most seconds after a write, for jobs to run between")
     parser.add_argument("--only", default="", help="a regular expression for the names of the histories")
     args = parser.parse_args()
     cases = [
