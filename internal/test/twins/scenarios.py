@@ -39,7 +39,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
         ),
         Scenario(
             "narrow",
-            dice.randrange(30_000, 60_000),
+            dice.randrange(120_000, 150_000),  # over 2 MB, from where the bound on space holds
             0,
             [("append", 100), ("append", dice.choice([1, 100])), *upserts],
             indexes={"id": {}},
