@@ -115,10 +115,13 @@ func (s *TableStatus) optimized(r *Record) {
 }
 
 // charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
-// asked for it. The time is before the job's commit, so that the cleanup that removes those files ends the charge.
+// asked for it.
 func (s *TableStatus) charge(r *Record) {
-	at, figures := r.Dispatch.StartedAt, r.Result.Figures
-	c := Charge{First: at, Last: at, Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced)}
+	figures := r.Result.Figures
+	c := Charge{
+		First: r.Dispatch.StartedAt, Last: r.Result.At,
+		Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced),
+	}
 	if c.Written == 0 || r.Spec.Mutation == MutationCreate {
 		return
 	}

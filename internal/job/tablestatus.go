@@ -89,8 +89,8 @@ type Fragments struct {
 
 // Charge is what the jobs of a period wrote to a table, in bytes.
 type Charge struct {
-	First     Millis `cbor:"1,keyasint"`
-	Last      Millis `cbor:"2,keyasint"`
+	First     Millis `cbor:"1,keyasint"` // when the first job began
+	Last      Millis `cbor:"2,keyasint"` // when the last one ended
 	Written   int64  `cbor:"3,keyasint,omitzero"`
 	Replaced  int64  `cbor:"4,keyasint,omitzero"`
 	Indexed   int64  `cbor:"5,keyasint,omitzero"` // the part of Written that is from optimize

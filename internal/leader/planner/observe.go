@@ -32,8 +32,7 @@ func (p *planner) observe() {
 	}
 	p.observeCompaction(&s.Compaction)
 	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
-	cleaned := max(job.MillisOf(p.last(job.MutationCleanup).Add(-time.Duration(p.Rule.Keeps()))), p.History.Created)
-	s.Charges = slices.DeleteFunc(s.Charges, func(c job.Charge) bool { return c.Last < cleaned || p.expiry(c.Last).Before(p.Now) })
+	s.Charges = slices.DeleteFunc(s.Charges, p.lapsed)
 }
 
 // keeps reports whether the status of an index is still needed: it exists, or the rule is about to bring it back.

@@ -87,6 +87,13 @@ func (a account) reserved() float64 {
 	return max(indexShare*a.budget, leastBudget) - float64(a.spent.Indexed)
 }
 
+// lapsed reports whether the files that a charge stands for are gone, or have counted long enough. Its last commit came
+// neither after the end of its jobs nor after the table's last write.
+func (p *planner) lapsed(c job.Charge) bool {
+	committed := job.Later(c.First.Time(), job.Earlier(c.Last.Time(), p.Written))
+	return committed.Before(p.cleaned()) || c.Last < p.History.Created || p.expiry(c.Last).Before(p.Now)
+}
+
 // expiry is when a charge ends without a cleanup.
 func (p *planner) expiry(charged job.Millis) time.Time {
 	at := charged.Time().Add(time.Duration(p.Rule.Keeps()))

@@ -44,6 +44,35 @@ func (s spent) waits(m job.Mutation) bool {
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
 }
 
+// A cleanup that began at minute 100 and keeps an hour has removed what was replaced before minute 40.
+func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
+	minute := func(n int) time.Time { return time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC) }
+	for _, c := range []struct {
+		name                  string
+		began, ended, written int
+		lasts                 bool
+	}{
+		{"the job ended before", 10, 39, 90, false},
+		{"it only began before", 10, 41, 90, true},
+		{"it committed before, and nothing is left for another cleanup", 10, 41, 39, false},
+		{"it came later, and its commit was not read yet", 101, 102, 39, true},
+	} {
+		cleanup := job.CareJob{Mutation: job.MutationCleanup, At: job.MillisOf(minute(105))}
+		compaction := &job.Record{
+			Spec: job.Spec{Mutation: job.MutationCompact}, Dispatch: job.Dispatch{StartedAt: job.MillisOf(minute(c.began))},
+			Result: &job.Result{At: job.MillisOf(minute(c.ended)), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
+		}
+		plan := For(Input{
+			Rule: &job.Rule{Tables: "lake/t", KeepVersions: job.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
+			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written)}, Care: &job.Care{Newest: []job.CareJob{cleanup}}, Now: minute(110),
+			Status: (&job.TableStatus{CleanupBegan: job.MillisOf(minute(100))}).After(compaction, time.Minute),
+		})
+		if lasts := len(plan.Status.Charges) > 0; lasts != c.lasts {
+			t.Errorf("%s: lasts is %v", c.name, lasts)
+		}
+	}
+}
+
 // The table's budget is 3.6 MB, of which optimize may use nine tenths.
 func TestWhatWaitsForSpace(t *testing.T) {
 	for _, c := range []struct {
