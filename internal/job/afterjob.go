@@ -51,7 +51,7 @@ func (s *TableStatus) succeeded(r *Record) {
 	case m == MutationCompact:
 		s.Compaction.Ended = r.State
 	case m == MutationCleanup:
-		s.CleanupBegan = r.CreatedAt
+		s.CleanedBefore = max(s.CleanedBefore, MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan))))
 	}
 }
 
@@ -125,8 +125,10 @@ func (s *TableStatus) charge(r *Record) {
 	if c.Written == 0 || r.Spec.Mutation == MutationCreate {
 		return
 	}
-	if r.Spec.Mutation == MutationOptimize { // the estimate grows slowly, since a large merge is rare
-		c.Indexed, s.OptimizeBytes = c.Written, min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+	if r.Spec.Mutation == MutationOptimize {
+		// The estimate grows slowly, since a large merge is rare. The forecast covers the indexes that had no work this time.
+		usual := min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+		c.Indexed, s.OptimizeBytes = c.Written, max(usual, figures.Get(FigureBytesNextOptimize))
 	}
 	if r.Spec.Mutation == MutationCompact && r.Result.Work.Amount > 0 {
 		c.Fragments, s.Compaction.NeededSince = r.Result.Work.Amount, 0

@@ -58,6 +58,8 @@ const (
 	FigureRows          = "rows"           // of a build: the rows that it was trained on
 	FigureBytesWritten  = "bytes_written"  // in new index segments and data files that were committed
 	FigureBytesReplaced = "bytes_replaced" // in those that left the newest version by this job
+	// FigureBytesNextOptimize is what an optimize of all indexes would rewrite now, however few rows are new.
+	FigureBytesNextOptimize = "bytes_next_optimize"
 )
 
 // Figure is a number that a job has measured.

@@ -7,19 +7,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-func (p *planner) retention() job.Duration {
-	return max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
-}
-
-// cleaned is the time before which all that was replaced is gone, by the last cleanup.
-func (p *planner) cleaned() time.Time {
-	return cmp.Or(p.status.CleanupBegan.Time(), p.last(job.MutationCleanup)).Add(-time.Duration(p.retention()))
-}
-
 // cleanup removes old versions once a day, if there can be some. It is overdue when it has missed a turn.
 func (p *planner) cleanup() (list []Chore, overdue bool) {
-	keep, last := p.retention(), p.last(job.MutationCleanup)
-	if !p.Rule.Allows(job.MutationCleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || !last.IsZero() && p.Written.Before(p.cleaned()) {
+	keep := max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
+	last := p.last(job.MutationCleanup)
+	cleaned := cmp.Or(p.status.CleanedBefore.Time(), last.Add(-time.Duration(keep)))
+	if !p.Rule.Allows(job.MutationCleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || !last.IsZero() && p.Written.Before(cleaned) {
 		return nil, false
 	}
 	every := min(24*time.Hour, time.Duration(keep))

@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -56,31 +55,30 @@ func (p *planner) account() (a account, binds bool) {
 			live, byName[x.Name] = live+x.Bytes, append(byName[x.Name], x.Bytes)
 		}
 	}
-	for _, x := range p.report.Indexes {
-		sizes := byName[x.Name]
-		a.optimize += p.leastOptimize(x, sizes)
+	for _, sizes := range byName {
 		for i := 1; len(sizes) >= health.Segments && i < len(sizes); i++ {
 			a.merge += sizes[i]
 		}
 	}
-	a.optimize = max(a.optimize, float64(p.status.OptimizeBytes))
+	a.optimize = float64(p.status.OptimizeBytes) * p.growth()
 	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
 	a.budget = float64(live-a.spent.Written+a.spent.Replaced) + manifestEntry*appends*appends/2
 	return a, a.data > 0
 }
 
-// leastOptimize is what an optimize of an index writes, by the sizes of its segments. The bytes of the last job are not
-// enough to go by, as it may have had work in a small index only.
-func (p *planner) leastOptimize(x health.IndexHealth, sizes []int64) float64 {
-	switch covered := p.covered(x); {
-	case len(sizes) == 0 || covered <= 0 || p.index(x.Name).AddedRows == 0:
-		return 0 // no optimize has shown yet how it takes new rows
-	case len(sizes) > 1:
-		return float64(slices.Min(sizes))
-	default: // its only segment is rewritten, with the new rows
-		return float64(sizes[0]) * max(float64(p.report.Rows)/float64(covered), 1)
+// growth is by what factor the unindexed rows enlarge an index. It is bounded, as one that covers few rows is small.
+func (p *planner) growth() float64 {
+	most := 1.0
+	for _, x := range p.report.Indexes {
+		if covered := p.covered(x); covered > 0 {
+			most = max(most, float64(p.report.Rows)/float64(covered))
+		}
 	}
+	return min(most, 2)
 }
+
+// granted is what compaction may still write, whatever optimize has written.
+func (a account) granted() float64 { return leastBudget - float64(a.spent.Written-a.spent.Indexed) }
 
 // reserved is what optimize may still write, whatever other jobs have written.
 func (a account) reserved() float64 {
@@ -91,7 +89,7 @@ func (a account) reserved() float64 {
 // neither after the end of its jobs nor after the table's last write.
 func (p *planner) lapsed(c job.Charge) bool {
 	committed := job.Later(c.First.Time(), job.Earlier(c.Last.Time(), p.Written))
-	return committed.Before(p.cleaned()) || c.Last < p.History.Created || p.expiry(c.Last).Before(p.Now)
+	return committed.Before(p.status.CleanedBefore.Time()) || c.Last < p.History.Created || p.expiry(c.Last).Before(p.Now)
 }
 
 // expiry is when a charge ends without a cleanup.
@@ -114,8 +112,7 @@ func (p *planner) roomToCompact() time.Time {
 	if len(p.report.Indexes) > 0 { // new rows come first
 		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}
-	granted := min(leastBudget+float64(a.spent.Indexed), max(a.budget, 2*leastBudget)) // but not on top of a spent budget
-	room = max(room, granted-float64(a.spent.Written))
+	room = max(room, a.granted())
 	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
 		return time.Time{}
 	}
@@ -128,8 +125,8 @@ func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
 	if !binds || a.optimize == 0 || p.urgent(x.Coverage, a.data) {
 		return time.Time{}
 	}
-	// The same share is left over, as a job may write more than the last one.
-	room := max((1-indexShare)*a.budget-float64(a.spent.Written), a.reserved())
+	// The same share is left over, as a job may write more than the last one, and so is what compaction is granted.
+	room := max(a.budget-float64(a.spent.Written)-max(indexShare*a.budget, a.granted()), a.reserved())
 	jobs := (room - float64(a.merge)) / a.optimize
 	switch first, last := a.spent.First.Time(), a.spent.Last.Time(); {
 	case jobs < 1:

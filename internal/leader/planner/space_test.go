@@ -11,12 +11,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// spent is a table of 10,000 indexed rows in 2 MB, with an index of 1 MB, after jobs that replaced what they wrote.
+// spent is a table of 10,000 indexed rows in 2 MB, with an index of 1 MB, after optimizes that replaced what they wrote.
 type spent struct {
-	segments         []int64 // beside the first
-	added            int64   // rows, by earlier optimizes
-	newRows          int64   // in 60 fragments of 10 kB
-	indexed, lastJob int64   // bytes
+	newRows       int64 // in 60 fragments of 10 kB
+	earlier, last int64 // bytes that they wrote
+	forecast      int64 // by the last one
 }
 
 func (s spent) waits(m job.Mutation) bool {
@@ -29,51 +28,20 @@ func (s spent) waits(m job.Mutation) bool {
 	for id := range uint32(60) {
 		d.Fragments = append(d.Fragments, lance.Fragment{ID: id + 1, Rows: s.newRows / 60, Bytes: 1e4})
 	}
-	for _, bytes := range s.segments {
-		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.New(), Bytes: bytes})
+	var status *job.TableStatus
+	for _, bytes := range []int64{s.earlier, s.last} {
+		at := job.MillisOf(now.Add(-time.Hour))
+		status = status.After(&job.Record{Spec: job.Spec{Mutation: job.MutationOptimize}, Dispatch: job.Dispatch{StartedAt: at}, Result: &job.Result{
+			At: at, Figures: job.Figures{
+				{Name: job.FigureBytesNextOptimize, Value: s.forecast}, {Name: job.FigureBytesReplaced, Value: bytes}, {Name: job.FigureBytesWritten, Value: bytes},
+			},
+		}}, time.Minute)
 	}
-	at := job.MillisOf(now.Add(-time.Hour))
-	plan := For(Input{
-		Rule: &job.Rule{Tables: "lake/t"}, Manifest: d, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
-		Status: &job.TableStatus{
-			Indexes:       []job.IndexStatus{{Name: "x", Column: "id", TrainedAt: at, TrainedRows: 1, AddedRows: s.added}},
-			Charges:       []job.Charge{{First: at, Last: at, Written: s.indexed, Replaced: s.indexed, Indexed: s.indexed}},
-			OptimizeBytes: s.lastJob,
-		},
-	})
+	plan := For(Input{Rule: &job.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now})
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
 }
 
-// A cleanup that began at minute 100 and keeps an hour has removed what was replaced before minute 40.
-func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
-	minute := func(n int) time.Time { return time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC) }
-	for _, c := range []struct {
-		name                  string
-		began, ended, written int
-		lasts                 bool
-	}{
-		{"the job ended before", 10, 39, 90, false},
-		{"it only began before", 10, 41, 90, true},
-		{"it committed before, and nothing is left for another cleanup", 10, 41, 39, false},
-		{"it came later, and its commit was not read yet", 101, 102, 39, true},
-	} {
-		cleanup := job.CareJob{Mutation: job.MutationCleanup, At: job.MillisOf(minute(105))}
-		compaction := &job.Record{
-			Spec: job.Spec{Mutation: job.MutationCompact}, Dispatch: job.Dispatch{StartedAt: job.MillisOf(minute(c.began))},
-			Result: &job.Result{At: job.MillisOf(minute(c.ended)), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
-		}
-		plan := For(Input{
-			Rule: &job.Rule{Tables: "lake/t", KeepVersions: job.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
-			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written)}, Care: &job.Care{Newest: []job.CareJob{cleanup}}, Now: minute(110),
-			Status: (&job.TableStatus{CleanupBegan: job.MillisOf(minute(100))}).After(compaction, time.Minute),
-		})
-		if lasts := len(plan.Status.Charges) > 0; lasts != c.lasts {
-			t.Errorf("%s: lasts is %v", c.name, lasts)
-		}
-	}
-}
-
-// The table's budget is 3.6 MB, of which optimize may use nine tenths.
+// The table's budget is 3.6 MB, of which optimize leaves 1 MB to compaction.
 func TestWhatWaitsForSpace(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -81,17 +49,50 @@ func TestWhatWaitsForSpace(t *testing.T) {
 		table    spent
 		waits    bool
 	}{
-		{"an index of one segment fits", job.MutationOptimize, spent{added: 1, newRows: 600, indexed: 2e6, lastJob: 1e6}, false},
-		{"it does not with the new rows", job.MutationOptimize, spent{added: 1, newRows: 3000, indexed: 2e6, lastJob: 1e6}, true},
-		{"nor after a job on a small index", job.MutationOptimize, spent{added: 1, newRows: 600, indexed: 3e6, lastJob: 1e4}, true},
-		{"one that was just built may get a small segment", job.MutationOptimize, spent{newRows: 600, indexed: 3e6, lastJob: 1e4}, false},
-		{"small segments fit", job.MutationOptimize, spent{segments: []int64{1e4}, added: 1, newRows: 600, indexed: 3e6, lastJob: 1e4}, false},
-		{"those with a codebook do not", job.MutationOptimize, spent{segments: []int64{4e5}, added: 1, newRows: 600, indexed: 33e5, lastJob: 1e4}, true},
-		{"a small compaction fits", job.MutationCompact, spent{added: 1, newRows: 600, indexed: 2e6, lastJob: 1e6}, false},
-		{"but not past the budget", job.MutationCompact, spent{added: 1, newRows: 600, indexed: 32e5, lastJob: 1e6}, true},
+		{"an index that is rewritten whole fits", job.MutationOptimize, spent{600, 5e5, 1e6, 1e6}, false},
+		{"it does not with many new rows", job.MutationOptimize, spent{3000, 5e5, 1e6, 1e6}, true},
+		{"nor after a job on a small index", job.MutationOptimize, spent{600, 2e6, 1e4, 1e6}, true},
+		{"a small segment fits after a large merge", job.MutationOptimize, spent{600, 1e4, 2e6, 0}, false},
+		{"but not in compaction's part", job.MutationOptimize, spent{600, 1e4, 27e5, 0}, true},
+		{"a small compaction runs whatever optimize wrote", job.MutationCompact, spent{600, 5e6, 1e6, 1e6}, false},
 	} {
 		if got := c.table.waits(c.mutation); got != c.waits {
 			t.Errorf("%s: waits is %v", c.name, got)
+		}
+	}
+}
+
+// The rule keeps an hour. A cleanup with that retention began at minute 100, and removed what was replaced before minute 40.
+func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
+	minute := func(n int) job.Millis { return job.MillisOf(time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC)) }
+	for _, c := range []struct {
+		name                  string
+		began, ended, written int
+		olderThan             time.Duration // of the cleanup
+		lasts, cleansAgain    bool
+	}{
+		{"the job ended before", 10, 39, 90, time.Hour, false, true},
+		{"it only began before", 10, 41, 90, time.Hour, true, true},
+		{"it committed before, and is the last write", 10, 41, 39, time.Hour, false, false},
+		{"it came later, and its commit was not read yet", 101, 102, 39, time.Hour, true, false},
+		{"the cleanup kept more than the rule does now", 10, 20, 20, 168 * time.Hour, true, true},
+	} {
+		compaction := &job.Record{
+			Spec: job.Spec{Mutation: job.MutationCompact}, Dispatch: job.Dispatch{StartedAt: minute(c.began)},
+			Result: &job.Result{At: minute(c.ended), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
+		}
+		cleanup := &job.Record{
+			Spec: job.Spec{Mutation: job.MutationCleanup, OlderThan: job.Duration(c.olderThan)}, State: job.StateCommitted,
+			CreatedAt: minute(100), Result: &job.Result{At: minute(105)},
+		}
+		plan := For(Input{
+			Rule: &job.Rule{Tables: "lake/t", KeepVersions: job.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
+			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written).Time()}, Now: minute(110).Time(),
+			Care:   &job.Care{Newest: []job.CareJob{{Mutation: job.MutationCleanup, At: minute(105)}}},
+			Status: new(job.TableStatus).After(compaction, time.Minute).After(cleanup, time.Minute),
+		})
+		if lasts := len(plan.Status.Charges) > 0; lasts != c.lasts || len(plan.Tasks) > 0 != c.cleansAgain {
+			t.Errorf("%s: the charges are %+v, and the tasks %+v", c.name, plan.Status.Charges, plan.Tasks)
 		}
 	}
 }

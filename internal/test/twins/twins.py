@@ -47,7 +47,7 @@ def main() -> None:
     parser.add_argument("environments", type=Path, nargs="+", help="virtual environments named lancedb-VERSION")
     parser.add_argument("--seed", type=int, default=Random().randrange(10**6))
     parser.add_argument("--epochs", type=int, default=1, help="how often retention passes in each history")
-    parser.add_argument("--pause", type=float, default=0, help="the most seconds after a write, for jobs to run between")
+    parser.add_argument("--pause", type=float, default=0, help="the most seconds to wait after each write")
     parser.add_argument("--only", default="", help="a regular expression for the names of the histories")
     args = parser.parse_args()
     cases = [

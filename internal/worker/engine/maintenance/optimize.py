@@ -40,6 +40,8 @@ def optimize(job: Job) -> Result:
             failures.append(Failure(failure.outcome, f"cannot optimize {name}: {failure}", failure.retry))
             if name != names[-1]:
                 ds = job.table.open()
+    if done:
+        job.count(bytes_next_optimize=sum(recurring(job, ds, name) for name in there - unsafe.keys()))
     if failures:
         *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
         raise last.after([*done, *map(str, others)])
@@ -63,6 +65,14 @@ def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[st
                 raise
         ds = job.table.open()
     raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
+
+
+def recurring(job: Job, ds: LanceDataset, name: str) -> int:
+    """Forecast an index's part in the next optimize, for the master's space budget."""
+    try:
+        return Index(job, ds, name).recurring()
+    except BaseException:  # one that is damaged or gone must not fail a job that has committed
+        return 0
 
 
 def optimized(index: Index) -> list[str]:

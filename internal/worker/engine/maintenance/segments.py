@@ -57,6 +57,11 @@ class Index:
         else:
             self.merge(tiers.segments_to_merge(self.segments, self.new_rows))
 
+    def recurring(self) -> int:
+        """Return the bytes that the next optimize rewrites, however few rows are new."""
+        count = tiers.cheap_tail(self.segments) if self.segmented() else len(self.segments)
+        return sum(s.size for s in self.segments[len(self.segments) - count :])
+
     def segmented(self) -> bool:
         """Say whether the index may have several segments."""
         if reader := self.job.request.get("oldest_reader"):

@@ -77,9 +77,7 @@ def tier(runs: list[Group], growth: float) -> Iterator[Group]:
 
 def segments_to_merge(segments: list[Segment], new_rows: int) -> int:
     """Return how many of the newest segments to merge with the new rows. With 0 those get a segment of their own."""
-    count, largest = 0, max(segments, key=lambda s: s.rows)
-    while new_rows and count < len(segments) and mostly_overhead(segments[-count - 1], largest):
-        count += 1
+    count = cheap_tail(segments) if new_rows else 0
     if len(segments) - count + bool(new_rows) <= MAX_SEGMENTS:
         return count
 
@@ -88,6 +86,14 @@ def segments_to_merge(segments: list[Segment], new_rows: int) -> int:
         return sum(rows) / max(*rows, 1)
 
     return max(range(len(segments), len(segments) - MAX_SEGMENTS, -1), key=growth)
+
+
+def cheap_tail(segments: list[Segment]) -> int:
+    """Return how many of the newest segments are merged with any new rows."""
+    count, largest = 0, max(segments, key=lambda s: s.rows)
+    while count < len(segments) and mostly_overhead(segments[-count - 1], largest):
+        count += 1
+    return count
 
 
 def mostly_overhead(s: Segment, largest: Segment) -> bool:

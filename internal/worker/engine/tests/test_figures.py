@@ -12,7 +12,7 @@ from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS
 from engine.tests.test_engine import append, request, run
-from engine.tests.test_maintenance import build
+from engine.tests.test_maintenance import build, keep
 
 
 def live(uri: str) -> set[Path]:
@@ -54,3 +54,14 @@ def test_the_bytes_are_those_on_disk_beside_other_writers(uri, monkeypatch, muta
 
 def test_a_build_counts_the_rows_that_it_read(uri):
     assert run(request(uri), lambda: append(uri))["figures"]["rows"] == ROWS
+
+
+@pytest.mark.parametrize(("reader", "whole"), [("2.0.0", {"idx", "vectors"}), ("3.0.0", {"idx"})])
+def test_a_job_on_one_index_forecasts_the_next_on_all(uri, reader, whole):
+    build(uri)
+    append(uri)
+    ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader=reader)
+    sizes = {d.name: sum(s.size_bytes for s in d.segments) for d in lance.dataset(uri).describe_indices()}
+    assert ended["figures"]["bytes_next_optimize"] == sum(sizes[name] for name in whole)
+    append(uri)
+    assert keep(uri, "OPTIMIZE", oldest_reader=reader)["figures"]["bytes_replaced"] == sum(map(sizes.get, whole))
