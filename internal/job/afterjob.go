@@ -51,7 +51,7 @@ func (s *TableStatus) succeeded(r *Record) {
 	case m == MutationCompact:
 		s.Compaction.Ended = r.State
 	case m == MutationCleanup:
-		s.CleanedBefore = max(s.CleanedBefore, MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan))))
+		s.CleanedBefore = MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan)))
 	}
 }
 
@@ -128,6 +128,9 @@ func (s *TableStatus) charge(r *Record) {
 	if r.Spec.Mutation == MutationOptimize {
 		// The estimate grows slowly, since a large merge is rare. The forecast covers the indexes that had no work this time.
 		usual := min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+		if !r.WentWell() { // it may have stopped before the large indexes
+			usual = max(usual, s.OptimizeBytes)
+		}
 		c.Indexed, s.OptimizeBytes = c.Written, max(usual, figures.Get(FigureBytesNextOptimize))
 	}
 	if r.Spec.Mutation == MutationCompact && r.Result.Work.Amount > 0 {

@@ -25,7 +25,7 @@ type TableStatus struct {
 	// Charges are what maintenance wrote, the oldest first, and OptimizeBytes is what a usual optimize writes.
 	Charges       []Charge `cbor:"5,keyasint,omitzero" json:"-"`
 	OptimizeBytes int64    `cbor:"6,keyasint,omitzero" json:"-"`
-	// CleanedBefore is the latest cutoff of a successful cleanup: it removed the versions that were replaced before.
+	// CleanedBefore is the cutoff of the last successful cleanup: it removed the versions that were replaced before.
 	CleanedBefore Millis `cbor:"7,keyasint,omitzero" json:"-"`
 	// GoneAt is since when the table is missing, or under no rule. The status outlasts that, as it may be created again.
 	GoneAt Millis `cbor:"8,keyasint,omitzero" json:"-"`

@@ -45,6 +45,25 @@ func TestChargesAreBoundedAndLoseNothing(t *testing.T) {
 	}
 }
 
+// One that is stopped has done only some indexes, and has made no forecast.
+func TestOnlyAFinishedOptimizeLowersTheEstimate(t *testing.T) {
+	for state, want := range map[State]int64{StateCommitted: 10, StateNotCommitted: 900} {
+		r := ended(MutationOptimize, 1, Result{Figures: Figures{{FigureBytesWritten, 10}}})
+		r.State = state
+		if got := (&TableStatus{OptimizeBytes: 900}).After(r, time.Minute).OptimizeBytes; got != want {
+			t.Errorf("after a job that is %s the estimate is %d", state, got)
+		}
+	}
+}
+
+func TestACleanupCorrectsTheCutoffOfAWrongClock(t *testing.T) {
+	r := ended(MutationCleanup, 9000, Result{})
+	r.State, r.CreatedAt, r.Spec.OlderThan = StateCommitted, 8000, Duration(time.Second)
+	if got := (&TableStatus{CleanedBefore: 1e12}).After(r, time.Minute).CleanedBefore; got != 7000 {
+		t.Errorf("the cutoff is %d", got)
+	}
+}
+
 func TestOpenTimeCountsTheMinutesWithinTheHours(t *testing.T) {
 	begin := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	for _, hours := range []string{"", "22:00-06:00", "01:30-02:00", "00:00-23:00"} {

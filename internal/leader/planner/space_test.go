@@ -31,7 +31,7 @@ func (s spent) waits(m job.Mutation) bool {
 	var status *job.TableStatus
 	for _, bytes := range []int64{s.earlier, s.last} {
 		at := job.MillisOf(now.Add(-time.Hour))
-		status = status.After(&job.Record{Spec: job.Spec{Mutation: job.MutationOptimize}, Dispatch: job.Dispatch{StartedAt: at}, Result: &job.Result{
+		status = status.After(&job.Record{State: job.StateCommitted, Spec: job.Spec{Mutation: job.MutationOptimize}, Dispatch: job.Dispatch{StartedAt: at}, Result: &job.Result{
 			At: at, Figures: job.Figures{
 				{Name: job.FigureBytesNextOptimize, Value: s.forecast}, {Name: job.FigureBytesReplaced, Value: bytes}, {Name: job.FigureBytesWritten, Value: bytes},
 			},
