@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from random import Random
+from random import Random, uniform
 from typing import Any
 
 import lance
@@ -39,7 +39,6 @@ class History:
         self.next_id = self.revision = 0
         self.references: list[dict[str, str]] = []
         self.peak = 0.0
-        self.pauses = Random(str(self.dice.getstate()))  # apart, so that a seed has the same writes at any pace
         self.own_rewrites = 0  # bytes that the application's optimize added here and not to the twin, until they expire
 
     def run(self, epochs: int) -> str:
@@ -52,7 +51,7 @@ class History:
                 for _ in range(WRITES):
                     self.write()
                     self.space()
-                    time.sleep(self.pauses.uniform(0, self.pause))
+                    time.sleep(uniform(0, self.pause))
                 self.compare(recall=turn == ROUNDS - 1)  # while jobs run
                 wait(self.pending)
                 for event, when in events.items():
