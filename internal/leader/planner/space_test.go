@@ -52,6 +52,7 @@ func TestWhatWaitsForSpace(t *testing.T) {
 		{"an index that is rewritten whole fits", job.MutationOptimize, spent{600, 5e5, 1e6, 1e6}, false},
 		{"it does not with many new rows", job.MutationOptimize, spent{3000, 5e5, 1e6, 1e6}, true},
 		{"nor after a job on a small index", job.MutationOptimize, spent{600, 2e6, 1e4, 1e6}, true},
+		{"a bulk load at most doubles the estimate", job.MutationOptimize, spent{90_000, 3e5, 3e5, 3e5}, false},
 		{"a small segment fits after a large merge", job.MutationOptimize, spent{600, 1e4, 2e6, 0}, false},
 		{"but not in compaction's part", job.MutationOptimize, spent{600, 1e4, 27e5, 0}, true},
 		{"a small compaction runs whatever optimize wrote", job.MutationCompact, spent{600, 5e6, 1e6, 1e6}, false},
@@ -59,6 +60,17 @@ func TestWhatWaitsForSpace(t *testing.T) {
 		if got := c.table.waits(c.mutation); got != c.waits {
 			t.Errorf("%s: waits is %v", c.name, got)
 		}
+	}
+}
+
+func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
+	plan := For(Input{
+		Rule: &job.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: job.Millis(4).Time(),
+		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: lance.History{Created: 2}},
+		Status: &job.TableStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
+	})
+	if charges := plan.Status.Charges; len(charges) != 1 || charges[0].Last != 3 {
+		t.Errorf("the charges are %+v", charges)
 	}
 }
 

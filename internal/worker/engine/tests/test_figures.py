@@ -63,5 +63,19 @@ def test_a_job_on_one_index_forecasts_the_next_on_all(uri, reader, whole):
     ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader=reader)
     sizes = {d.name: sum(s.size_bytes for s in d.segments) for d in lance.dataset(uri).describe_indices()}
     assert ended["figures"]["bytes_next_optimize"] == sum(sizes[name] for name in whole)
+    for _ in range(2):  # the second also rewrites a small segment that is mostly codebook
+        forecast = ended["figures"]["bytes_next_optimize"]
+        append(uri)
+        ended = keep(uri, "OPTIMIZE", oldest_reader=reader)
+        assert ended["figures"]["bytes_replaced"] == forecast
+
+
+def test_a_damaged_index_does_not_fail_the_job_on_another(uri):
+    build(uri)
+    lance.dataset(uri).create_index("vector", "IVF_HNSW_SQ", name="graph", num_partitions=2)
     append(uri)
-    assert keep(uri, "OPTIMIZE", oldest_reader=reader)["figures"]["bytes_replaced"] == sum(map(sizes.get, whole))
+    graph = next(d for d in lance.dataset(uri).describe_indices() if d.name == "graph")
+    for file in Path(uri, "_indices", graph.segments[0].uuid).iterdir():
+        file.write_bytes(b"")
+    ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader="3.0.0")
+    assert (ended["outcome"], ended["figures"]["bytes_next_optimize"] > 0) == (Outcome.DONE, True), ended
