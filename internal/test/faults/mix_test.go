@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 // At random, the test kills the leader or a follower, stops one for longer than an election, or kills the whole
@@ -92,9 +94,12 @@ func TestLifeInstallSnapshot(t *testing.T) {
 	away.launch()
 	now := c.leader().untilStatus("leading", func(s api.Node) bool { return s.RaftState == "Leader" })
 	away.untilStatus("caught up", func(s api.Node) bool { return s.AppliedIndex >= now.AppliedIndex })
-	if out := away.proc.Out(); !strings.Contains(out, "Installed remote snapshot") && !strings.Contains(out, "installed remote snapshot") {
-		t.Errorf("%s caught up from entry %d to %d, and its log says of no snapshot that was sent to it", away.id, before.AppliedIndex, now.AppliedIndex)
-	}
+	programs.Eventually(t, patience, func() string { // Raft logs it after the state is restored
+		if strings.Contains(away.proc.Out(), "Installed remote snapshot") {
+			return ""
+		}
+		return fmt.Sprintf("%s caught up from entry %d to %d, and its log says of no snapshot that was sent to it", away.id, before.AppliedIndex, now.AppliedIndex)
+	})
 	l.until(3)
 	c.judge(l)
 }

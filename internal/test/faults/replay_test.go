@@ -19,8 +19,16 @@ func (n *node) replay(upTo uint64) error {
 	if err != nil {
 		return err
 	}
-	err = raftnode.ReadDisk(filepath.Join(n.dir, datadir.RaftDir), func(log raft.LogStore, _ raft.SnapshotStore) error {
-		for index := m.Applied().Index + 1; index <= upTo; index++ {
+	err = raftnode.ReadDisk(filepath.Join(n.dir, datadir.RaftDir), func(log raft.LogStore, snapshots raft.SnapshotStore) error {
+		list, err := snapshots.List()
+		if err != nil {
+			return err
+		}
+		flushed := m.Applied().Index
+		if len(list) > 0 { // it may end with read barriers, which the state never sees and the log has lost
+			flushed = max(flushed, list[0].Index)
+		}
+		for index := flushed + 1; index <= upTo; index++ {
 			var entry raft.Log
 			if err := log.GetLog(index, &entry); err != nil {
 				return err
