@@ -69,6 +69,15 @@ struct TLanceIndexJobDispatch {
    * would remove a version that was written since this time.
    */
   20011: optional i64 keep_since_ms
+  /** Choose the type and its parameters. Of index_type and properties_json, only the metric counts. */
+  20012: optional bool choose
+  /** Commit no index whose recall is lower, or that is larger. */
+  20013: optional double min_recall
+  20014: optional i64 max_index_bytes
+  /** Commit no index whose recall is lower than that of the one it replaces. */
+  20015: optional bool no_worse
+  /** CHECK: the caller's own query vectors, as little-endian float32, one after the other, in base64. */
+  20016: optional string queries
 }
 
 /**
@@ -131,7 +140,7 @@ struct TBackendInfo {
   /** What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP. */
   20008: optional list<string> mutations
   /**
-   * 2: it heeds the dispatch's fields up to 20011, and a REPLACE takes from the
+   * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
    * old index what properties_json leaves out.
    */
   20009: optional i32 protocol

@@ -38,6 +38,8 @@ struct TLanceIndexJobReport {
   20008: optional string outcome
   /** What the job has measured: at most 16 numbers, with names of at most 32 bytes. */
   20009: optional map<string, i64> figures
+  /** What queries of the index have shown: a JSON list, as result.measurements in the API. */
+  20010: optional string measurements_json
 }
 
 struct TLanceIndexJobTerminationReport {

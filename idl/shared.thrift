@@ -53,6 +53,8 @@ enum TLanceIndexMutationType {
   COMPACT = 20002
   /** Remove old versions, but none from the admitted one on. */
   CLEANUP = 20003
+  /** Query the index, or each one if no name is given, and compare with a scan. It writes nothing. */
+  CHECK = 20004
 }
 
 /** The typed outcome of one invocation. Message text is never read. */

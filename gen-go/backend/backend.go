@@ -64,6 +64,11 @@ var _ = shared.GoUnusedProtection__
 //   - KeepSinceMs: No commit may set off the table's own cleanup (lance.auto_cleanup), if that
 //
 // would remove a version that was written since this time.
+//   - Choose: Choose the type and its parameters. Of index_type and properties_json, only the metric counts.
+//   - MinRecall: Commit no index whose recall is lower, or that is larger.
+//   - MaxIndexBytes
+//   - NoWorse: Commit no index whose recall is lower than that of the one it replaces.
+//   - Queries: CHECK: the caller's own query vectors, as little-endian float32, one after the other, in base64.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -96,6 +101,11 @@ type TLanceIndexJobDispatch struct {
 	UnreadableIndexTypes map[string]string `thrift:"unreadable_index_types,20009" db:"unreadable_index_types" json:"unreadable_index_types,omitempty"`
 	TextFormatVersion    *int32            `thrift:"text_format_version,20010" db:"text_format_version" json:"text_format_version,omitempty"`
 	KeepSinceMs          *int64            `thrift:"keep_since_ms,20011" db:"keep_since_ms" json:"keep_since_ms,omitempty"`
+	Choose               *bool             `thrift:"choose,20012" db:"choose" json:"choose,omitempty"`
+	MinRecall            *float64          `thrift:"min_recall,20013" db:"min_recall" json:"min_recall,omitempty"`
+	MaxIndexBytes        *int64            `thrift:"max_index_bytes,20014" db:"max_index_bytes" json:"max_index_bytes,omitempty"`
+	NoWorse              *bool             `thrift:"no_worse,20015" db:"no_worse" json:"no_worse,omitempty"`
+	Queries              *string           `thrift:"queries,20016" db:"queries" json:"queries,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -302,6 +312,51 @@ func (p *TLanceIndexJobDispatch) GetKeepSinceMs() int64 {
 	}
 	return *p.KeepSinceMs
 }
+
+var TLanceIndexJobDispatch_Choose_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetChoose() bool {
+	if !p.IsSetChoose() {
+		return TLanceIndexJobDispatch_Choose_DEFAULT
+	}
+	return *p.Choose
+}
+
+var TLanceIndexJobDispatch_MinRecall_DEFAULT float64
+
+func (p *TLanceIndexJobDispatch) GetMinRecall() float64 {
+	if !p.IsSetMinRecall() {
+		return TLanceIndexJobDispatch_MinRecall_DEFAULT
+	}
+	return *p.MinRecall
+}
+
+var TLanceIndexJobDispatch_MaxIndexBytes_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetMaxIndexBytes() int64 {
+	if !p.IsSetMaxIndexBytes() {
+		return TLanceIndexJobDispatch_MaxIndexBytes_DEFAULT
+	}
+	return *p.MaxIndexBytes
+}
+
+var TLanceIndexJobDispatch_NoWorse_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetNoWorse() bool {
+	if !p.IsSetNoWorse() {
+		return TLanceIndexJobDispatch_NoWorse_DEFAULT
+	}
+	return *p.NoWorse
+}
+
+var TLanceIndexJobDispatch_Queries_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetQueries() string {
+	if !p.IsSetQueries() {
+		return TLanceIndexJobDispatch_Queries_DEFAULT
+	}
+	return *p.Queries
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -372,6 +427,26 @@ func (p *TLanceIndexJobDispatch) IsSetTextFormatVersion() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetKeepSinceMs() bool {
 	return p.KeepSinceMs != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetChoose() bool {
+	return p.Choose != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMinRecall() bool {
+	return p.MinRecall != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMaxIndexBytes() bool {
+	return p.MaxIndexBytes != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetNoWorse() bool {
+	return p.NoWorse != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetQueries() bool {
+	return p.Queries != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -706,6 +781,56 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20011:
 			if fieldTypeId == thrift.I64 {
 				if err := p.ReadField20011(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20012:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20012(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20013:
+			if fieldTypeId == thrift.DOUBLE {
+				if err := p.ReadField20013(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20014:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20014(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20015:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20015(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20016:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20016(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1086,6 +1211,51 @@ func (p *TLanceIndexJobDispatch) ReadField20011(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20012(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20012: ", err)
+	} else {
+		p.Choose = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20013(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadDouble(ctx); err != nil {
+		return thrift.PrependError("error reading field 20013: ", err)
+	} else {
+		p.MinRecall = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20014(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20014: ", err)
+	} else {
+		p.MaxIndexBytes = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20015(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20015: ", err)
+	} else {
+		p.NoWorse = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20016(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20016: ", err)
+	} else {
+		p.Queries = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1179,6 +1349,21 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20011(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20012(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20013(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20014(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20015(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20016(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1647,6 +1832,81 @@ func (p *TLanceIndexJobDispatch) writeField20011(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20012(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetChoose() {
+		if err := oprot.WriteFieldBegin(ctx, "choose", thrift.BOOL, 20012); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20012:choose: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.Choose)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.choose (20012) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20012:choose: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20013(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMinRecall() {
+		if err := oprot.WriteFieldBegin(ctx, "min_recall", thrift.DOUBLE, 20013); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20013:min_recall: ", p), err)
+		}
+		if err := oprot.WriteDouble(ctx, float64(*p.MinRecall)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.min_recall (20013) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20013:min_recall: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20014(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMaxIndexBytes() {
+		if err := oprot.WriteFieldBegin(ctx, "max_index_bytes", thrift.I64, 20014); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20014:max_index_bytes: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.MaxIndexBytes)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.max_index_bytes (20014) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20014:max_index_bytes: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20015(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetNoWorse() {
+		if err := oprot.WriteFieldBegin(ctx, "no_worse", thrift.BOOL, 20015); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20015:no_worse: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.NoWorse)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.no_worse (20015) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20015:no_worse: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20016(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetQueries() {
+		if err := oprot.WriteFieldBegin(ctx, "queries", thrift.STRING, 20016); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20016:queries: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Queries)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.queries (20016) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20016:queries: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -1833,6 +2093,46 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.KeepSinceMs) != (*other.KeepSinceMs) {
+			return false
+		}
+	}
+	if p.Choose != other.Choose {
+		if p.Choose == nil || other.Choose == nil {
+			return false
+		}
+		if (*p.Choose) != (*other.Choose) {
+			return false
+		}
+	}
+	if p.MinRecall != other.MinRecall {
+		if p.MinRecall == nil || other.MinRecall == nil {
+			return false
+		}
+		if (*p.MinRecall) != (*other.MinRecall) {
+			return false
+		}
+	}
+	if p.MaxIndexBytes != other.MaxIndexBytes {
+		if p.MaxIndexBytes == nil || other.MaxIndexBytes == nil {
+			return false
+		}
+		if (*p.MaxIndexBytes) != (*other.MaxIndexBytes) {
+			return false
+		}
+	}
+	if p.NoWorse != other.NoWorse {
+		if p.NoWorse == nil || other.NoWorse == nil {
+			return false
+		}
+		if (*p.NoWorse) != (*other.NoWorse) {
+			return false
+		}
+	}
+	if p.Queries != other.Queries {
+		if p.Queries == nil || other.Queries == nil {
+			return false
+		}
+		if (*p.Queries) != (*other.Queries) {
 			return false
 		}
 	}
@@ -2931,7 +3231,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Jobs
 //   - LocalFiles: Whether a path names the same file here as on the masters.
 //   - Mutations: What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP.
-//   - Protocol: 2: it heeds the dispatch's fields up to 20011, and a REPLACE takes from the
+//   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
 // old index what properties_json leaves out.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.

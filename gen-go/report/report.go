@@ -42,6 +42,7 @@ var _ = shared.GoUnusedProtection__
 //   - WastedBytes: The size of files that a lost commit has left. They go after 7 days.
 //   - Outcome: What happened, in the words of docs/jobs.md. result_code follows from it.
 //   - Figures: What the job has measured: at most 16 numbers, with names of at most 32 bytes.
+//   - MeasurementsJSON: What queries of the index have shown: a JSON list, as result.measurements in the API.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -63,6 +64,7 @@ type TLanceIndexJobReport struct {
 	WastedBytes          *int64           `thrift:"wasted_bytes,20007" db:"wasted_bytes" json:"wasted_bytes,omitempty"`
 	Outcome              *string          `thrift:"outcome,20008" db:"outcome" json:"outcome,omitempty"`
 	Figures              map[string]int64 `thrift:"figures,20009" db:"figures" json:"figures,omitempty"`
+	MeasurementsJSON     *string          `thrift:"measurements_json,20010" db:"measurements_json" json:"measurements_json,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -211,6 +213,15 @@ var TLanceIndexJobReport_Figures_DEFAULT map[string]int64
 func (p *TLanceIndexJobReport) GetFigures() map[string]int64 {
 	return p.Figures
 }
+
+var TLanceIndexJobReport_MeasurementsJSON_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetMeasurementsJSON() string {
+	if !p.IsSetMeasurementsJSON() {
+		return TLanceIndexJobReport_MeasurementsJSON_DEFAULT
+	}
+	return *p.MeasurementsJSON
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -265,6 +276,10 @@ func (p *TLanceIndexJobReport) IsSetOutcome() bool {
 
 func (p *TLanceIndexJobReport) IsSetFigures() bool {
 	return p.Figures != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetMeasurementsJSON() bool {
+	return p.MeasurementsJSON != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -475,6 +490,16 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 		case 20009:
 			if fieldTypeId == thrift.MAP {
 				if err := p.ReadField20009(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20010:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20010(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -705,6 +730,15 @@ func (p *TLanceIndexJobReport) ReadField20009(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20010(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20010: ", err)
+	} else {
+		p.MeasurementsJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -765,6 +799,9 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20009(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20010(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1063,6 +1100,21 @@ func (p *TLanceIndexJobReport) writeField20009(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20010(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMeasurementsJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "measurements_json", thrift.STRING, 20010); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20010:measurements_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.MeasurementsJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.measurements_json (20010) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20010:measurements_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1194,6 +1246,14 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	for k, _tgt := range p.Figures {
 		_src2 := other.Figures[k]
 		if _tgt != _src2 {
+			return false
+		}
+	}
+	if p.MeasurementsJSON != other.MeasurementsJSON {
+		if p.MeasurementsJSON == nil || other.MeasurementsJSON == nil {
+			return false
+		}
+		if (*p.MeasurementsJSON) != (*other.MeasurementsJSON) {
 			return false
 		}
 	}

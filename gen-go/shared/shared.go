@@ -166,6 +166,7 @@ const (
 	TLanceIndexMutationType_OPTIMIZE TLanceIndexMutationType = 20001
 	TLanceIndexMutationType_COMPACT  TLanceIndexMutationType = 20002
 	TLanceIndexMutationType_CLEANUP  TLanceIndexMutationType = 20003
+	TLanceIndexMutationType_CHECK    TLanceIndexMutationType = 20004
 )
 
 func (p TLanceIndexMutationType) String() string {
@@ -182,6 +183,8 @@ func (p TLanceIndexMutationType) String() string {
 		return "COMPACT"
 	case TLanceIndexMutationType_CLEANUP:
 		return "CLEANUP"
+	case TLanceIndexMutationType_CHECK:
+		return "CHECK"
 	}
 	return "<UNSET>"
 }
@@ -200,6 +203,8 @@ func TLanceIndexMutationTypeFromString(s string) (TLanceIndexMutationType, error
 		return TLanceIndexMutationType_COMPACT, nil
 	case "CLEANUP":
 		return TLanceIndexMutationType_CLEANUP, nil
+	case "CHECK":
+		return TLanceIndexMutationType_CHECK, nil
 	}
 	return TLanceIndexMutationType(0), fmt.Errorf("not a valid TLanceIndexMutationType string")
 }

@@ -111,7 +111,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 	r.Result = &Result{
 		Code: c.Code, Reason: outcome.Reason, Message: cut(joined(r.Settling, c.Message), MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
-		Outcome: c.Outcome, Figures: c.Figures,
+		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements,
 	}
 	r.Settling, r.InDoubt = "", false
 }

@@ -87,6 +87,8 @@ type Complete struct {
 
 	Outcome WorkerOutcome `cbor:"17,keyasint,omitzero" level:"2"`
 	Figures Figures       `cbor:"18,keyasint,omitzero" level:"2"`
+
+	Measurements []Measurement `cbor:"19,keyasint,omitzero" level:"2"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.

@@ -16,6 +16,7 @@ const (
 	MutationOptimize Mutation = 4
 	MutationCompact  Mutation = 5
 	MutationCleanup  Mutation = 6
+	MutationCheck    Mutation = 7
 )
 
 // Lock is what a job keeps other jobs away from.
@@ -56,6 +57,7 @@ var kinds = []Kind{
 	{Mutation: MutationOptimize, Name: "OPTIMIZE", Wire: 20001, Level: 1, Lock: LockIndexOrTable, Idempotent: true, LanceDB: "optimize_index"},
 	{Mutation: MutationCompact, Name: "COMPACT", Wire: 20002, Level: 1, Lock: LockTable, Idempotent: true, LanceDB: "compaction"},
 	{Mutation: MutationCleanup, Name: "CLEANUP", Wire: 20003, Level: 1, Lock: LockOwnKind, Idempotent: true, LanceDB: "version_cleanup", Validate: checkRetention},
+	{Mutation: MutationCheck, Name: "CHECK", Wire: 20004, Level: 2, Lock: LockIndexOrTable, Idempotent: true, ReadOnly: true, LanceDB: "check_index"},
 }
 
 var mutationNames = func() map[Mutation]string {

@@ -17,6 +17,7 @@ const (
 	OutcomeStale       WorkerOutcome = "stale"       // the table, column or index is not the one that was admitted
 	OutcomeUnsupported WorkerOutcome = "unsupported" // the index cannot be built on this column
 	OutcomeRefused     WorkerOutcome = "refused"     // the job would harm the table or its readers
+	OutcomeRejected    WorkerOutcome = "rejected"    // the new index gave wrong rows or missed its goal; its files are removed
 	OutcomeDenied      WorkerOutcome = "denied"      // no permission
 	OutcomeDamaged     WorkerOutcome = "damaged"     // a file of the table is missing or cannot be decoded
 	OutcomeUnreachable WorkerOutcome = "unreachable" // the store does not answer; the attempt does not count
@@ -33,7 +34,7 @@ var outcomeCodes = map[WorkerOutcome]ResultCode{
 	OutcomeUnsupported: CodeUnsupportedSchemaContract, OutcomeRefused: CodeResourceRejected, OutcomeDenied: CodeCredentialExpired,
 	OutcomeDamaged: CodeResourceRejected, OutcomeUnreachable: CodeResourceRejected, OutcomeConflict: CodeNativeCommitConflict,
 	OutcomeStopped: CodeResourceRejected, OutcomeFailed: CodeResourceRejected, OutcomeUnknown: CodeNativeIO,
-	OutcomeSealed: CodeNativeCommitConflict, OutcomeUnprovable: CodeNativeNotFound,
+	OutcomeSealed: CodeNativeCommitConflict, OutcomeUnprovable: CodeNativeNotFound, OutcomeRejected: CodeResourceRejected,
 }
 
 // Known reports whether this build knows the outcome.
@@ -44,7 +45,7 @@ func (o WorkerOutcome) Code() ResultCode { return cmp.Or(outcomeCodes[o], CodeNa
 
 // Permanent reports whether a person has to act before the job can succeed.
 func (o WorkerOutcome) Permanent() bool {
-	return o == OutcomeUnsupported || o == OutcomeDenied || o == OutcomeDamaged
+	return o == OutcomeUnsupported || o == OutcomeDenied || o == OutcomeDamaged || o == OutcomeRejected
 }
 
 // Bounds on the figures of one result.
@@ -58,6 +59,7 @@ const (
 	FigureRows          = "rows"           // of a build: the rows that it was trained on
 	FigureBytesWritten  = "bytes_written"  // in new index segments and data files that were committed
 	FigureBytesReplaced = "bytes_replaced" // in those that left the newest version by this job
+	FigureBytesRead     = "bytes_read"     // of a CHECK
 	// FigureBytesNextOptimize is what an optimize of all indexes would rewrite now, however few rows are new.
 	FigureBytesNextOptimize = "bytes_next_optimize"
 )

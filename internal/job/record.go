@@ -104,6 +104,9 @@ type Spec struct {
 	OldestReader LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
 	KeepSince    Millis       `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
 	Origin       Origin       `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered"`
+	Goal         Goal         `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
+	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64.
+	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"524288"`
 }
 
 // Origin says why maintenance ordered a job.
@@ -185,6 +188,8 @@ type Result struct {
 
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as a lancemaster worker says it; the code follows from it"`
 	Figures Figures       `cbor:"9,keyasint,omitzero" json:"figures,omitzero" level:"2" doc:"what the job has measured"`
+
+	Measurements []Measurement `cbor:"10,keyasint,omitzero" json:"measurements,omitzero" level:"2" doc:"of the index that was built, also if it was not committed, or of those that were checked"`
 }
 
 // LateResult is an authenticated report that came after the job was UNKNOWN.

@@ -29,6 +29,8 @@ func TestRequestHash(t *testing.T) {
 			f.SetBool(!f.Bool())
 		case reflect.Int32, reflect.Int64:
 			f.SetInt(f.Int() + 1)
+		case reflect.Float64:
+			f.SetFloat(f.Float() + 0.5)
 		case reflect.Uint8:
 			f.SetUint(f.Uint() + 1)
 		case reflect.Map:

@@ -42,6 +42,9 @@ type RuleIndex struct {
 	Name   string    `cbor:"2,keyasint,omitzero" json:"name,omitzero" doc:"default: COLUMN_idx"`
 	Type   IndexType `cbor:"3,keyasint,omitzero" json:"type,omitzero" doc:"default: follows from the column"`
 	Set    []string  `cbor:"4,keyasint,omitzero" json:"set,omitzero" doc:"parameters, as metric=cosine"`
+
+	Recall  float64 `cbor:"5,keyasint,omitzero" json:"recall,omitzero" level:"2" doc:"of a vector index: the recall to reach and to keep; default: 0.95 for a new index without a type"`
+	MaxSize int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built"`
 }
 
 // IndexName is the name that the index gets.
@@ -341,7 +344,8 @@ func SameRule(a, b *Rule) bool {
 	}
 	return a.Tables == b.Tables && a.Lag == b.Lag && a.Rows == b.Rows && a.KeepVersions == b.KeepVersions && a.Hours == b.Hours &&
 		a.OldestReader == b.OldestReader && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y RuleIndex) bool {
-		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set)
+		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set) &&
+			x.Recall == y.Recall && x.MaxSize == y.MaxSize
 	})
 }
 

@@ -14,6 +14,8 @@ type Submission struct {
 	IfExists        bool              `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
 	IndexType       string            `json:"index_type,omitempty" doc:"default: follows from the column"`
 	Properties      map[string]string `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
+	Recall          float64           `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
+	MaxSize         int64             `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
 	Engine          string            `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline Duration          `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
 	OlderThan       Duration          `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`

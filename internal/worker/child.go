@@ -21,7 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-//go:embed engine/*.py engine/indexes/*.py engine/maintenance/*.py engine/safety/*.py
+//go:embed engine/*.py engine/indexes/*.py engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
 var engine embed.FS
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
@@ -42,6 +42,8 @@ type event struct {
 	Need int64 // of "memory": bytes, about; 0 is not known
 
 	Figures map[string]int64 // of "figures" and "result"
+
+	Measurements []job.Measurement // of "result"
 
 	Outcome     job.WorkerOutcome // of "result"
 	Message     string

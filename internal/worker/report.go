@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"encoding/json"
 	"net/url"
 	"strings"
 	"time"
@@ -24,17 +25,33 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	r.Outcome, r.Figures = new(string(end.Outcome)), end.Figures
 	r.SanitizedMessage, r.TerminationProof, r.MayRetry = new(clean(end.Message, t.dispatch.StorageOptions)), &proof, &end.Retry
 	// The table has changed, so metadata elsewhere may be old.
-	r.ExternalMetadataAdvanced = new(end.Outcome == job.OutcomeStale || kind.Idempotent)
+	r.ExternalMetadataAdvanced = new(end.Outcome == job.OutcomeStale || kind.Idempotent && !kind.ReadOnly)
 	if end.Back {
 		r.HandedBack = &end.Back
 	}
 	if kind.Idempotent {
 		r.Amount, r.WastedBytes = new(end.Figures[amounts[kind.Mutation]]), new(end.Figures["bytes_wasted"])
 	}
+	if len(end.Measurements) > 0 {
+		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, t.dispatch.StorageOptions))
+	}
 	if end.Version > 0 {
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
 	}
 	return r
+}
+
+// measurementsJSON encodes measurements. Their texts may quote an error of Lance, so they are cleaned.
+func measurementsJSON(measurements []job.Measurement, options map[string]string) string {
+	for i := range measurements {
+		m := &measurements[i]
+		m.Wrong = clean(m.Wrong, options)
+		for j, warning := range m.Warnings {
+			m.Warnings[j] = clean(warning, options)
+		}
+	}
+	text, _ := json.Marshal(measurements) //nolint:errchkjson // its numbers were read from JSON
+	return string(text)
 }
 
 // clean takes secrets out of a text that other programs wrote.

@@ -96,6 +96,8 @@ func fill(s source, path string, v reflect.Value) {
 		v.SetBool(s.pick(path, 2) == 1)
 	case reflect.Int32, reflect.Int64:
 		v.SetInt(s.number(path, v.Type().Bits()))
+	case reflect.Float64:
+		v.SetFloat(float64(s.number(path, 32)) / 1000)
 	case reflect.Uint8, reflect.Uint64:
 		v.SetUint(uint64(s.number(path, v.Type().Bits())) & (1<<v.Type().Bits() - 1))
 	default:

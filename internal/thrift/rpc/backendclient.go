@@ -224,6 +224,16 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	}
 }
 
+// addGoal tells a worker what the index has to achieve, and with which queries.
+func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
+	if goal := spec.Goal; goal != (job.Goal{}) {
+		d.Choose, d.MinRecall, d.MaxIndexBytes, d.NoWorse = &goal.Choose, &goal.Recall, &goal.MaxSize, &goal.NoWorse
+	}
+	if spec.Queries != "" {
+		d.Queries = &spec.Queries
+	}
+}
+
 func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	rec := inv.Record
 	d := &backend.TLanceIndexJobDispatch{
@@ -248,6 +258,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		d.OlderThanMs = new(time.Duration(rec.Spec.OlderThan).Milliseconds())
 	}
 	addGuards(d, inv)
+	addGoal(d, &rec.Spec)
 	if rec.Spec.UUID != "" {
 		d.JobUUID = &rec.Spec.UUID
 	}

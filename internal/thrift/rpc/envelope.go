@@ -3,6 +3,7 @@ package rpc
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -37,6 +38,8 @@ type Result struct {
 
 	Outcome job.WorkerOutcome `json:"outcome,omitzero"`
 	Figures job.Figures       `json:"figures,omitzero"`
+
+	Measurements []job.Measurement `json:"measurements,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -76,6 +79,8 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 			Work:     job.Work{Amount: max(r.GetAmount(), 0), Wasted: max(r.GetWastedBytes(), 0)},
 			Commit:   job.Commit{Version: r.GetCommittedVersion(), Transaction: r.GetCommittedTransaction()},
 			Figures:  figuresOf(r.Figures),
+
+			Measurements: measurementsOf(r.GetMeasurementsJSON()),
 		},
 	}
 	if outcome := job.WorkerOutcome(r.GetOutcome()); outcome.Known() { // a newer worker's is left to its code
@@ -108,6 +113,18 @@ func figuresOf(reported map[string]int64) (figures job.Figures) {
 		}
 	}
 	return figures
+}
+
+// measurementsOf keeps the measurements that can be read, within the bounds.
+func measurementsOf(text string) (kept []job.Measurement) {
+	var reported []job.Measurement
+	if json.Unmarshal([]byte(text), &reported) != nil {
+		return nil
+	}
+	for _, m := range reported[:min(len(reported), job.MaxMeasurements)] {
+		kept = append(kept, m.Bounded())
+	}
+	return kept
 }
 
 func terminationReport(r *report.TLanceIndexJobTerminationReport) Report {

@@ -29,6 +29,7 @@ class Outcome(str, Enum):
     STALE = "stale"
     UNSUPPORTED = "unsupported"
     REFUSED = "refused"
+    REJECTED = "rejected"
     DENIED = "denied"
     DAMAGED = "damaged"
     UNREACHABLE = "unreachable"

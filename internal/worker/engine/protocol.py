@@ -46,8 +46,42 @@ class Request(TypedDict, total=False):
     keep_from_version: int
     keep_versions: list[int]
     keep_since_ms: int
+    choose: bool
+    min_recall: float
+    max_index_bytes: int
+    no_worse: bool
+    queries: str
     probed: bool  # the store has passed the probe lately
     selftest: bool  # in place of a job
+
+
+class QueryOptions(TypedDict, total=False):
+    nprobes: int
+    refine_factor: int
+    ef: int
+    recall: float
+    query_ms: float
+
+
+class Measurement(TypedDict, total=False):
+    """What queries of an index have shown. internal/job/measurement.go explains each field."""
+
+    index: str
+    column: str
+    type: str
+    set: list[str]
+    rows: int
+    bytes: int
+    queries: int
+    recall: float
+    recall_error: float
+    query_ms: float
+    scan_ms: float
+    build_seconds: float
+    verify_seconds: float
+    options: list[QueryOptions]
+    wrong: str
+    warnings: list[str]
 
 
 class Result(TypedDict, total=False):
@@ -57,6 +91,7 @@ class Result(TypedDict, total=False):
     version: int  # that the job committed
     transaction: str
     figures: dict[str, int]
+    measurements: list[Measurement]
     probed: bool  # the store has just passed the probe
     # Of the self-test.
     pylance: str

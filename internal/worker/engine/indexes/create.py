@@ -8,7 +8,8 @@ from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine import figures
 from engine.commit import Guard, added, removed, stub, success
-from engine.indexes.build import build, column_of
+from engine.indexes.build import build
+from engine.indexes.parameters import column_of
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result

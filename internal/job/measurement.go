@@ -1,0 +1,59 @@
+package job
+
+// Bounds on the measurements of one result.
+const (
+	MaxMeasurements = 32
+	MaxQueryOptions = 8
+	MaxWarnings     = 4
+)
+
+// Measurement is what a worker found when it queried an index: before its commit, or in a CHECK. The engine writes it in
+// its JSON form.
+type Measurement struct {
+	Index  string   `cbor:"1,keyasint" json:"index"`
+	Column string   `cbor:"2,keyasint,omitzero" json:"column,omitzero"`
+	Type   string   `cbor:"3,keyasint,omitzero" json:"type,omitzero"`
+	Set    []string `cbor:"4,keyasint,omitzero" json:"set,omitzero" doc:"its parameters, as metric=cosine"`
+	Rows   int64    `cbor:"5,keyasint,omitzero" json:"rows" doc:"of the table"`
+	Bytes  int64    `cbor:"6,keyasint,omitzero" json:"bytes" doc:"the size of the index"`
+
+	Queries int32 `cbor:"7,keyasint,omitzero" json:"queries" doc:"how many were compared with a scan; 0: none could be, and a warning says why"`
+	// Recall is nil for an index that is exact, or was not measured.
+	Recall      *float64 `cbor:"8,keyasint,omitzero" json:"recall,omitzero" doc:"of a vector index: the share of the 10 exact neighbours that a query without options finds"`
+	RecallError float64  `cbor:"9,keyasint,omitzero" json:"recall_error,omitzero" doc:"half the width of its 95 % confidence interval"`
+	QueryMillis float64  `cbor:"10,keyasint,omitzero" json:"query_ms,omitzero" doc:"the median time of a query with the index"`
+	ScanMillis  float64  `cbor:"11,keyasint,omitzero" json:"scan_ms,omitzero" doc:"the same without it; of a large table, extrapolated from a part"`
+
+	BuildSeconds  float64 `cbor:"12,keyasint,omitzero" json:"build_seconds,omitzero" doc:"with the choice of its type"`
+	VerifySeconds float64 `cbor:"13,keyasint,omitzero" json:"verify_seconds,omitzero"`
+
+	Options  []QueryOptions `cbor:"14,keyasint,omitzero" json:"options,omitzero" doc:"what queries with options achieve; measured by a CHECK, and where recall is low"`
+	Wrong    string         `cbor:"15,keyasint,omitzero" json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
+	Warnings []string       `cbor:"16,keyasint,omitzero" json:"warnings,omitzero"`
+}
+
+// QueryOptions are options of a vector query, and what they achieve. One that is 0 is left to Lance.
+type QueryOptions struct {
+	Nprobes      int32   `cbor:"1,keyasint,omitzero" json:"nprobes,omitzero"`
+	RefineFactor int32   `cbor:"2,keyasint,omitzero" json:"refine_factor,omitzero"`
+	Ef           int32   `cbor:"3,keyasint,omitzero" json:"ef,omitzero"`
+	Recall       float64 `cbor:"4,keyasint,omitzero" json:"recall"`
+	QueryMillis  float64 `cbor:"5,keyasint,omitzero" json:"query_ms"`
+}
+
+// Bounded returns the measurement within the bounds of the journal. A result is never lost for the sake of one.
+func (m Measurement) Bounded() Measurement {
+	m.Index, m.Column, m.Type, m.Wrong = SanitizeMessage(m.Index), SanitizeMessage(m.Column), SanitizeMessage(m.Type), SanitizeMessage(m.Wrong)
+	m.Set, m.Warnings = sanitized(m.Set, maxParameters), sanitized(m.Warnings, MaxWarnings)
+	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
+	return m
+}
+
+const maxParameters = 32
+
+func sanitized(texts []string, most int) (kept []string) {
+	for _, text := range texts[:min(len(texts), most)] {
+		kept = append(kept, SanitizeMessage(text))
+	}
+	return kept
+}
