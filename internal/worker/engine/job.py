@@ -6,7 +6,7 @@ from typing import Any, Protocol
 
 from lance import Index, LanceDataset
 
-from engine.protocol import Request, Supervisor
+from engine.protocol import Measurement, Request, Supervisor
 from engine.safety import store
 from engine.table import Table
 
@@ -29,6 +29,8 @@ class Job:
         self.table = Table(request["dataset_uri"], request.get("storage_options"))
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
         self.figures: dict[str, int] = {}
+        self.warnings: list[str] = []  # for the measurement of the index that is being built
+        self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False
 

@@ -7,7 +7,7 @@ from lance import Index, LanceDataset
 from engine import faults
 from engine.indexes import definition
 from engine.indexes.kinds import KINDS
-from engine.indexes.parameters import column_of, parameters
+from engine.indexes.parameters import parameters
 from engine.job import Job
 from engine.outcome import Failure, Outcome, brief
 from engine.safety import disk, readers
