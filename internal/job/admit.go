@@ -137,10 +137,10 @@ func checkTarget(t Target, m Mutation) *Refusal {
 		}
 	}
 	if lock := m.Kind().Lock; lock != LockIndex && (t.IndexName == "" || lock != LockIndexOrTable) {
-		if t.IndexName != "" || t.IndexKey != FenceName(m, "") {
+		if t.IndexName != "" && !m.NamesIndex() || t.IndexKey != FenceName(m, "") {
 			return invalid("%s is about no single index", m)
 		}
-		return checkLocator(t)
+		return cmp.Or(checkLine("the index name", t.IndexName, MaxName), checkLocator(t))
 	}
 	if r := checkName("the index name", t.IndexName); r != nil {
 		return r
@@ -183,7 +183,8 @@ func checkSpec(level int32, s Settings, spec Spec) *Refusal {
 	if spec.MaxNumPartitions <= 0 || spec.MaxNumSubVectors <= 0 {
 		return invalid("the bounds on partitions and sub-vectors must be positive")
 	}
-	if r := cmp.Or(CheckKind(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec)); r != nil {
+	if r := cmp.Or(CheckKind(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec),
+		CheckGoal(level, spec.Mutation, spec.Goal), CheckGoalFits(spec), checkQueries(spec)); r != nil {
 		return r
 	}
 	kind := spec.Mutation.Kind()
@@ -297,7 +298,7 @@ func CheckFence(v fences, t Target) *Refusal {
 		return nil
 	}
 	what := fmt.Sprintf("index name %q", t.IndexName)
-	if holder := v.Job(owner).Target; holder.IndexKey != t.IndexKey || t.IndexName == "" {
+	if holder := v.Job(owner).Target; holder.IndexKey != t.IndexKey || t.IndexName == "" || t.locksOwnKind() {
 		what = holder.Holds()
 		if t.IndexKey == wholeTable && holder.IndexKey != wholeTable {
 			what = "the whole table is needed, and " + what
@@ -316,7 +317,7 @@ func CheckFence(v fences, t Target) *Refusal {
 }
 
 // fenceOwner finds the job that stands in the way of a target. One that needs the whole table waits for all others, and
-// they for it. Only a cleanup runs beside anything.
+// they for it. Only a cleanup and a check run beside anything.
 func fenceOwner(v fences, t Target) (ID, bool) {
 	if id, held := v.FenceOwner(t.Fence()); held || t.locksOwnKind() {
 		return id, held

@@ -113,7 +113,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
 		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements,
 	}
-	r.Settling, r.InDoubt = "", false
+	r.Settling, r.InDoubt, r.Spec.Queries = "", false, ""
 }
 
 // endDispatch frees the slot, and notes how the attempt ended. One that was never sent is none.

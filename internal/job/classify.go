@@ -11,6 +11,14 @@ type Outcome struct {
 // only; no message is ever read. A code it does not know means UNKNOWN, since
 // nothing safe follows from it.
 func Classify(m Mutation, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
+	outcome := classify(m, ifExists, code, metadataAdvanced)
+	if m.Kind().ReadOnly {
+		outcome.Refresh = RefreshNotRequired
+	}
+	return outcome
+}
+
+func classify(m Mutation, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
 	switch code {
 	case CodeStaleAdmission, CodeUnsupportedSchemaContract, CodeCredentialExpired, CodeResourceRejected:
 		if metadataAdvanced {

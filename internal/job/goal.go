@@ -1,10 +1,12 @@
 package job
 
+import (
+	"fmt"
+	"slices"
+)
+
 // DefaultRecall is the target of a vector index whose request names no type.
 const DefaultRecall = 0.95
-
-// MaxQueries bounds the query vectors of a CHECK, in bytes of base64.
-const MaxQueries = 512 << 10
 
 // Goal is what a build has to achieve. Only our workers heed it.
 type Goal struct {
@@ -20,3 +22,83 @@ type Goal struct {
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
 // worker, and lets other backends build what they always did.
 func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 }
+
+// LeavesChoice reports whether a request names no type, and no parameter but the metric. That one says what the
+// application's queries mean, and not how the index is built.
+func LeavesChoice(indexType string, properties map[string]string) bool {
+	for name := range properties {
+		if lower(name) != metric.Name {
+			return false
+		}
+	}
+	return indexType == ""
+}
+
+// Choices returns types that a worker with a choice can build on a column; the first is the master's guess. That is the
+// usual type if it fits. The others stand for what a worker falls back on: few rows, or an old reader.
+func Choices(usual string, given map[string]string, c Column, s Settings) (types []IndexType) {
+	for _, asked := range []IndexType{IndexType(usual), IndexIVFFlat, IndexBitmap} {
+		column := c
+		column.Rows = c.RowsFor(asked)
+		if kind, _, refusal := ChooseIndex(string(asked), given, column, s, true); refusal == nil && !slices.Contains(types, kind) {
+			types = append(types, kind)
+		}
+	}
+	return types
+}
+
+// RowsFor returns the rows from which the parameters of a guess follow. A fallback is never built as it is guessed, so
+// it does without them.
+func (c Column) RowsFor(guess IndexType) int64 {
+	if guess == IndexIVFFlat && c.Rows == RowsUnknown {
+		return 1
+	}
+	return c.Rows
+}
+
+// needsChoice reports whether the guess must not be built as it stands.
+func (s *Spec) needsChoice() bool {
+	return s.Goal.Choose && (s.IndexType == IndexIVFFlat || s.OldestReader.Before(s.IndexType.since(s.Mutation)))
+}
+
+// CheckGoal refuses a goal that is malformed, or that the job or the cluster cannot take.
+func CheckGoal(level int32, m Mutation, g Goal) *Refusal {
+	switch {
+	case g == Goal{}:
+		return nil
+	case !m.Builds():
+		return refuse(CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
+	case g.NoWorse && m != MutationReplace:
+		return invalid("only a REPLACE has an old index to compare with")
+	}
+	if refusal := g.CheckBounds(); refusal != nil {
+		return refusal
+	}
+	if level < 2 {
+		return aboveLevel("a recall target or a size bound", 2, level)
+	}
+	return nil
+}
+
+// CheckBounds refuses a recall or a size that is none. 0 stands for one that is not set.
+func (g Goal) CheckBounds() *Refusal {
+	const share = "the recall is a share above 0 and at most 1, not %v"
+	switch {
+	case g.Recall > 1 && g.Recall <= 100:
+		return refuse(CodeInvalid, fmt.Sprintf(share, g.Recall), fmt.Sprintf("for %v %% write %.6g", g.Recall, g.Recall/100))
+	case !(g.Recall >= 0 && g.Recall <= 1): // NaN, too
+		return refuse(CodeInvalid, fmt.Sprintf(share, g.Recall), "write it as 0.95")
+	case g.MaxSize < 0:
+		return invalid("the size bound is negative")
+	}
+	return nil
+}
+
+// CheckGoalFits refuses a recall target for an index that is exact.
+func CheckGoalFits(spec Spec) *Refusal {
+	if spec.Goal.Recall != 0 && !spec.IndexType.Takes(metric.Name) {
+		return refuse(CodeInvalid, fmt.Sprintf("a recall target goes with vector indexes only, and column %q gets none", printable(spec.Column)),
+			"leave it out: other indexes are exact")
+	}
+	return nil
+}

@@ -39,7 +39,7 @@ type Kind struct {
 	Lock     Lock
 	// Idempotent jobs may be repeated or stopped at any time, so they need no proof of how they ended.
 	Idempotent bool
-	// ReadOnly jobs commit nothing, so no reader of the table can be harmed.
+	// ReadOnly jobs commit nothing, so no reader of the table can be harmed, and no metadata needs a refresh.
 	ReadOnly bool
 	// Builds says that the job has a column, and takes a build slot and a process of its own. The others are short jobs.
 	Builds bool
@@ -57,7 +57,7 @@ var kinds = []Kind{
 	{Mutation: MutationOptimize, Name: "OPTIMIZE", Wire: 20001, Level: 1, Lock: LockIndexOrTable, Idempotent: true, LanceDB: "optimize_index"},
 	{Mutation: MutationCompact, Name: "COMPACT", Wire: 20002, Level: 1, Lock: LockTable, Idempotent: true, LanceDB: "compaction"},
 	{Mutation: MutationCleanup, Name: "CLEANUP", Wire: 20003, Level: 1, Lock: LockOwnKind, Idempotent: true, LanceDB: "version_cleanup", Validate: checkRetention},
-	{Mutation: MutationCheck, Name: "CHECK", Wire: 20004, Level: 2, Lock: LockIndexOrTable, Idempotent: true, ReadOnly: true, LanceDB: "check_index"},
+	{Mutation: MutationCheck, Name: "CHECK", Wire: 20004, Level: 2, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "check_index"},
 }
 
 var mutationNames = func() map[Mutation]string {
@@ -117,8 +117,8 @@ func (m Mutation) Builds() bool { return m.Kind().Builds }
 // Upkeep reports whether m is idempotent, as all maintenance but builds is. Only our workers do such jobs.
 func (m Mutation) Upkeep() bool { return m.Kind().Idempotent }
 
-// NamesIndex reports whether a job of this kind can be about one index.
-func (m Mutation) NamesIndex() bool { return m.Kind().Lock <= LockIndexOrTable }
+// NamesIndex reports whether a job of this kind can be about one index. One that only reads it needs no lock on it.
+func (m Mutation) NamesIndex() bool { return m.Kind().Lock <= LockIndexOrTable || m.Kind().ReadOnly }
 
 // ParseMutation reads the name that String returns.
 func ParseMutation(name string) (Mutation, bool) { return parse(mutationNames, name) }

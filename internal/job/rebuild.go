@@ -31,14 +31,15 @@ func (s *Spec) Inherited() (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
 }
 
-// WorkerProtocol is what the workers of this build announce. Those that announce none ignore the oldest reader, and
-// inherit no parameters.
+// WorkerProtocol is what the workers of this build announce. Those that announce none ignore the oldest reader and
+// the goal, and inherit no parameters.
 const WorkerProtocol = 2
 
-// NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job.
+// NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
 func (s *Spec) NeedsProtocol() bool {
 	rewrites := s.Mutation == MutationOptimize || s.Mutation == MutationCompact
-	return s.NeedsOldTextFormat() || s.KeepSince != 0 || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
+	return s.Goal.Binding() || s.needsChoice() || s.NeedsOldTextFormat() ||
+		s.KeepSince != 0 || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
 		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
 }
 

@@ -105,8 +105,9 @@ type Spec struct {
 	KeepSince    Millis       `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
 	Origin       Origin       `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered"`
 	Goal         Goal         `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
-	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64.
-	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"524288"`
+	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64. The
+	// result takes their place.
+	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
 }
 
 // Origin says why maintenance ordered a job.

@@ -33,6 +33,8 @@ func TestRequestHash(t *testing.T) {
 			f.SetFloat(f.Float() + 0.5)
 		case reflect.Uint8:
 			f.SetUint(f.Uint() + 1)
+		case reflect.Slice:
+			f.Set(reflect.Append(f, reflect.Zero(f.Type().Elem())))
 		case reflect.Map:
 			changed.Properties = maps.Clone(base.Properties)
 			changed.Properties["a"] = "x"

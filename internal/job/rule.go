@@ -29,7 +29,7 @@ type Rule struct {
 	Rows         int64        `cbor:"4,keyasint,omitzero" json:"rows,omitzero" minimum:"0" doc:"how many rows may be missing from an index; default: 5 % of the table"`
 	KeepVersions Duration     `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
 	Hours        string       `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, in UTC, as 22:00-06:00; default: always"`
-	Never        []string     `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT or CLEANUP"`
+	Never        []string     `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP or CHECK"`
 	OldestReader LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
 
 	UpdatedAt Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
@@ -254,7 +254,7 @@ func CheckRule(r Rule) (Rule, *Refusal) {
 	for i, word := range r.Never {
 		m, ok := ParseMutation(upper(word))
 		if !ok || !m.Upkeep() && m != MutationReplace {
-			return r, invalid("%s never does %q; only OPTIMIZE, REPLACE, COMPACT and CLEANUP can be left out", of, printable(word))
+			return r, invalid("%s never does %q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, printable(word))
 		}
 		r.Never[i] = m.String()
 	}
@@ -293,6 +293,13 @@ func checkRuleIndex(x *RuleIndex, of string) *Refusal {
 			return refuse(CodeInvalid, fmt.Sprintf("%s has an index of the unknown type %q", of, printable(string(x.Type))), "choose one of "+indexTypeNames())
 		}
 		x.Type, possible = d.Name, []IndexTypeDef{d}
+	}
+	if refusal := (Goal{Recall: x.Recall, MaxSize: x.MaxSize}).CheckBounds(); refusal != nil {
+		refusal.Message = of + ": " + refusal.Message
+		return refusal
+	}
+	if x.Recall != 0 && x.Type != "" && !x.Type.Takes(metric.Name) {
+		return refuse(CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %q, which is exact", of, x.Type, printable(x.Column)), "leave it out")
 	}
 	for _, pair := range x.Set {
 		if key, _, ok := strings.Cut(pair, "="); !ok || key == "" {
@@ -394,6 +401,11 @@ func changeRules(v ruleView, c ChangeRules) (Change, *Refusal) {
 		r, refusal := CheckRule(rule)
 		if refusal != nil {
 			return Change{}, refusal
+		}
+		if !r.Allows(MutationCheck) { // an older master would refuse the word
+			if refusal := CheckKind(v.Cluster().Level, MutationCheck); refusal != nil {
+				return Change{}, refusal
+			}
 		}
 		name, _, _ := strings.Cut(r.Tables, "/")
 		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {

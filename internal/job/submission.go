@@ -9,13 +9,14 @@ type Submission struct {
 	Table           string            `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path"`
 	Column          string            `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
 	IndexName       string            `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        Mutation          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: fold new rows into indexes; COMPACT: rewrite small fragments; CLEANUP: remove old versions"`
+	Mutation        Mutation          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: fold new rows into indexes; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan"`
 	IfNotExists     bool              `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
 	IfExists        bool              `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
 	IndexType       string            `json:"index_type,omitempty" doc:"default: follows from the column"`
 	Properties      map[string]string `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
 	Recall          float64           `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
 	MaxSize         int64             `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
+	Queries         [][]float32       `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
 	Engine          string            `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline Duration          `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
 	OlderThan       Duration          `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`

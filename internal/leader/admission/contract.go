@@ -77,11 +77,9 @@ func (s *Service) define(p *plan, column string, c lance.Contract, rows int64) e
 			Next:    "start a worker, which takes them: lancemaster worker; or, if your backends do, allow them with: lancemaster settings set admission.nullable_columns=allow",
 		}
 	}
-	kind, properties, refusal := job.ChooseIndex(p.sub.IndexType, p.sub.Properties, f.Column(column, rows), p.settings, p.workers)
-	if refusal != nil {
+	if refusal := defineType(p, f.Column(column, rows)); refusal != nil {
 		return refusal
 	}
-	p.spec.IndexType, p.spec.Column, p.spec.PropertiesJSON = kind, column, properties
 	p.snapshot.SchemaContract = c.JSON()
 	return nil
 }

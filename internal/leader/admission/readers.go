@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -36,7 +37,8 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	if !reader.Before(job.CurrentLance) {
 		return nil
 	}
-	if refusal := job.CheckReader(reader, p.spec.Mutation, written(p, d)...); refusal != nil {
+	usable := func(t job.IndexType) bool { return job.CheckReader(reader, p.spec.Mutation, t) == nil }
+	if refusal := job.CheckReader(reader, p.spec.Mutation, written(p, d)...); refusal != nil && !slices.ContainsFunc(p.choices, usable) {
 		return refusal
 	}
 	p.spec.OldestReader = reader

@@ -20,8 +20,11 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 	key := job.NormalizeIndexName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
 	old, found, _ := d.FindIndex(key) // an ambiguous name is refused later
 	if p.sub.Mutation != job.MutationReplace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
+		p.spec.Goal.Choose = p.leavesChoice()
 		return s.define(p, column.Path, contract, d.Rows)
 	}
+	// A target may change the type of a vector index. The type of another one says which queries it answers.
+	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || contract.Fields[0].Dimension > 0)
 	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))
 	named := map[string]bool{job.TypeProperty: p.sub.IndexType != ""}
 	for name := range p.sub.Properties {

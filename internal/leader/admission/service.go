@@ -204,6 +204,7 @@ type plan struct {
 	target     job.Target
 	spec       job.Spec
 	snapshot   job.Snapshot
+	choices    []job.IndexType // that a worker can build if it has the choice
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop

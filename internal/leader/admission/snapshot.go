@@ -49,7 +49,10 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 	p.snapshot = job.Snapshot{DatasetVersion: d.Version, Transaction: d.Transaction, Source: job.SnapshotManifest}
 	if p.sub.Mutation.Upkeep() {
-		return upkeepSnapshot(p, d)
+		if noop, err = upkeepSnapshot(p, d); noop != "" || err != nil {
+			return noop, err
+		}
+		return "", takeQueries(p, d)
 	}
 	var column lance.Column
 	if p.sub.Mutation.Builds() {
@@ -154,6 +157,8 @@ func (s *Service) callerSnapshot(p *plan) error {
 		if err != nil {
 			return err
 		}
+		// There may be an old index, whose type only a target changes.
+		p.spec.Goal.Choose = p.leavesChoice() && (sub.Mutation == job.MutationCreate || p.asked().Binding() && contract.Fields[0].Dimension > 0)
 		if err := s.define(p, sub.Column, contract, job.RowsUnknown); err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 	if !found {
 		return "", missing(p, d)
 	}
-	p.target.IndexName = index.Name
+	p.target.IndexName, p.target.IndexKey = index.Name, job.FenceName(p.sub.Mutation, p.sub.IndexName)
 	return "", nil
 }
 

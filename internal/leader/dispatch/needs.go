@@ -13,6 +13,7 @@ type needs struct {
 	local    bool // the table is in the master's file system
 	worker   bool // only a lancemaster worker will do
 	protocol bool // job.WorkerProtocol
+	goal     bool // somebody has set a recall target or a size bound
 	nullable bool
 	memory   int64         // that was too little
 	mutation string        // that a worker must announce; empty: all do it
@@ -33,6 +34,8 @@ func needsOf(rec *job.Record) needs {
 		return n
 	}
 	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
+	n.goal = spec.Goal.Binding()
+	n.worker = n.worker || n.goal
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
 	}
@@ -66,6 +69,8 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return unseen
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
+	case n.goal && w.Protocol < job.WorkerProtocol:
+		return "is too old to meet a recall target or a size bound; upgrade it"
 	case n.protocol && w.Protocol < job.WorkerProtocol:
 		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
 	case n.engine != "" && !w.Runs(n.engine):

@@ -1,0 +1,48 @@
+package admission
+
+import (
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// checkTarget makes the checks of a request's recall and size that need no table.
+func checkTarget(p *plan) error {
+	goal := p.asked()
+	if refusal := job.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
+		return refusal
+	}
+	if goal.Binding() && p.onlyOthers {
+		return invalid("start one with: lancemaster worker; or ask without them",
+			"only lancemaster workers can meet a recall target or a size bound, and none is registered")
+	}
+	if p.level >= 2 {
+		goal.NoWorse = p.sub.Mutation == job.MutationReplace && p.sub.Actor == job.ActorSystem
+		p.spec.Goal = goal
+	}
+	return nil
+}
+
+// asked is the goal as the request states it.
+func (p *plan) asked() job.Goal { return job.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize} }
+
+// leavesChoice reports whether the worker may choose the index, as far as the request itself says.
+func (p *plan) leavesChoice() bool {
+	return p.level >= 2 && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
+}
+
+// defineType fills in the type and the properties. With a choice they are a guess.
+func defineType(p *plan, column job.Column) *job.Refusal {
+	asked := p.sub.IndexType
+	if p.spec.Goal.Choose && p.workers {
+		p.choices = job.Choices(asked, p.sub.Properties, column, p.settings)
+	}
+	if len(p.choices) > 0 {
+		asked = string(p.choices[0])
+		column.Rows = column.RowsFor(p.choices[0])
+	}
+	kind, properties, refusal := job.ChooseIndex(asked, p.sub.Properties, column, p.settings, p.workers)
+	if refusal != nil {
+		return refusal
+	}
+	p.spec.IndexType, p.spec.Column, p.spec.PropertiesJSON = kind, column.Name, properties
+	return job.CheckGoalFits(p.spec)
+}

@@ -1,0 +1,161 @@
+package admission_test
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
+)
+
+// submit sends a request of alice about a fixture.
+func (c *cluster) submit(s job.Submission) (job.SubmissionOutcome, error) {
+	s.Actor, s.Catalog = cmp.Or(s.Actor, "alice"), cmp.Or(s.Catalog, "local")
+	if s.Catalog == "local" {
+		s.Table = dataset(c.t, s.Table+lance.Suffix)
+	}
+	return c.service.Submit(context.WithoutCancel(c.t.Context()), s)
+}
+
+func TestGoalOfARequest(t *testing.T) {
+	type request = job.Submission
+	const replace = job.MutationReplace
+	cosine, choose := map[string]string{"Metric": "cosine"}, job.Goal{Choose: true}
+	for name, tc := range map[string]struct {
+		request
+		goal     job.Goal
+		guess    job.IndexType
+		protocol bool // only a current worker may get it
+	}{
+		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, job.IndexIVFPQ, false},
+		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, job.IndexBTree, false},
+		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine}, choose, job.IndexIVFPQ, false},
+		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, job.Goal{}, job.IndexIVFPQ, false},
+		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, job.Goal{}, job.IndexIVFPQ, false},
+		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, job.Goal{Choose: true, Recall: 1}, job.IndexIVFPQ, true},
+		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, job.Goal{MaxSize: 9}, job.IndexBTree, true},
+		"an old reader":     {request{Table: "typed", Column: "id", OldestReader: job.Lance(0, 30)}, choose, job.IndexBTree, true},
+		"rows unknown": {
+			request{Catalog: "lake", Table: "s3://bucket/t.lance", Column: "vec", DatasetVersion: 7, SchemaContract: vecContract},
+			choose, job.IndexIVFFlat, true,
+		},
+		"nothing to replace": {request{Table: "typed", Column: "vec", Mutation: replace}, choose, job.IndexIVFPQ, false},
+		"a rebuild":          {request{Table: "indexed", Column: "vec", Mutation: replace}, job.Goal{}, job.IndexIVFPQ, false},
+		"a rebuild with a target": {
+			request{Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9}, job.Goal{Choose: true, Recall: 0.9}, job.IndexIVFPQ, true,
+		},
+		"a rebuild by maintenance": {
+			request{Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem}, job.Goal{NoWorse: true}, job.IndexIVFPQ, false,
+		},
+		"full text stays full text": {
+			request{Table: "nested", Column: "text", Mutation: replace, MaxSize: 9}, job.Goal{MaxSize: 9}, job.IndexInverted, true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			out, err := c.submit(tc.request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if spec := out.Job.Spec; spec.Goal != tc.goal || spec.IndexType != tc.guess {
+				t.Errorf("got %+v", spec)
+			}
+			old := &job.WorkerInfo{IndexTypes: []job.IndexType{tc.guess}, LocalFiles: true}
+			if why := dispatch.Unable(old, out.Job, c.Settings(), true); why != "" != tc.protocol {
+				t.Errorf("a worker without the protocol: %q", why)
+			}
+			if dispatch.Unable(nil, out.Job, c.Settings(), true) == "" && tc.goal.Binding() {
+				t.Error("another backend may get it")
+			}
+		})
+	}
+}
+
+func TestGoalsThatAreRefused(t *testing.T) {
+	for says, s := range map[string]job.Submission{
+		"for 95 % write 0.95":      {Column: "vec", Recall: 95},
+		"at most 1, not NaN":       {Column: "vec", Recall: math.NaN()},
+		"at most 1, not +Inf":      {Column: "vec", Recall: math.Inf(1)},
+		"at most 1, not -0.5":      {Column: "vec", Recall: -0.5},
+		"size bound is negative":   {Column: "vec", MaxSize: -1},
+		"with vector indexes only": {Column: "id", Recall: 0.9},
+		"CHECK takes no recall":    {Mutation: job.MutationCheck, Recall: 0.9},
+		"go with CHECK only":       {Column: "vec", Queries: [][]float32{{1}}},
+	} {
+		s.Table = "typed"
+		if _, err := newCluster(t).submit(s); !job.IsCode(err, job.CodeInvalid) || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
+	}
+}
+
+// An older master or another backend builds what it always did, and refuses what it cannot promise.
+func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
+	old, others := newClusterAt(t, 1), newCluster(t)
+	others.backend("be.example.org")
+	for c, says := range map[*cluster]string{old: "needs feature level 2", others: "lancemaster worker"} {
+		if _, err := c.submit(job.Submission{Table: "typed", Column: "vec", Recall: 0.9}); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
+		out, err := c.submit(job.Submission{Table: "typed", Column: "vec"})
+		if err != nil || out.Job.Spec.IndexType != job.IndexIVFPQ || out.Job.Spec.Goal.Choose != (c == others) {
+			t.Errorf("got %+v, %v", out.Job, err)
+		}
+	}
+	out, err := old.submit(job.Submission{Table: "indexed", Column: "vec", Mutation: job.MutationReplace, Actor: job.ActorSystem})
+	if err != nil || out.Job.Spec.Goal != (job.Goal{}) {
+		t.Errorf("got %+v, %v", out.Job, err)
+	}
+}
+
+func TestACheckRunsBesideOtherJobs(t *testing.T) {
+	check := job.Submission{Table: "indexed", Mutation: job.MutationCheck, IndexName: "vec_ivfpq", OldestReader: job.Lance(0, 20)}
+	for _, other := range []job.Submission{
+		{Table: "indexed", Mutation: job.MutationCompact},
+		{Table: "indexed", Mutation: job.MutationReplace, Column: "vec"},
+	} {
+		for _, order := range [][]job.Submission{{check, other}, {other, check}} {
+			c := newCluster(t)
+			for _, s := range order {
+				if _, err := c.submit(s); err != nil {
+					t.Errorf("%s beside %s: %v", check.Mutation, other.Mutation, err)
+				}
+			}
+			if _, err := c.submit(check); !job.IsCode(err, job.CodeFenceHeld) {
+				t.Errorf("a second check: %v", err)
+			}
+		}
+	}
+}
+
+func TestQueriesOfACheck(t *testing.T) {
+	vector := []float32{1, 0, 0, 0, 0, 0, 0, 0}
+	many := make([][]float32, 201)
+	for i := range many {
+		many[i] = vector
+	}
+	for says, s := range map[string]job.Submission{
+		"":                                       {Queries: [][]float32{vector}},
+		"have 2 dimensions, and Vec_IvfPq has 8": {Queries: [][]float32{{1, 2}}},
+		"query 2 has 1 dimensions":               {Queries: [][]float32{vector, {1}}},
+		"query 1 holds NaN":                      {Queries: [][]float32{append([]float32{float32(math.NaN())}, vector[1:]...)}},
+		"the limit is 200":                       {Queries: many},
+		"is none":                                {Queries: [][]float32{vector}, Table: "nested", IndexName: "text_idx"},
+		"the table has none":                     {Queries: [][]float32{vector}, Table: "nested"},
+	} {
+		s.Table, s.Mutation = cmp.Or(s.Table, "indexed"), job.MutationCheck
+		out, err := newCluster(t).submit(s)
+		switch {
+		case says != "":
+			if err == nil || !strings.Contains(err.Error(), says) {
+				t.Errorf("got %v, want %q", err, says)
+			}
+		case err != nil || out.Job.Target.IndexName != "Vec_IvfPq" || out.Job.Spec.Queries != "AACAPw"+strings.Repeat("A", 37)+"=":
+			t.Errorf("got %+v, %v", out.Job, err)
+		}
+	}
+}
