@@ -1,0 +1,52 @@
+"""Chooses the index of a column that holds no vectors."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+
+import pyarrow as pa
+from lance import LanceDataset
+
+from engine.indexes import tokenizers
+from engine.indexes.parameters import column_of
+from engine.job import Job
+from engine.quality import columns
+
+SAMPLE = 4096
+FEW = 1000  # different values; with more, a bitmap for each is larger and slower to build than a tree
+REPEATS = 10  # rows for each value, below which a column is about to outgrow its bitmaps
+PROSE_WORDS = 8
+
+
+def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
+    """Return the type of index, and hints for the user."""
+    field, name = column_of(job, ds).to_arrow(), job.request["column_name"]
+    kind = field.type
+    if pa.types.is_list(kind) or pa.types.is_large_list(kind):
+        return "LABEL_LIST", []
+    if isinstance(kind, pa.BaseExtensionType) or pa.types.is_nested(kind):
+        return job.request["index_type"], []
+    values = columns.sample(ds, columns.path(ds, name), SAMPLE)["value"]
+    hints = []
+    if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):
+        command = f"lancemaster index create TABLE {shlex.quote(name)} --type fts"
+        hints.append(f"{name} holds long texts, and this index finds only whole values; to search for words: {command}")
+    # Times and measures are filtered by range, and get new values every day.
+    ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)
+    few = pa.types.is_boolean(kind) or (not ordered and has_few(values))
+    ranked = ["BITMAP", "BTREE"] if few else ["BTREE"]
+    readable = [found for found in ranked if found not in job.request.get("unreadable_index_types", {})]
+    return (readable or ranked)[0], hints
+
+
+def has_few(values: pa.ChunkedArray) -> bool:
+    """Say whether a column has few different values. Those seen once tell how much of it the sample has not seen."""
+    counts = Counter(values.to_pylist())
+    once = sum(count == 1 for count in counts.values())
+    return 0 < len(counts) <= min(FEW, len(values) // REPEATS) and once * 100 <= len(values)
+
+
+def is_prose(texts: list[str]) -> bool:
+    long = sum(len(text.split()) + len(tokenizers.unspaced_words(text)) >= PROSE_WORDS for text in texts)
+    return 2 * long > len(texts)

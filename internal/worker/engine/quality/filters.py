@@ -1,0 +1,135 @@
+"""Tests a scalar index: filters of the kind that it serves must use it, and find the rows that a scan finds."""
+
+from __future__ import annotations
+
+import statistics
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+import pyarrow.compute as pc
+from lance import LanceDataset, LanceScanner
+from lance.fragment import LanceFragment
+
+from engine.indexes.definition import type_of
+from engine.outcome import brief
+from engine.protocol import Measurement
+from engine.quality import columns, predicates, text
+from engine.quality.columns import untested
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+SAMPLE = 256  # rows from which the filters take their values
+# Of a larger table, fragments with so many rows or a hundredth are compared. A zone map is built in one scan, and
+# each query of it may be another.
+ROWS, SHARE = 1_000_000, 100
+BATCH = 65_536
+SHOWN = 120  # characters of a filter in a message
+MIXER, HALF = pa.scalar(0x9E3779B97F4A7C15, pa.uint64()), pa.scalar(32, pa.uint64())
+
+
+@dataclass
+class Rows:
+    """Stands for a set of rows of any size."""
+
+    count: int = 0
+    checksum: int = 0
+
+    def add(self, ids: pa.Array) -> None:
+        if len(ids):
+            mixed = pc.multiply(ids, MIXER)  # a plain sum is the same for many sets
+            self.count += len(ids)
+            self.checksum = (
+                self.checksum + pc.sum(pc.bit_wise_xor(mixed, pc.shift_right(mixed, HALF))).as_py()
+            ) % 2**64
+
+
+class Part:
+    """Some fragments of a table, and one of its indexes."""
+
+    def __init__(self, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> None:
+        self.ds, self.index, self.fragments = ds, index, fragments
+        self.others = [other.name for other in ds.describe_indices() if other.name != index.name]
+
+    def scanner(self, where: str, indexed: bool = True) -> LanceScanner:
+        return self.ds.scanner(
+            columns=[],
+            with_row_id=True,
+            filter=where,
+            fragments=self.fragments,
+            batch_size=BATCH,
+            use_scalar_index=indexed,
+            ignored_scalar_indices=self.others,
+        )
+
+    def found(self, where: str, indexed: bool = True) -> Rows:
+        rows = Rows()
+        for batch in self.scanner(where, indexed).to_batches():
+            rows.add(batch["_rowid"])
+        return rows
+
+    def truth(self, filters: list[str]) -> list[Rows]:
+        """Evaluate all filters in one pass."""
+        matches = [Rows() for _ in filters]
+        tests = {f"test{i}": where for i, where in enumerate(filters)}
+        for batch in self.ds.scanner(tests, with_row_id=True, fragments=self.fragments, batch_size=BATCH).to_batches():
+            for name, rows in zip(tests, matches, strict=True):
+                rows.add(batch["_rowid"].filter(batch[name]))
+        return matches
+
+    def understands(self, where: str) -> bool:
+        try:
+            self.scanner(where, indexed=False).explain_plan()
+        except ValueError:
+            return False
+        return True
+
+
+def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
+    """Query any index that is not one of vectors. Errors of the store pass as exceptions."""
+    kind, indexed = type_of(index), columns.covered(ds, index)
+    if not any(fragment.count_rows() for fragment in indexed):
+        return untested("it covers no rows")
+    if kind in text.SEARCHES:
+        return text.SEARCHES[kind](ds, index)
+    if kind not in predicates.FILTERS:
+        return untested(f"there are no test queries for the type {kind}")
+    column, size = columns.quoted(index.field_names[0]), max(ROWS, ds.count_rows() // SHARE)
+    indexed = columns.part(indexed, size)
+    if sum(fragment.physical_rows for fragment in ds.get_fragments()) <= 2 * size:
+        part = Part(ds, index, ds.get_fragments())  # the time of a query includes the unindexed rows
+    else:
+        part = Part(ds, index, indexed)
+    values = columns.sample(ds, column, SAMPLE, indexed)["value"].combine_chunks()
+    filters = predicates.FILTERS[kind](column, values) if len(values) else []
+    if kind in predicates.KNOW_NULLS:
+        filters.append(f"{column} IS NULL")
+    filters = list(filter(part.understands, filters))
+    return compare(part, filters) if filters else untested("the column has no values to search for")
+
+
+def compare(part: Part, filters: list[str]) -> Measurement:
+    times: list[float] = []
+    for where, expected in zip(filters, part.truth(filters), strict=True):
+        shown = where if len(where) <= SHOWN else f"{where[:SHOWN]}..."
+        try:
+            if f"]@{part.index.name}(" not in part.scanner(where).explain_plan():
+                continue
+            rows, took = columns.timed(partial(part.found, where))
+        except BaseException as error:  # a panic in Lance is no Exception
+            if not columns.blames_index(error):
+                raise
+            return {"queries": len(times) + 1, "wrong": f"the filter {shown} fails: {brief(error)}"}
+        times.append(took)
+        # Lance may type a literal differently in a filter and in a projection, so a real scan has the last word.
+        if rows != expected and rows != (expected := part.found(where, indexed=False)):
+            other = "other " if rows.count == expected.count else ""
+            wrong = f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,} {other}rows"
+            return {"queries": len(times), "wrong": wrong}
+    if not times:
+        return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
+    _, scan = columns.timed(partial(part.found, filters[0], indexed=False))
+    scale = part.ds.count_rows() / sum(fragment.count_rows() for fragment in part.fragments)
+    return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan * scale}
