@@ -79,7 +79,7 @@ func (s *Server) describe(op operation) huma.Operation {
 	}
 	return huma.Operation{
 		Parameters:  parameters,
-		OperationID: op.id, Method: op.method, Path: Prefix + op.path, Summary: op.summary, MaxBodyBytes: maxBody,
+		OperationID: op.id, Method: op.method, Path: Prefix + op.path, Summary: op.summary, MaxBodyBytes: MaxBody,
 		Description: "Needs the role " + op.role.String() + ".", Middlewares: huma.Middlewares{s.guard(op)},
 		Responses: map[string]*huma.Response{"default": {
 			Description: "a problem", Content: map[string]*huma.MediaType{"application/problem+json": {
@@ -254,7 +254,7 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 		r.Header.Set(callerHeader, string(said))
 	}
 	// A caller that sends slowly must not keep one of the few connections to the leader.
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err != nil {
 		p := problem(job.CodeInvalid, "the request did not arrive whole: "+err.Error(), "send it again")
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {

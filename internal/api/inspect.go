@@ -42,6 +42,7 @@ type Index struct {
 	Name           string     `json:"name"`
 	Type           string     `json:"type"`
 	Columns        []string   `json:"columns"`
+	Path           string     `json:"path,omitzero" doc:"of the first column, as meta.source"`
 	DatasetVersion int64      `json:"dataset_version"`
 	Metric         string     `json:"metric,omitzero"`
 	NumBits        uint32     `json:"num_bits,omitzero"`
@@ -111,6 +112,9 @@ func table(locator string, d *lance.Dataset) Table {
 		index := Index{
 			Name: x.Name, Type: string(x.Type), Columns: []string{}, DatasetVersion: x.DatasetVersion, Metric: string(x.Metric),
 			NumBits: x.NumBits, NumSubVectors: x.NumSubVectors, UUID: x.UUID, CreatedAt: millis(x.CreatedAt),
+		}
+		if len(x.FieldIDs) > 0 {
+			index.Path = d.PathOf(x.FieldIDs[0])
 		}
 		if index.Type == "" {
 			index.Type = x.TypeURL

@@ -24,7 +24,7 @@ type jobID struct {
 
 func (s *Server) registerJobs() {
 	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: job.RoleSubmit, access: writes,
-		summary: "Create, replace or drop an index", lost: repeatSubmit}, s.submit)
+		summary: "Create, replace, drop or check an index, or maintain a table", lost: repeatSubmit}, s.submit)
 	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: job.RoleRead, access: reads,
 		summary: "List jobs, the newest first"}, s.listJobs)
 	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: job.RoleRead, access: reads,
@@ -70,7 +70,7 @@ func (s *Server) submit(ctx context.Context, in *struct{ Body job.Submission }) 
 	if err != nil {
 		return Submitted{}, err
 	}
-	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Advice: outcome.Advice}
+	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Advice: outcome.Advice, Estimate: outcome.Estimate}
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)
 		out.Job = &j

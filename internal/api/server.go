@@ -31,8 +31,8 @@ import (
 // Prefix begins the paths of all calls.
 const Prefix = "/api/v1"
 
-// maxBody bounds a request: a schema contract, or the options of a catalog.
-const maxBody = 1 << 20
+// MaxBody bounds a request: a schema contract, the options of a catalog, or query vectors.
+const MaxBody = 1 << 20
 
 // Journal proposes commands. The error is a *job.Refusal (nothing was applied), wraps job.ErrNotAppended (nothing ever
 // will be), or is ambiguous.

@@ -28,11 +28,12 @@ type Jobs struct {
 
 // Submitted is the answer to a submission.
 type Submitted struct {
-	Outcome job.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
-	Detail  string             `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
-	Job     *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
-	Advice  []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
-	Removes *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
+	Outcome  job.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
+	Detail   string             `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
+	Job      *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
+	Advice   []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
+	Removes  *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
+	Estimate *job.Estimate      `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
 }
 
 // History is what happened to a job, oldest first.

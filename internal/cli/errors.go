@@ -17,6 +17,7 @@ const (
 	exitNotCommitted = 3
 	exitUnknown      = 4
 	exitTimedOut     = 5
+	exitWrongRows    = 6 // of a check
 	exitNeedsCare    = 3 // of scan
 )
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -172,6 +173,7 @@ func (w *eventful) Write(p []byte) (int, error) {
 //	backend, worker             a backend is registered, and answers
 //	run JOB                     a job is sent to backend 1
 //	end JOB CODE [PROOF]        its backend reports
+//	measured JOB OUTCOME JSON   its worker reports these measurements
 //	late JOB CODE               the same, too late
 //	lose JOB, expire JOB        its worker is lost; its time is over
 //	refresh JOB [FAILURE]       the metadata is refreshed, or not
@@ -245,6 +247,13 @@ func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {
 		m.Must(t, job.MarkRunning{Header: head, Job: id, Expected: r.Revision, Backend: 1, ProcessEpoch: 7, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: head.At + 3_600_000})
 	case "end":
 		m.Must(t, job.Complete{Header: reporter, Identity: identity, Code: code, Proof: proof, Message: "as it said", Commit: job.Commit{Version: 9, Transaction: "tx"}})
+	case "measured":
+		c := job.Complete{Header: reporter, Identity: identity, Outcome: job.WorkerOutcome(word), Proof: proof, Message: "as it said"}
+		if err := json.Unmarshal([]byte(proved), &c.Measurements); err != nil {
+			t.Fatal(err)
+		}
+		c.Code = c.Outcome.Code()
+		m.Must(t, c)
 	case "lose":
 		m.Must(t, job.Complete{Header: head, Identity: identity, Code: job.CodeNoTrustedResult, Proof: proof, Message: "worker 1 was silent for 30s", MayRetry: true})
 	case "expire":

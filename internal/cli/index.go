@@ -22,15 +22,16 @@ const tableHelp = `TABLE is CATALOG/NAME, an address such as s3://lake/db/items.
 func (a *cli) indexCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "index",
-		Short: "Create, replace, drop and list the indexes of a table",
-		Long: `Create, replace, drop and list the indexes of a table. A change is a job: a worker makes it, and
+		Short: "Create, replace, check, drop and list the indexes of a table",
+		Long: `Create, replace, check, drop and list the indexes of a table. A change is a job: a worker makes it, and
 you can follow it to its end.
 
 ` + tableHelp + ".",
 		Example: `  lancemaster index create lake/items vec --wait
+  lancemaster index check lake/items
   lancemaster index list lake/items
   lancemaster index drop lake/items vec_idx`,
-	}, a.indexCreateCmd(), a.indexDropCmd(), a.indexListCmd())
+	}, a.indexCreateCmd(), a.indexCheckCmd(), a.indexDropCmd(), a.indexListCmd())
 }
 
 // tableArg makes a path absolute: the master has another working directory.
@@ -46,24 +47,30 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		s       submission
 		set     []string
 		replace bool
+		goal    api.IndexGoal
 	)
 	cmd := a.leaf(&cobra.Command{
 		Use:        "create TABLE COLUMN",
 		SuggestFor: []string{"add", "build"},
 		Short:      "Create or replace an index",
-		Long: `Create an index on a column, or with --replace rebuild an existing one. The new one keeps the type and all
-parameters of the old one, unless you give others. Only the number of partitions follows the size of the table.
+		Long: `Create an index on a column. A worker queries it before the commit, and one that gives wrong rows is not committed.
+
+Without --type and --set, the worker chooses by a sample of the column. For vectors it aims at a recall@10 of 0.95 for
+a query without options. With them you get exactly what you name, and a warning if its recall is low. Either way, an
+index that misses --recall or --max-size is not committed. --dry-run estimates time, memory and size.
+
+--replace rebuilds an existing index. It keeps the type and all parameters of the old one, unless you give others, or
+--recall or --max-size for a vector index. Only the number of partitions follows the size of the table.
 
 ` + tableHelp + `.
-The type follows from the column, the name is COLUMN_idx, and the parameters follow from the number of rows and
-the vectors' dimension. What was chosen is shown, and flags change it; --dry-run shows it and starts nothing.
 
 ` + waitHelp + `
 
 ` + exitWait,
-		Example: `  lancemaster index create lake/items vec
+		Example: `  lancemaster index create lake/items vec --metric cosine --wait
+  lancemaster index create lake/items vec --recall 0.99 --max-size 2GiB --replace
   lancemaster index create ./items.lance title --type bitmap --name by_title --wait
-  lancemaster index create lake/items vec --set metric=cosine --set num_partitions=64 --replace`,
+  lancemaster index create lake/items vec --type ivf_pq --set num_partitions=64`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
 		s.Column = args[1]
 		s.Mutation = job.MutationCreate
@@ -76,11 +83,15 @@ the vectors' dimension. What was chosen is shown, and flags change it; --dry-run
 		if s.Properties, err = parsePairs("--set", set); err != nil {
 			return err
 		}
+		if err := s.aim(goal); err != nil {
+			return err
+		}
 		return a.submit(ctx, &s, args[0])
 	})
+	a.goalFlags(cmd, &goal)
 	f := cmd.Flags()
 	f.StringVar(&s.IndexName, "name", "", "the index's name; default: COLUMN_idx")
-	f.StringVar(&s.IndexType, "type", "", "the index's type, such as btree; default: follows from the column")
+	f.StringVar(&s.IndexType, "type", "", "the index's type, such as btree; default: the worker chooses")
 	f.StringArrayVar(&set, "set", nil, "KEY=VALUE, a parameter of the index; may be repeated")
 	f.StringVar(&s.Engine, "engine", "", "ray: only on a worker that spreads builds over a Ray cluster; default: any worker")
 	a.complete(cmd, "engine", job.EngineRay)
@@ -125,7 +136,7 @@ type submission struct {
 // jobFlags are those of every command that starts a job.
 func (a *cli) jobFlags(cmd *cobra.Command, s *submission) {
 	f := cmd.Flags()
-	f.BoolVar(&s.wait, "wait", false, "wait for the job, and exit by its outcome")
+	f.BoolVar(&s.wait, "wait", s.wait, "wait for the job, and exit by its outcome")
 	timeoutFlag(cmd, &s.timeout)
 	f.BoolVar(&s.DryRun, "dry-run", false, "show the job and what stands in its way, but start nothing")
 	f.StringVar(&s.RequestID, "request-id", "", "makes it safe to run the command again: the same id gives the same job")
@@ -196,9 +207,14 @@ func submitted(out *page, s api.Submitted) {
 		if s.Detail != "" {
 			fmt.Fprintln(out, s.Detail)
 		}
+		metricNote(out, s.Job.Spec.Properties()["metric"])
 		fmt.Fprintf(out, "next: lancemaster job wait %d\n", s.Job.ID)
 	default:
 		fmt.Fprintf(out, "%s\n", text.Change(*s.Job))
+		metricNote(out, s.Job.Spec.Properties()["metric"])
+		if s.Estimate != nil {
+			fmt.Fprintln(out, text.Estimate(*s.Estimate, s.Job.Spec.Goal.Choose))
+		}
 		if s.Removes != nil {
 			fmt.Fprintf(out, "It would delete %s.\n", text.Expiry(*s.Removes))
 		} else if s.Job.Spec.Mutation == job.MutationCleanup && s.Detail != "" {

@@ -39,8 +39,8 @@ func (a *cli) jobListCmd() *cobra.Command {
 		Use:   "list",
 		Short: "List jobs: those that wait for somebody first, then those at work, then the newest",
 		Long: `List jobs: those that wait for somebody first, then those at work, then the newest. HOLDS says what a job still
-keeps: its index name, a slot on its backend. NOTHING_TO_DO is a NOT_COMMITTED job whose table was well already. A job
-is listed when it meets all the conditions given.
+keeps: its index name, a slot on its backend. NOTHING_TO_DO is a NOT_COMMITTED job whose table was well already, and
+DONE a COMMITTED check, which changes nothing. A job is listed when it meets all the conditions given.
 --since and --until take a time like 2026-03-01T12:00:00Z, or how long ago, like 24h.`,
 		Example: `  lancemaster job list
   lancemaster job list --state UNKNOWN --table lake/items
@@ -144,7 +144,7 @@ func jobTable(out *page, list api.Jobs) {
 			result = text.Result(j.Result)
 		}
 		t.row(j.ID, j.Spec.Mutation, text.State(j), refresh, holds(j), out.age(j.CreatedAt), j.Target.IndexName, text.TableName(j.Target),
-			j.Spec.IndexType, j.Spec.Column, backend, result, j.Creator, j.Target.Locator)
+			text.IndexType(j), j.Spec.Column, backend, result, j.Creator, j.Target.Locator)
 	}
 	t.end()
 	if list.Next != "" {
@@ -216,6 +216,7 @@ func jobCard(out *page, j api.Job) {
 		c.addf("slot released", "by %s at %s: %s", r.Actor, out.at(r.At), r.Note)
 	}
 	c.end()
+	measurements(out, j)
 }
 
 func (a *cli) jobExplainCmd() *cobra.Command {

@@ -31,7 +31,9 @@ one counts.`
     - tables: lake/**
       lag: 30m
     - tables: lake/items
-      indexes: [{column: vector, set: [metric=cosine]}, {column: title, type: inverted, name: titles}]
+      indexes:
+        - {column: vector, recall: 0.97, max_size: 2GiB, set: [metric=cosine]}
+        - {column: title, type: inverted, name: titles}
       rows: 100000
       keep_versions: 14d
       hours: 22:00-06:00
@@ -46,6 +48,7 @@ func (a *cli) keepCmd() *cobra.Command {
 	var indexes []string
 	var lag, versions string
 	var dryRun bool
+	var goal api.IndexGoal
 	cmd := a.leaf(&cobra.Command{
 		Use:   "keep TABLES",
 		Short: "Have tables kept fresh and clean from now on",
@@ -57,9 +60,13 @@ and old versions go. New tables are found by themselves. What follows is shown.
 This makes a rule, or changes the one for the same TABLES: what you do not give stays as it is, and an empty value, as
 --never '', brings back the default. A new rule starts with the protections of those that it overrides: --never,
 --keep-versions, --hours and --oldest-reader. Without --keep-versions, a table's first cleanup waits a day.
-End it with: lancemaster rule remove TABLES`,
+End it with: lancemaster rule remove TABLES
+
+--recall, --max-size and --metric are for the rule's vector indexes. If the rule is for one table and asks for none, it
+begins to ask for those that the table has, or for one on its only vector column.`,
 		Example: `  lancemaster keep 'lake/**'
-  lancemaster keep lake/items --index vector --index title:inverted --lag 10m`,
+  lancemaster keep lake/items --index vector --index title:inverted --lag 10m
+  lancemaster keep lake/items --recall 0.95`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		given.Tables = args[0]
 		for _, d := range []struct {
@@ -71,7 +78,7 @@ End it with: lancemaster rule remove TABLES`,
 			}
 		}
 		given.Never = slices.DeleteFunc(given.Never, func(word string) bool { return word == "" })
-		change := func(r *job.Rule) {
+		change := func(r *job.Rule) error {
 			for flag, take := range map[string]func(){
 				"index":         func() { r.AskFor(indexes) },
 				"lag":           func() { r.Lag = given.Lag },
@@ -85,19 +92,25 @@ End it with: lancemaster rule remove TABLES`,
 					take()
 				}
 			}
+			return a.aimRule(ctx, r, goal)
 		}
-		return a.changeRule(ctx, strings.TrimSuffix(given.Tables, lance.Suffix), change, dryRun)
+		err := a.changeRule(ctx, strings.TrimSuffix(given.Tables, lance.Suffix), change, dryRun)
+		if err == nil && goal.Metric != nil && *goal.Metric != "" {
+			a.note("queries with another metric than %s bypass these indexes", *goal.Metric)
+		}
+		return err
 	})
+	a.goalFlags(cmd, &goal)
 	f := cmd.Flags()
 	f.StringSliceVar(&indexes, "index", nil, "COLUMN or COLUMN:TYPE, an index that each table gets; may be repeated, and replaces all that the rule has")
 	f.StringVar(&lag, "lag", "", "how long new rows may be missing from an index; default: 1h")
 	f.Int64Var(&given.Rows, "rows", 0, "how many rows may be missing from an index; default: 5 % of the table")
 	f.StringVar(&versions, "keep-versions", "", "how long old versions are kept; default: 7d")
 	f.StringVar(&given.Hours, "hours", "", "when work may begin, in UTC, as 22:00-06:00; default: always")
-	f.StringSliceVar(&given.Never, "never", nil, "what is not done by itself: optimize, replace, compact, cleanup")
+	f.StringSliceVar(&given.Never, "never", nil, "what is not done by itself: optimize, replace, compact, cleanup, check")
 	f.Var(readerFlag{&given.OldestReader}, "oldest-reader", "the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too")
 	f.BoolVar(&dryRun, "dry-run", false, "show what would follow, but change nothing")
-	a.complete(cmd, "never", "optimize", "replace", "compact", "cleanup")
+	a.complete(cmd, "never", "optimize", "replace", "compact", "cleanup", "check")
 	return cmd
 }
 
@@ -110,7 +123,7 @@ func forbid(r *job.Rule, never []string) {
 }
 
 // changeRule changes the rule with a pattern, or makes it. If somebody else changes it meanwhile, both changes count.
-func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Rule), dryRun bool) error {
+func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Rule) error, dryRun bool) error {
 	for tries := 5; ; tries-- {
 		var rule job.Rule
 		err := a.withClient(func(c *client.Client) error {
@@ -124,7 +137,9 @@ func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Ru
 			return err
 		}
 		seen := rule.UpdatedAt
-		change(&rule)
+		if err := change(&rule); err != nil {
+			return err
+		}
 		if dryRun {
 			return a.planRules(ctx, []job.Rule{rule}, false)
 		}

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -72,6 +73,9 @@ func rulesOf(document any, file []byte) ([]job.Rule, error) {
 		if words, ok := rule["never"].(string); ok {
 			rule["never"] = strings.FieldsFunc(words, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 		}
+		if err := readSizes(rule); err != nil {
+			return nil, err
+		}
 	}
 	text, err := json.Marshal(document)
 	if err != nil {
@@ -87,6 +91,20 @@ func rulesOf(document any, file []byte) ([]job.Rule, error) {
 		return nil, err
 	}
 	return rules.Rules, nil
+}
+
+// readSizes turns sizes such as 500MB into bytes.
+func readSizes(rule map[string]any) (err error) {
+	indexes, _ := rule["indexes"].([]any)
+	for _, item := range indexes {
+		index, _ := item.(map[string]any)
+		if size, ok := index["max_size"].(string); ok {
+			if index["max_size"], err = text.ParseSize(size); err != nil {
+				return fmt.Errorf("max_size: %w", err)
+			}
+		}
+	}
+	return nil
 }
 
 // repeatedKey finds keys that differ only in case. The JSON decoder takes them for one, and would drop a value.
@@ -113,7 +131,9 @@ var examples = map[string]string{
 	"rules":         "rules: [{tables: lake/**}]",
 	"indexes":       "indexes: [{column: vector}]",
 	"set":           "set: [metric=cosine]",
-	"never":         "never: [WORK, ...], with any of optimize, replace, compact and cleanup",
+	"recall":        "indexes: [{column: vector, recall: 0.95}]",
+	"max_size":      "indexes: [{column: vector, max_size: 500MB}]",
+	"never":         "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
 	"oldest_reader": "oldest_reader: lancedb-0.30.0",
 }
 
@@ -123,6 +143,9 @@ func fileError(err error, file []byte) string {
 	if !ok {
 		text := strings.TrimPrefix(err.Error(), "json: ")
 		word := strings.Trim(strings.TrimPrefix(text, "unknown field "), `"`)
+		if example := examples[word]; example != "" { // in the wrong place
+			return lineOf(file, word) + text + "; write it as " + example
+		}
 		return lineOf(file, word) + text + didYouMean(word)
 	}
 	word := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]

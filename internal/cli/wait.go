@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -35,7 +36,7 @@ func (a *cli) jobWaitCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "wait JOB",
 		Short: "Wait for a job, and exit by its outcome",
-		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait,
+		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows.",
 		Example: `  lancemaster job wait 7
   lancemaster job wait 7 --timeout 30m`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -81,10 +82,18 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 			return stopped
 		}
 	}
-	if err := a.done(j, "job %d: %s", j.ID, text.Standing(j)); err != nil {
+	if err := a.print(j, func(out *page) {
+		fmt.Fprintf(out, "job %d: %s\n", j.ID, text.Standing(j))
+		measurements(out, j)
+	}); err != nil {
 		return err
 	}
-	switch {
+	switch wrong := text.WrongIndexes(j); {
+	case text.Checked(j) && len(wrong) > 0:
+		return &statusError{
+			status: exitWrongRows, message: "wrong rows or failed queries with " + strings.Join(wrong, ", "),
+			next: fmt.Sprintf("rebuild each with: lancemaster index create %s COLUMN --name INDEX --replace", text.Quoted(text.TableName(j.Target))),
+		}
 	case j.State == job.StateCommitted || text.Noop(j):
 		return nil
 	case j.State == job.StateNotCommitted:

@@ -102,3 +102,20 @@ func CheckGoalFits(spec Spec) *Refusal {
 	}
 	return nil
 }
+
+// Metrics are the ways in which vector indexes compare two vectors.
+func Metrics() (names []string) {
+	for _, d := range indexTypes {
+		for _, p := range d.Params {
+			for _, word := range p.Words {
+				if p.Name == metric.Name && !slices.Contains(names, word) {
+					names = append(names, word)
+				}
+			}
+		}
+	}
+	return names
+}
+
+// MayBeVector reports whether a rule's index is for vectors, as far as the rule tells. It does not know the columns.
+func (x RuleIndex) MayBeVector() bool { return x.Type == "" || x.Type.Takes(metric.Name) }

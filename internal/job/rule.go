@@ -298,7 +298,7 @@ func checkRuleIndex(x *RuleIndex, of string) *Refusal {
 		refusal.Message = of + ": " + refusal.Message
 		return refusal
 	}
-	if x.Recall != 0 && x.Type != "" && !x.Type.Takes(metric.Name) {
+	if x.Recall != 0 && !x.MayBeVector() {
 		return refuse(CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %q, which is exact", of, x.Type, printable(x.Column)), "leave it out")
 	}
 	for _, pair := range x.Set {

@@ -34,10 +34,11 @@ type Submission struct {
 
 // SubmissionOutcome says what became of a submission.
 type SubmissionOutcome struct {
-	Kind   SubmissionKind `json:"outcome" doc:"admitted, existing, noop or dry_run"`
-	Job    *Record        `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
-	Detail string         `json:"detail,omitempty" doc:"why there is nothing to do"`
-	Advice []Advice       `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
+	Kind     SubmissionKind `json:"outcome" doc:"admitted, existing, noop or dry_run"`
+	Job      *Record        `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
+	Detail   string         `json:"detail,omitempty" doc:"why there is nothing to do"`
+	Advice   []Advice       `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
+	Estimate *Estimate      `json:"estimate,omitempty" doc:"of a dry run of a build"`
 }
 
 // SubmissionKind is the kind of a SubmissionOutcome.

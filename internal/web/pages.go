@@ -42,10 +42,11 @@ type ruleForm struct {
 	Lag     job.Duration
 	Seen    job.Millis // when the rule was last changed, as this form shows it; 0: there is none
 	Back    string     // the page to come back to
+	Goal    goalFields
 }
 
 func formOf(r job.Rule, back string) ruleForm {
-	return ruleForm{r.Tables, "", indexWords(r), r.Lag, r.UpdatedAt, back}
+	return ruleForm{r.Tables, "", indexWords(r), r.Lag, r.UpdatedAt, back, goalOf(r)}
 }
 
 // catalog has tables under a rule or not.
@@ -142,6 +143,7 @@ type table struct {
 	Jobs    []api.Job
 	OwnRule bool // there is one for this table alone
 	Form    ruleForm
+	NoGoal  goalFields
 	Asked   []string // indexes that the rule asks for
 	Types   []job.IndexTypeDef
 }
@@ -296,7 +298,7 @@ func (d oneJob) Waits() bool { return !d.Job.State.Terminal() || d.Job.FenceHeld
 func (d oneJob) Proof() string {
 	r := d.Job.Result
 	switch {
-	case r == nil:
+	case r == nil, d.Job.Spec.Mutation.Kind().ReadOnly:
 		return ""
 	case r.Commit.Version > 0:
 		return fmt.Sprintf("version %d of the table was written by this job's own transaction, %s", r.Commit.Version, r.Commit.Transaction)
@@ -376,14 +378,16 @@ func (s *site) do(w http.ResponseWriter, r *http.Request) {
 func (v *visit) act(what string) (to string, err error) {
 	form := func(name string) string { return strings.TrimSpace(v.r.PostFormValue(name)) }
 	switch what {
-	case "create", "replace", "drop", "optimize", "compact", "cleanup":
+	case "create", "replace", "drop", "optimize", "compact", "cleanup", "check":
 		m, _ := job.ParseMutation(strings.ToUpper(what))
 		s := job.Submission{
 			Table: form("table"), Column: form("column"), IndexName: form("index"), IndexType: form("type"), Mutation: m, RequestID: form("request_id"),
 		}
-		if metric := form("metric"); metric != "" {
-			s.Properties = map[string]string{"metric": metric}
+		goal, err := postedGoal(form).changes(goalFields{})
+		if err != nil {
+			return "", err
 		}
+		goal.Ask(&s)
 		return v.submit(s)
 	case "cancel":
 		path := "/jobs/" + url.PathEscape(form("job"))
@@ -433,7 +437,13 @@ func (v *visit) keep(form func(string) string) error {
 			return &api.Problem{Status: http.StatusBadRequest, Detail: err.Error(), Next: "write it as 30m or 2h"}
 		}
 	}
+	before := *rule
 	rule.AskFor(strings.Split(form("indexes"), ","))
+	if v.r.PostForm.Has("recall") { // a button that only makes a rule has no such fields
+		if err := v.aim(rule, before, postedGoal(form)); err != nil {
+			return err
+		}
+	}
 	_, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []job.Rule{*rule}, Expected: new(job.Millis(seen))})
 	return err
 }

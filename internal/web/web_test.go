@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -163,6 +164,26 @@ func TestTheFormOfARule(t *testing.T) {
 	b.send("/do/keep", form, 200) // to send it twice does no harm
 	form.Set("indexes", "title")
 	b.send("/do/keep", form, 409, "somebody has changed the rule")
+}
+
+func TestGoalsInForms(t *testing.T) {
+	b := open(t, job.RoleAdmin)
+	form := url.Values{"tables": {"lake/indexed"}, "recall": {"0.9"}, "max_size": {"2 GiB"}, "back": {"/tables/lake/indexed"}}
+	b.send("/do/keep", form, 200, `name="indexes" value="vec"`, `value="0.9"`, `value="2GiB"`, "<option selected>l2")
+	form = url.Values{"table": {"lake/typed"}, "column": {"vec"}, "recall": {"95"}, "metric": {"dot"}}
+	b.send("/do/create", form, 400, "write 0.95")
+	form.Set("recall", "0.9")
+	b.send("/do/create", form, 200, "the worker chooses the type for vec, metric=dot, recall at least 0.9")
+	b.send("/do/check", url.Values{"table": {"lake/indexed"}}, 200, "CHECK lake/indexed")
+
+	head := job.Header{At: job.Millis(b.master.Now().UnixMilli()), Actor: job.ActorSystem}
+	id, _ := strconv.Atoi(b.find(`<h1>Job (\d+)`))
+	sent := b.master.Must(t, job.MarkRunning{Header: head, Job: job.ID(id), Backend: 1, ProcessEpoch: 7, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: head.At + 1000})
+	b.master.Must(t, job.Complete{
+		Header: head, Identity: sent.Job.Identity(), Code: job.CodeNativeOK, Proof: job.ProofChildReaped, Outcome: job.OutcomeDone,
+		Measurements: []job.Measurement{{Index: "Vec_IvfPq", Recall: new(0.62), Options: []job.QueryOptions{{RefineFactor: 5, Recall: 0.97}}}},
+	})
+	b.see("/jobs/"+strconv.Itoa(id), 200, ">done<", "0.620", "<code>search(vector).refine_factor(5)</code>")
 }
 
 // All open jobs are on the first page. Those that have ended come in pages.

@@ -41,6 +41,10 @@ func (s *site) words() template.FuncMap {
 		"int64":     func(n int) int64 { return int64(n) },
 		"terminal":  func(j api.Job) bool { return j.State.Terminal() },
 		"requestID": requestID,
+		"metrics":   job.Metrics,
+		"measured":  func(m job.Measurement, j api.Job) []text.Line { return text.Measured(m, text.Target(j)) },
+		"search":    text.Search,
+		"millis":    text.Millis,
 		"event":     event,
 	}
 }
@@ -98,6 +102,8 @@ func event(e job.Event) string {
 // tone is how the state of a job looks.
 func tone(j api.Job) string {
 	switch {
+	case text.Checked(j) && len(text.WrongIndexes(j)) > 0:
+		return "bad"
 	case j.State == job.StateCommitted, text.Noop(j):
 		return "good"
 	case j.State == job.StateUnknown:

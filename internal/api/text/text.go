@@ -26,6 +26,25 @@ func Change(j api.Job) string {
 	if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
 	}
+	if j.Spec.Goal.Choose && !guessWasBuilt(j) {
+		text += ": " + chosen(j)
+	} else {
+		text += named(j)
+	}
+	for _, bound := range bounds(j.Spec.Goal.Recall, j.Spec.Goal.MaxSize) {
+		text += ", " + bound
+	}
+	if j.Spec.NeedsOldTextFormat() {
+		text += ", in the format of " + j.Spec.OldestReader.String()
+	}
+	if j.Spec.Engine != "" {
+		text += ", with " + j.Spec.Engine
+	}
+	return text
+}
+
+// named says what is built where the master or the request has defined it.
+func named(j api.Job) (text string) {
 	inherited, properties := j.Spec.Inherited(), j.Spec.Properties()
 	if slices.Contains(inherited, job.TypeProperty) {
 		text += ": the same type on " + j.Spec.Column
@@ -39,12 +58,6 @@ func Change(j api.Job) string {
 	if len(inherited) > 0 {
 		text += ", otherwise like the old index"
 	}
-	if j.Spec.NeedsOldTextFormat() {
-		text += ", in the format of " + j.Spec.OldestReader.String()
-	}
-	if j.Spec.Engine != "" {
-		text += ", with " + j.Spec.Engine
-	}
 	return text
 }
 
@@ -53,6 +66,8 @@ func Ended(j api.Job) string {
 	switch {
 	case j.Spec.Mutation.Upkeep():
 		return upkept(j)
+	case verified(j):
+		return "COMMITTED: " + j.Result.Message
 	case j.State == job.StateCommitted:
 		return "COMMITTED, the index is changed"
 	case Noop(j):
@@ -112,6 +127,9 @@ func Standing(j api.Job) string {
 		}
 		return Ended(j) + "; " + name
 	case job.StateCommitted:
+		if verified(j) && !j.FenceHeld {
+			return Ended(j)
+		}
 		return Ended(j) + "; " + name
 	case job.StateUnknown:
 		if j.FenceHeld {
@@ -125,13 +143,23 @@ func Standing(j api.Job) string {
 	return j.State.String()
 }
 
+// verified reports whether a build was measured and committed. Its message then has the figures.
+func verified(j api.Job) bool { return j.State == job.StateCommitted && len(Measurements(j)) > 0 }
+
+// Checked reports whether a read-only job has done its work. Its state is COMMITTED, though it has changed nothing.
+func Checked(j api.Job) bool { return j.State == job.StateCommitted && j.Spec.Mutation.Kind().ReadOnly }
+
 // upkept says how a job ended that keeps a table healthy.
 func upkept(j api.Job) string {
 	switch {
+	case Checked(j):
+		return "DONE: " + j.Result.Message
 	case j.State == job.StateCommitted:
 		return "COMMITTED, " + j.Result.Message
 	case Noop(j):
 		return "NOT_COMMITTED, there was nothing to do: " + j.Result.Message
+	case j.Spec.Mutation.Kind().ReadOnly:
+		return j.State.String() + ", the check was not finished"
 	}
 	return j.State.String() + ", it was not finished, and what was done stays"
 }
@@ -153,6 +181,9 @@ func Noop(j api.Job) bool {
 func State(j api.Job) string {
 	if Noop(j) {
 		return "NOTHING_TO_DO"
+	}
+	if Checked(j) {
+		return "DONE"
 	}
 	return j.State.String()
 }
@@ -229,6 +260,9 @@ func RuleExtras(r job.Rule) string {
 	var says []string
 	for _, x := range r.Indexes {
 		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))
+		if goal := bounds(x.Recall, x.MaxSize); goal != nil {
+			says[len(says)-1] += " (" + strings.Join(goal, ", ") + ")"
+		}
 	}
 	if r.Rows > 0 {
 		says = append(says, fmt.Sprintf("at most %d rows behind", r.Rows))

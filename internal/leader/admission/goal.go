@@ -24,15 +24,16 @@ func checkTarget(p *plan) error {
 // asked is the goal as the request states it.
 func (p *plan) asked() job.Goal { return job.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize} }
 
-// leavesChoice reports whether the worker may choose the index, as far as the request itself says.
+// leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.
 func (p *plan) leavesChoice() bool {
-	return p.level >= 2 && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
+	return p.level >= 2 && p.workers && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
 }
 
 // defineType fills in the type and the properties. With a choice they are a guess.
 func defineType(p *plan, column job.Column) *job.Refusal {
 	asked := p.sub.IndexType
-	if p.spec.Goal.Choose && p.workers {
+	p.column = column
+	if p.spec.Goal.Choose {
 		p.choices = job.Choices(asked, p.sub.Properties, column, p.settings)
 	}
 	if len(p.choices) > 0 {

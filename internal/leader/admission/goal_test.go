@@ -102,7 +102,7 @@ func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
 			t.Errorf("got %v, want %q", err, says)
 		}
 		out, err := c.submit(job.Submission{Table: "typed", Column: "vec"})
-		if err != nil || out.Job.Spec.IndexType != job.IndexIVFPQ || out.Job.Spec.Goal.Choose != (c == others) {
+		if err != nil || out.Job.Spec.IndexType != job.IndexIVFPQ || out.Job.Spec.Goal.Choose {
 			t.Errorf("got %+v, %v", out.Job, err)
 		}
 	}

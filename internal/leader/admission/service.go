@@ -204,6 +204,7 @@ type plan struct {
 	target     job.Target
 	spec       job.Spec
 	snapshot   job.Snapshot
+	column     job.Column      // of a build
 	choices    []job.IndexType // that a worker can build if it has the choice
 }
 
@@ -249,6 +250,9 @@ func (p *plan) dryRun(refusals []*job.Refusal, now time.Time) job.SubmissionOutc
 		State: job.StatePending, Refresh: job.Refresh{State: job.RefreshNotRequired},
 		LateRefresh: job.Refresh{State: job.RefreshNotRequired},
 	}}
+	if p.spec.Mutation.Builds() {
+		out.Estimate = job.EstimateBuild(&p.spec, p.column)
+	}
 	for _, r := range refusals {
 		if r != nil {
 			out.Advice = append(out.Advice, job.Advice{Code: r.Code, Message: r.Error()})

@@ -1,0 +1,134 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// Measurements are those of a job that has ended.
+func Measurements(j api.Job) []job.Measurement {
+	if j.Result == nil {
+		return nil
+	}
+	return j.Result.Measurements
+}
+
+// IndexType is the type of a job's index, or nothing while it is not known what the worker chooses.
+func IndexType(j api.Job) job.IndexType {
+	switch measured := Measurements(j); {
+	case !j.Spec.Goal.Choose:
+		return j.Spec.IndexType
+	case len(measured) > 0:
+		return job.IndexType(measured[0].Type)
+	case guessWasBuilt(j):
+		return j.Spec.IndexType
+	}
+	return ""
+}
+
+// guessWasBuilt reports whether the job was done by a backend that does not choose.
+func guessWasBuilt(j api.Job) bool {
+	return j.State == job.StateCommitted && j.Result != nil && j.Result.Outcome == ""
+}
+
+// chosen says what is built where the worker chooses.
+func chosen(j api.Job) string {
+	text := "the worker chooses the type for " + j.Spec.Column
+	if kind := IndexType(j); kind != "" {
+		text = fmt.Sprintf("the worker chose %s for %s", kind, j.Spec.Column)
+	}
+	if metric := j.Spec.Properties()["metric"]; metric != "" {
+		text += ", metric=" + metric
+	}
+	return text
+}
+
+// Target is the recall at which a job aims.
+func Target(j api.Job) float64 { return cmp.Or(j.Spec.Goal.Recall, job.DefaultRecall) }
+
+// Line is a named value.
+type Line struct{ Name, Value string }
+
+// Measured says what queries of an index have shown, but for the table of query options.
+func Measured(m job.Measurement, target float64) (lines []Line) {
+	add := func(when bool, name, format string, args ...any) {
+		if when {
+			lines = append(lines, Line{name, fmt.Sprintf(format, args...)})
+		}
+	}
+	add(m.Type != "", "type", "%s", strings.Join(append([]string{m.Type}, m.Set...), " "))
+	add(m.Wrong != "", "wrong", "%s", m.Wrong)
+	if m.Recall != nil {
+		add(true, "recall@10", "%.3f ± %.3f, by %s", *m.Recall, m.RecallError, queries(m.Queries))
+	} else {
+		add(m.Wrong == "" && m.Queries > 0, "rows", "the same as a scan's, in %s", queries(m.Queries))
+	}
+	add(m.QueryMillis > 0 && m.ScanMillis > 0, "query time", "%s, and %s without the index", Millis(m.QueryMillis), Millis(m.ScanMillis))
+	add(m.QueryMillis > 0 && m.ScanMillis <= 0, "query time", "%s", Millis(m.QueryMillis))
+	add(m.Bytes > 0, "size", "%s for %s", Bytes(m.Bytes), Counted(m.Rows, "row"))
+	add(m.BuildSeconds > 0, "build time", "%.1f s, and %.1f s to verify", m.BuildSeconds, m.VerifySeconds)
+	for _, pair := range m.Set {
+		metric, is := strings.CutPrefix(pair, "metric=")
+		add(is, "metric", "%s; queries with another metric bypass the index", metric)
+	}
+	for _, warning := range m.Warnings {
+		add(true, "warning", "%s", warning)
+	}
+	if o, found := remedy(m, target); found {
+		add(true, "use", "table.%s for a recall of %.3f", Search(o), o.Recall)
+	}
+	return lines
+}
+
+func queries(n int32) string {
+	if n == 1 {
+		return "1 query"
+	}
+	return fmt.Sprintf("%d queries", n)
+}
+
+// remedy returns the fastest options that reach a target which a query without options misses.
+func remedy(m job.Measurement, target float64) (job.QueryOptions, bool) {
+	enough := slices.DeleteFunc(slices.Clone(m.Options), func(o job.QueryOptions) bool { return o.Recall < target })
+	if m.Recall == nil || *m.Recall >= target || len(enough) == 0 {
+		return job.QueryOptions{}, false
+	}
+	return slices.MinFunc(enough, func(a, b job.QueryOptions) int { return cmp.Compare(a.QueryMillis, b.QueryMillis) }), true
+}
+
+// Search is a query with options, as LanceDB's Python client takes it.
+func Search(o job.QueryOptions) string {
+	text := "search(vector)"
+	for _, option := range []struct {
+		name  string
+		value int32
+	}{{"nprobes", o.Nprobes}, {"refine_factor", o.RefineFactor}, {"ef", o.Ef}} {
+		if option.value > 0 {
+			text += fmt.Sprintf(".%s(%d)", option.name, option.value)
+		}
+	}
+	return text
+}
+
+// Millis is the time of a query.
+func Millis(ms float64) string {
+	if ms < 100 {
+		return fmt.Sprintf("%.1f ms", ms)
+	}
+	return fmt.Sprintf("%.0f ms", ms)
+}
+
+// WrongIndexes names the indexes that gave wrong rows.
+func WrongIndexes(j api.Job) (names []string) {
+	for _, m := range Measurements(j) {
+		if m.Wrong != "" {
+			names = append(names, m.Index)
+		}
+	}
+	return names
+}

@@ -1,0 +1,70 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// goalFields are what a form says of vector indexes.
+type goalFields struct{ Recall, MaxSize, Metric string }
+
+func postedGoal(form func(string) string) goalFields {
+	return goalFields{form("recall"), form("max_size"), form("metric")}
+}
+
+// goalOf shows the first value that any index of a rule has.
+func goalOf(r job.Rule) (f goalFields) {
+	for _, x := range r.Indexes {
+		if f.Recall == "" && x.Recall != 0 {
+			f.Recall = strconv.FormatFloat(x.Recall, 'g', -1, 64)
+		}
+		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, text.Size(x.MaxSize)), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
+	}
+	return f
+}
+
+// changes reads the fields that differ from those that were shown.
+func (f goalFields) changes(shown goalFields) (g api.IndexGoal, err error) {
+	recall, badRecall := text.ParseRecall(f.Recall)
+	size, badSize := text.ParseSize(f.MaxSize)
+	if err := errors.Join(badRecall, badSize); err != nil {
+		return g, &api.Problem{Status: http.StatusBadRequest, Detail: err.Error()}
+	}
+	if f.Recall != shown.Recall {
+		g.Recall = &recall
+	}
+	if f.MaxSize != shown.MaxSize {
+		g.MaxSize = &size
+	}
+	if f.Metric != shown.Metric {
+		g.Metric = &f.Metric
+	}
+	return g, nil
+}
+
+// aim puts the fields into a rule. Its indexes may differ where the form shows one value, so those that it had before
+// get only what was changed.
+func (v *visit) aim(r *job.Rule, before job.Rule, f goalFields) error {
+	changed, err := f.changes(goalOf(before))
+	if err != nil {
+		return err
+	}
+	all, _ := f.changes(goalFields{}) // they were read above
+	for i, x := range r.Indexes {
+		if x.MayBeVector() && !slices.ContainsFunc(before.Indexes, func(old job.RuleIndex) bool { return old.Column == x.Column }) {
+			all.Set(&r.Indexes[i])
+		}
+	}
+	return changed.Apply(r, func(table string) (api.Table, error) {
+		return get[api.Table](v, "/tables/inspect", url.Values{"table": {table}})
+	})
+}
