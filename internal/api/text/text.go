@@ -87,8 +87,8 @@ const (
 
 // Standing says in a sentence where a job is, and whether it still holds its index name.
 func Standing(j api.Job) string {
-	if j.Spec.Mutation.Upkeep() && j.State.Terminal() {
-		return upkept(j)
+	if j.Spec.Mutation.Upkeep() && j.State.Terminal() || verified(j) && !j.FenceHeld {
+		return Ended(j)
 	}
 	name := "its index name is free"
 	if j.FenceHeld {
@@ -98,38 +98,13 @@ func Standing(j api.Job) string {
 	case job.StatePending:
 		return "PENDING, it waits to be sent to a backend"
 	case job.StateRunning:
-		if j.Waiting() {
-			text := "it waits for a worker to try it again"
-			if n := len(j.Attempts); n > 0 {
-				text = fmt.Sprintf("attempt %d ended (%s); ", j.Attempts[n-1].Number, j.Attempts[n-1].Message) + text
-			}
-			return "RUNNING, " + ending(j, text)
-		}
-		text := fmt.Sprintf("RUNNING on backend %d", j.Dispatch.BackendID)
-		if j.Settling != "" {
-			text += ", " + ending(j, "")
-		} else if j.Cancelled != nil {
-			text += ", being cancelled"
-		}
-		if p := j.Progress; p != nil {
-			text += ", " + strings.ReplaceAll(p.Stage, "_", " ")
-			if p.Done > 0 && p.Total > 0 { // Lance does not count in every stage
-				text += fmt.Sprintf(", %d of %d %s", p.Done, p.Total, p.Unit)
-			}
-			if p.Left > 0 {
-				text += fmt.Sprintf(", about %s left", Span(time.Duration(p.Left)))
-			}
-		}
-		return text
+		return running(j)
 	case job.StateNotCommitted:
 		if !Noop(j) {
 			return notCommitted + "; " + name
 		}
 		return Ended(j) + "; " + name
 	case job.StateCommitted:
-		if verified(j) && !j.FenceHeld {
-			return Ended(j)
-		}
 		return Ended(j) + "; " + name
 	case job.StateUnknown:
 		if j.FenceHeld {
@@ -141,6 +116,33 @@ func Standing(j api.Job) string {
 		return unknown + "; " + name
 	}
 	return j.State.String()
+}
+
+// running says where a RUNNING job is.
+func running(j api.Job) string {
+	if j.Waiting() {
+		text := "it waits for a worker to try it again"
+		if n := len(j.Attempts); n > 0 {
+			text = fmt.Sprintf("attempt %d ended (%s); ", j.Attempts[n-1].Number, j.Attempts[n-1].Message) + text
+		}
+		return "RUNNING, " + ending(j, text)
+	}
+	text := fmt.Sprintf("RUNNING on backend %d", j.Dispatch.BackendID)
+	if j.Settling != "" {
+		text += ", " + ending(j, "")
+	} else if j.Cancelled != nil {
+		text += ", being cancelled"
+	}
+	if p := j.Progress; p != nil {
+		text += ", " + strings.ReplaceAll(p.Stage, "_", " ")
+		if p.Done > 0 && p.Total > 0 { // Lance does not count in every stage
+			text += fmt.Sprintf(", %d of %d %s", p.Done, p.Total, p.Unit)
+		}
+		if p.Left > 0 {
+			text += fmt.Sprintf(", about %s left", Span(time.Duration(p.Left)))
+		}
+	}
+	return text
 }
 
 // verified reports whether a build was measured and committed. Its message then has the figures.

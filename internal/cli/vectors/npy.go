@@ -29,8 +29,8 @@ var (
 
 // numbers convert the bits of an element, by NumPy's name of its type.
 var numbers = map[string]func(bits uint64) float64{
-	"f2": func(b uint64) float64 { return float64(float16.Frombits(uint16(b)).Float32()) }, //nolint:gosec // it has 16 bits
-	"f4": func(b uint64) float64 { return float64(math.Float32frombits(uint32(b))) },       //nolint:gosec // it has 32 bits
+	"f2": func(b uint64) float64 { return float64(float16.Frombits(uint16(b)).Float32()) },
+	"f4": func(b uint64) float64 { return float64(math.Float32frombits(uint32(b))) },
 	"f8": math.Float64frombits,
 	"u1": unsigned, "u2": unsigned, "u4": unsigned, "u8": unsigned,
 	"i1": signed(8), "i2": signed(16), "i4": signed(32), "i8": signed(64),
@@ -39,7 +39,7 @@ var numbers = map[string]func(bits uint64) float64{
 func unsigned(bits uint64) float64 { return float64(bits) }
 
 func signed(width int) func(uint64) float64 {
-	return func(bits uint64) float64 { return float64(int64(bits<<(64-width)) >> (64 - width)) } //nolint:gosec // two's complement
+	return func(bits uint64) float64 { return float64(int64(bits<<(64-width)) >> (64 - width)) }
 }
 
 // array says where the numbers of a .npy file are.

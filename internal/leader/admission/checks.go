@@ -51,12 +51,6 @@ func checkRequest(p *plan) error {
 	if refusal := cmp.Or(job.CheckKind(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
-	if err := checkTarget(p); err != nil {
-		return err
-	}
-	if len(sub.Queries) > 0 && sub.Mutation != job.MutationCheck {
-		return invalid("leave them out", "queries go with CHECK only, not with %s", sub.Mutation)
-	}
 	if sub.Mutation.Upkeep() {
 		if err := checkUpkeep(p); err != nil {
 			return err

@@ -4,8 +4,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// checkTarget makes the checks of a request's recall and size that need no table.
-func checkTarget(p *plan) error {
+// checkGoal makes the checks of a request's recall and size that need no table.
+func checkGoal(p *plan) error {
 	goal := p.asked()
 	if refusal := job.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
 		return refusal

@@ -9,6 +9,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
+func checkQueries(p *plan) error {
+	if len(p.sub.Queries) > 0 && p.sub.Mutation != job.MutationCheck {
+		return invalid("leave them out", "queries go with CHECK only, not with %s", p.sub.Mutation)
+	}
+	return nil
+}
+
 // takeQueries keeps the caller's own vectors for a CHECK. They are for one index: the named one, else the only one that
 // they fit.
 func takeQueries(p *plan, d *lance.Dataset) error {

@@ -211,7 +211,7 @@ type plan struct {
 // prepare makes the checks between the gate and the limits. A non-empty noop
 // says why there is nothing to do.
 func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error) {
-	for _, step := range []func(*plan) error{checkRequest, s.findTable, s.checkLocal} {
+	for _, step := range []func(*plan) error{checkRequest, checkGoal, checkQueries, s.findTable, s.checkLocal} {
 		if err := step(p); err != nil {
 			return "", err
 		}

@@ -43,16 +43,16 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 	if noop, err = s.manifestSnapshot(p, d); noop != "" || err != nil {
 		return noop, err
 	}
+	if err := takeQueries(p, d); err != nil {
+		return "", err
+	}
 	return "", s.guardReaders(ctx, p, d)
 }
 
 func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 	p.snapshot = job.Snapshot{DatasetVersion: d.Version, Transaction: d.Transaction, Source: job.SnapshotManifest}
 	if p.sub.Mutation.Upkeep() {
-		if noop, err = upkeepSnapshot(p, d); noop != "" || err != nil {
-			return noop, err
-		}
-		return "", takeQueries(p, d)
+		return upkeepSnapshot(p, d)
 	}
 	var column lance.Column
 	if p.sub.Mutation.Builds() {

@@ -1,5 +1,7 @@
 """Writes the files beside it. It needs numpy and pyarrow."""
 
+from pathlib import Path
+
 import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -9,7 +11,7 @@ SIGNED = SIX * [1, -1, 1]
 
 
 def npy(name: str, array: np.ndarray, version: tuple[int, int] = (1, 0)) -> None:
-    with open(f"{name}.npy", "wb") as file:
+    with Path(f"{name}.npy").open("wb") as file:
         np.lib.format.write_array(file, array, version)
 
 
@@ -33,7 +35,9 @@ parquet("f2", {"q": fixed(SIGNED.astype("f2"))})
 parquet("f4", {"id": [1, 2], "words": [["a"], ["b"]], "q": fixed(SIGNED.astype("f4"))}, compression="zstd")
 parquet("u1", {"q": fixed((SIX + 200).astype("u1"))})
 parquet("two", {"other": [[0.5], [0.5]], "meta": [{"Vec": row} for row in SIGNED.astype("f8").tolist()]})
-parquet("many", {"q": fixed(np.arange(1000, dtype="i4").repeat(2).reshape(-1, 2))}, row_group_size=333, compression="gzip")
+parquet(
+    "many", {"q": fixed(np.arange(1000, dtype="i4").repeat(2).reshape(-1, 2))}, row_group_size=333, compression="gzip"
+)
 parquet("ragged", {"q": [[1.0, 2.0], [3.0]]})
 parquet("null", {"q": [[1.0], None]})
 parquet("nan", {"q": [[1.0], [float("nan")]]})
