@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// noteEnd has the status of a table follow a job that a command has ended. Only maintenance gives a table a status.
+// noteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
+// its first measurement.
 func (c *Change) noteEnd(v View) {
 	if len(c.Jobs) == 0 || v.Cluster().Level < 2 {
 		return
@@ -16,8 +17,10 @@ func (c *Change) noteEnd(v View) {
 	if old.State.Terminal() || !r.State.Terminal() {
 		return
 	}
+	r = clone(r)
+	r.Spec.Queries = old.Spec.Queries // the ended job has dropped them
 	c.editCare(v, r.Target.TableKey(), func(care *Care) {
-		if care.Status != nil || r.Creator == ActorSystem {
+		if care.Status != nil || r.Creator == ActorSystem || r.Result != nil && r.WentWell() && len(r.Result.Measurements) > 0 {
 			care.Status = care.Status.After(r, v.Settings().UpkeepInterval)
 		}
 	})
@@ -48,6 +51,8 @@ func (s *TableStatus) succeeded(r *Record) {
 		s.Indexes = slices.DeleteFunc(s.Indexes, func(x IndexStatus) bool { return x.Name == r.Target.IndexName })
 	case m == MutationOptimize:
 		s.optimized(r)
+	case m == MutationCheck:
+		s.checked(r)
 	case m == MutationCompact:
 		s.Compaction.Ended = r.State
 	case m == MutationCleanup:
@@ -65,6 +70,8 @@ func (s *TableStatus) failed(r *Record, interval time.Duration) {
 		b.Cause, b.Message = CausePreempted, "a person's job comes first"
 	case r.Cancelled != nil:
 		b.Cause, b.Message = CauseCancelled, fmt.Sprintf("%s cancelled job %d", r.Cancelled.Actor, r.ID)
+	case r.Result.Outcome == OutcomeRejected:
+		b.Cause = CauseRejected
 	case r.Result.Outcome.Permanent():
 		b.Cause = CausePermanent
 	case r.Result.Work.Amount > 0 && r.Spec.Mutation != MutationCleanup: // it has done a part, and the next one may, too
@@ -75,20 +82,44 @@ func (s *TableStatus) failed(r *Record, interval time.Duration) {
 
 // built resets an index's row counts. The planner fills in the new definition, and what an older worker does not report.
 func (s *TableStatus) built(r *Record) {
-	s.clearBackoff(MutationOptimize, r.Target.IndexName) // it was about the old index
-	x := s.Index(r.Target.IndexName)
+	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b Backoff) bool { return b.Index == r.Target.IndexName }) // of the old index
+	x := s.ensure(r.Target.IndexName, r.Spec.Column)
 	if x == nil {
-		if len(s.Indexes) >= MaxIndexStatuses {
-			return
-		}
-		s.Indexes = append(s.Indexes, IndexStatus{})
-		x = &s.Indexes[len(s.Indexes)-1]
+		return
 	}
 	rows := r.Result.Figures.Get(FigureRows)
 	*x = IndexStatus{
 		Name: r.Target.IndexName, Column: r.Spec.Column, Type: x.Type, Set: x.Set,
 		TrainedAt: r.Result.At, TrainedRows: rows, CoveredRows: rows,
 		Futile: x.Futile, Rebuilt: r.Creator == ActorSystem && r.Spec.Mutation == MutationReplace,
+		Quality: x.Quality.afterBuild(r),
+	}
+}
+
+// ensure returns the status of an index, which may be new; nil if there is no room for it.
+func (s *TableStatus) ensure(name, column string) *IndexStatus {
+	if s.Index(name) == nil && len(s.Indexes) < MaxIndexStatuses && len(name)+len(column) <= MaxName {
+		s.Indexes = append(s.Indexes, IndexStatus{Name: name, Column: column})
+	}
+	return s.Index(name)
+}
+
+// checked keeps what a CHECK has measured, and what it has read for maintenance.
+func (s *TableStatus) checked(r *Record) {
+	measured := r.Result.Measurements
+	if r.Creator == ActorSystem {
+		if r.CreatedAt >= s.CheckedAt { // else it ran beside the last one, and adds to it
+			s.CheckedBytes = 0
+		}
+		s.CheckedAt, s.CheckedBytes = r.Result.At, s.CheckedBytes+r.Result.Figures.Get(FigureBytesRead)
+		if len(measured) == 0 { // or it would be ordered again and again
+			measured = []Measurement{{Index: r.Target.IndexName}}
+		}
+	}
+	for _, m := range measured {
+		if x := s.ensure(m.Index, m.Column); x != nil {
+			x.Quality = x.afterCheck(r, m)
+		}
 	}
 }
 

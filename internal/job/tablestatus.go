@@ -29,6 +29,9 @@ type TableStatus struct {
 	CleanedBefore Millis `cbor:"7,keyasint,omitzero" json:"-"`
 	// GoneAt is since when the table is missing, or under no rule. The status outlasts that, as it may be created again.
 	GoneAt Millis `cbor:"8,keyasint,omitzero" json:"-"`
+	// CheckedAt is when the last checks of maintenance ended, and CheckedBytes what they read.
+	CheckedAt    Millis `cbor:"9,keyasint,omitzero" json:"-"`
+	CheckedBytes int64  `cbor:"10,keyasint,omitzero" json:"-"`
 }
 
 // IndexStatus is that of one index. It is kept while the index exists, or a rule asks for one on its column.
@@ -48,6 +51,8 @@ type IndexStatus struct {
 	OptimizedVersion int64 `cbor:"11,keyasint,omitzero" json:"-"` // of the table, at the last optimize
 	Futile           int32 `cbor:"12,keyasint,omitzero" json:"-"` // optimizes since it was last seen to cover anything
 	Rebuilt          bool  `cbor:"13,keyasint,omitzero" json:"-"` // by maintenance, and not yet seen to be right
+
+	Quality Quality `cbor:"14,keyasint,omitzero" json:"-"`
 }
 
 // Cause says why a task backs off.
@@ -57,6 +62,7 @@ type Cause string
 const (
 	CauseFailed    Cause = "failed"
 	CausePermanent Cause = "permanent" // it fails or is refused until a person acts
+	CauseRejected  Cause = "rejected"  // the new index failed its verification, and would again on the same rows
 	CauseCancelled Cause = "cancelled"
 	CausePreempted Cause = "preempted" // by a person's job; all tasks of the table wait
 )
@@ -65,11 +71,14 @@ const (
 type Backoff struct {
 	Mutation Mutation `cbor:"1,keyasint" json:"mutation"`
 	Index    string   `cbor:"2,keyasint,omitzero" json:"index,omitzero"`
-	Cause    Cause    `cbor:"3,keyasint" json:"cause" enum:"failed,permanent,cancelled,preempted"`
+	Cause    Cause    `cbor:"3,keyasint" json:"cause" enum:"failed,permanent,rejected,cancelled,preempted"`
 	Message  string   `cbor:"4,keyasint,omitzero" json:"message"`
 	Failures int32    `cbor:"5,keyasint,omitzero" json:"failures" doc:"in a row"`
 	TriedAt  Millis   `cbor:"6,keyasint" json:"tried_at"`
-	RetryAt  Millis   `cbor:"7,keyasint" json:"retry_at"`
+	RetryAt  Millis   `cbor:"7,keyasint" json:"retry_at" doc:"a rejected build waits until its rule or much of its table has changed"`
+	// Rows and AddedRows are those of the table and of the index when a build was rejected.
+	Rows      int64 `cbor:"8,keyasint,omitzero" json:"-"`
+	AddedRows int64 `cbor:"9,keyasint,omitzero" json:"-"`
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.

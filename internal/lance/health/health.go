@@ -21,9 +21,12 @@ const (
 	DeletedShare       = 0.10 // of the rows of one fragment
 	Segments           = 10   // of one index
 	UnusedBytes        = 1e9
+	UnindexedVectors   = 100_000 // in a column without any index
 
 	// smallRows is what a fragment has that is not small.
 	smallRows = 100_000
+	// leastDimension is that of an embedding. Shorter lists of numbers are mostly boxes, points or colours.
+	leastDimension = 8
 	// FewRows are too few to train a vector index, and are searched as fast without one.
 	FewRows = 256
 )
@@ -44,6 +47,8 @@ type Report struct {
 	// can run.
 	Deferred bool          `json:"deferred_remap"`
 	Indexes  []IndexHealth `json:"indexes"`
+	// Unindexed are the columns of 100,000 vectors or more that have no index.
+	Unindexed []string `json:"unindexed_columns,omitzero"`
 }
 
 // IndexHealth is the health of an index.
@@ -118,7 +123,25 @@ func Of(d *lance.Dataset) Report {
 		t.LiveBytes = lance.BytesUnknown
 	}
 	slices.SortFunc(t.Indexes, func(a, b IndexHealth) int { return strings.Compare(a.Name, b.Name) })
+	t.Unindexed = unindexed(d)
 	return t
+}
+
+func unindexed(d *lance.Dataset) (columns []string) {
+	if d.Rows < UnindexedVectors {
+		return nil
+	}
+	for _, f := range d.Fields {
+		kind := f.Type()
+		if kind.Kind != lance.VectorKind || kind.Dimension < leastDimension || !strings.HasPrefix(kind.Element, "float") {
+			continue
+		}
+		column, err := d.Column(d.PathOf(f.ID))
+		if err == nil && !slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return slices.Contains(x.FieldIDs, f.ID) }) {
+			columns = append(columns, column.Path)
+		}
+	}
+	return columns
 }
 
 // differ reports whether two segments cannot be of one index. The type of some is not known.

@@ -16,16 +16,19 @@ const (
 	NoCure   Cure = "" // a person must look
 	Compact  Cure = "compact"
 	Optimize Cure = "optimize"
+	Index    Cure = "index"
 	Cleanup  Cure = "cleanup"
 )
 
 // Cures are all cures, in their order.
-var Cures = []Cure{Compact, Optimize, Cleanup}
+var Cures = []Cure{Compact, Optimize, Index, Cleanup}
 
 // Problem is why a table needs care.
 type Problem struct {
 	Text string
 	Cure Cure
+	// Column is the one to index.
+	Column string
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
 }
@@ -35,7 +38,7 @@ func (t Report) Problems(stored int64) []Problem {
 	var list []Problem
 	add := func(degree float64, cure Cure, format string, args ...any) {
 		if degree >= 1 {
-			list = append(list, Problem{fmt.Sprintf(format, args...), cure, degree})
+			list = append(list, Problem{Text: fmt.Sprintf(format, args...), Cure: cure, Degree: degree})
 		}
 	}
 	compact := Compact
@@ -45,6 +48,10 @@ func (t Report) Problems(stored int64) []Problem {
 	}
 	for _, x := range t.Indexes {
 		t.index(x, add)
+	}
+	for _, column := range t.Unindexed { // each search reads all rows, as with an index that covers nothing
+		text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)
+		list = append(list, Problem{Text: text, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
 	}
 	if t.Rows == job.RowsUnknown {
 		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")

@@ -5,26 +5,27 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-const (
-	// retrainShare of a vector index's rows may be newer than its training; beyond that it finds fewer neighbours.
-	retrainShare = 0.5
-	// manyRows take long to rebuild, and new ones would wait meanwhile.
-	manyRows = 10_000_000
-)
+// manyRows take long to rebuild, and new ones would wait meanwhile. Only a target that somebody has set is worth that.
+const manyRows = 10_000_000
 
-// build creates the indexes that the rule asks for, and rebuilds those of them that optimize does not help.
+// build creates the indexes that the rule asks for, and rebuilds those that optimize does not help. One that the rule does
+// not name is rebuilt only for the goal that it was built with, or for wrong rows.
 func (p *planner) build() (list []Chore) {
 	for _, m := range p.missing {
 		list = append(list, p.create(m))
 	}
-	for _, x := range p.wanted {
-		c, needed := p.rebuild(x)
+	add := func(c Chore, needed bool) {
 		if needed && !slices.ContainsFunc(list, func(o Chore) bool { return o.Index == c.Index }) {
 			list = append(list, c)
 		}
+	}
+	for _, x := range p.wanted {
+		add(p.rebuild(x, true))
+	}
+	for _, name := range p.extra {
+		add(p.rebuild(job.RuleIndex{Name: name, Column: p.index(name).Column}, p.quality(name).Target != 0))
 	}
 	return list
 }
@@ -42,7 +43,7 @@ func (p *planner) create(m missing) Chore {
 	if m.instead == "" {
 		return c
 	}
-	c.Mutation, c.Reason = job.MutationReplace, "the rule says "+m.instead
+	c.Mutation, c.Reason, c.build = job.MutationReplace, "the rule says "+m.instead, new(p.aimed(m.index))
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", name, c.Reason)
 	if p.index(name).Rebuilt {
 		c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and still differs; change the rule, or drop the index"
@@ -50,24 +51,28 @@ func (p *planner) create(m missing) Chore {
 	return c
 }
 
-func (p *planner) rebuild(want job.RuleIndex) (c Chore, needed bool) {
+// rebuild returns the task for an index that optimize does not help. kept says that its quality is the rule's concern.
+func (p *planner) rebuild(want job.RuleIndex, kept bool) (c Chore, needed bool) {
 	x, there := p.health(want.IndexName())
 	st, rows := p.index(x.Name), p.report.Rows
-	c = Chore{Mutation: job.MutationReplace, Index: x.Name, Rows: max(rows, 0), build: &want}
-	switch {
+	c = Chore{Mutation: job.MutationReplace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
+	var short string
+	switch wrong := p.quality(x.Name).Wrong; {
 	case !there:
-		return c, false
-	case st.Futile > 0 && !st.Rebuilt:
-		c.Text, c.Reason = fmt.Sprintf("rebuild index %s, as it covers nothing", x.Name), "the index covered nothing after an optimize"
-	case sets(st.Set, "metric") && st.TrainedRows > 0 && rows >= health.FewRows &&
-		float64(max(rows-st.TrainedRows, st.AddedRows)) >= retrainShare*float64(rows):
-		c.Text = fmt.Sprintf("rebuild index %s, as half of its rows are new", x.Name)
-		c.Reason = fmt.Sprintf("the index was trained on %d rows, and %d of %d are newer", st.TrainedRows, min(max(rows-st.TrainedRows, st.AddedRows), rows), rows)
-		if rows > manyRows {
-			c.Stuck, c.Wrong, c.Waits = true, true, "new rows would wait for long; choose a good time, and start it with: lancemaster index create TABLE COLUMN --replace"
+	case wrong != "":
+		short, c.Reason = "it gives wrong rows", "a check found: "+wrong
+		if st.Quality.Repaired {
+			c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and is wrong again; drop it, or choose another type"
 		}
-	default:
-		return c, false
+	case !kept:
+	case st.Futile > 0 && !st.Rebuilt:
+		short, c.Reason = "it covers nothing", "the index covered nothing after an optimize"
+	case holdsVectors(p.Manifest, want.Column):
+		if short, c.Reason = p.retraining(st); rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
+			c.Stuck, c.Wrong = true, true
+			c.Waits = "new rows would wait for long; set a target with --recall, or choose a good time and run: lancemaster index create TABLE COLUMN --replace"
+		}
 	}
-	return c, true
+	c.Text = fmt.Sprintf("rebuild index %s, as %s", x.Name, short)
+	return c, short != ""
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -29,21 +30,25 @@ func (p *planner) remembered(x job.RuleIndex) (was job.IndexStatus, found bool) 
 // tuning are the parameters that change only the size and speed of an index. The others change what a search finds.
 var tuning = []string{"num_bits", "num_sub_vectors", "m", "ef_construction"}
 
-// restore gives a missing index the definition that it had, where the rule says nothing else. An index that would answer
-// differently is not built.
+// restore gives a missing index the definition and the goal that it had, where the rule says nothing else. What the worker
+// chose, it chooses again. An index that would answer differently is not built.
 func restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.IndexType, *job.Refusal)) {
-	x := &m.index
-	if _, refusal := choose(job.RuleIndex{Type: job.IndexType(was.Type)}); x.Type == "" && refusal == nil { // else the column has changed
+	x, goal := &m.index, was.Quality.Goal
+	chosen := leftToWorker(*x, goal)
+	if _, refusal := choose(job.RuleIndex{Type: job.IndexType(was.Type)}); x.Type == "" && !chosen && refusal == nil { // else the column has changed
 		x.Type = job.IndexType(was.Type)
 	}
 	kind, refusal := choose(*x)
 	if refusal != nil {
 		return
 	}
+	if kind.Takes("metric") {
+		x.Recall, x.MaxSize = cmp.Or(x.Recall, goal.Recall), cmp.Or(x.MaxSize, goal.MaxSize)
+	}
 	for _, pair := range was.Set {
 		name, _, _ := strings.Cut(pair, "=")
 		optional := slices.Contains(tuning, name)
-		if sets(x.Set, name) || !kind.Takes(name) || optional && string(kind) != was.Type {
+		if sets(x.Set, name) || !kind.Takes(name) || optional && string(kind) != was.Type || chosen && !isMetric(pair) {
 			continue
 		}
 		with := *x

@@ -24,7 +24,7 @@ type missing struct {
 func (p *planner) compare() {
 	asked := map[string]bool{}
 	for _, x := range p.Rule.Indexes {
-		m, found := seek(x, p.Manifest, asked)
+		m, found := seek(forColumn(x, p.Manifest), p.Manifest, asked)
 		if !found {
 			p.define(&m)
 			p.missing = append(p.missing, m)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -27,11 +28,12 @@ func (p *planner) observe() {
 			p.observeTraining(st, x)
 			p.observeCoverage(st, x)
 		} else {
-			*st = job.IndexStatus{Name: st.Name, Column: st.Column, Type: st.Type, Set: st.Set}
+			*st = job.IndexStatus{Name: st.Name, Column: st.Column, Type: st.Type, Set: st.Set, Quality: st.Quality.Voided()}
 		}
 	}
 	p.observeCompaction(&s.Compaction)
 	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
+	p.observeRejections()
 	s.Charges = slices.DeleteFunc(s.Charges, p.lapsed)
 }
 
@@ -65,11 +67,33 @@ func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
 	if set != nil || kind != "" && kind != st.Type { // what a manifest no longer says still holds
 		st.Type, st.Set = kind, set
 	}
+	p.observeQuality(st, redefined)
 	if st.TrainedAt == 0 || redefined || st.TrainedAt < p.overwritten() || st.TrainedRows == 0 && p.covered(x) > 0 {
 		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = job.MillisOf(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
 	}
 	if st.TrainedAt < p.reconfigured() || !p.coversNothing(x) && !p.differs(x.Name) {
 		st.Rebuilt = false
+	}
+}
+
+// observeQuality voids what was measured of an index that somebody else has replaced. If it is another kind of index now,
+// the goal goes, too.
+func (p *planner) observeQuality(st *job.IndexStatus, redefined bool) {
+	newest := st.Quality.Newest()
+	if newest == nil || newest.Version == 0 {
+		return
+	}
+	foreign := redefined && !describes(newest, p.Manifest, st.Name) || slices.ContainsFunc(p.Manifest.Indexes, func(x lance.Index) bool {
+		return x.Name == st.Name && x.DatasetVersion >= newest.Version && otherKind(newest, x)
+	})
+	if foreign || newest.At < p.overwritten() {
+		st.Quality = st.Quality.Voided()
+	}
+	if foreign {
+		st.Quality.Goal = job.Goal{}
+	}
+	if newest.At < p.reconfigured() {
+		st.Quality.Repaired = false
 	}
 }
 
@@ -131,7 +155,7 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 func (p *planner) dropBackoffs(tasks []Chore) bool {
 	before := p.status.Backoffs
 	p.status.Backoffs = slices.DeleteFunc(slices.Clone(before), func(b job.Backoff) bool {
-		return b.RetryAt <= job.MillisOf(p.Now) &&
+		return b.RetryAt <= job.MillisOf(p.Now) && b.Cause != job.CauseRejected &&
 			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Chore) bool { return p.holdsBack(b, c) }))
 	})
 	return len(p.status.Backoffs) < len(before)

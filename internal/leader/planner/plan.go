@@ -41,12 +41,15 @@ type Evidence struct {
 	CatalogChanged job.Millis
 	// StoredBytes are those of all of the table's files, if somebody has counted them.
 	StoredBytes int64
+	// NoChecks says that there are workers, and none of them measures indexes.
+	NoChecks bool
 }
 
 // Plan is how a table is, and what it needs.
 type Plan struct {
 	Report   health.Report
 	Problems []health.Problem // the worst first
+	Quality  []IndexQuality
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
 	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
@@ -70,6 +73,8 @@ type planner struct {
 	wanted  []job.RuleIndex // of the rule, with the names that they have in the table
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
+
+	qualities []IndexQuality
 }
 
 // For returns the plan for a table.
@@ -79,7 +84,9 @@ func For(in Input) Plan {
 	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
 	p.compare()
 	p.observe()
+	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
+	out.Quality, out.Problems = p.qualities, append(out.Problems, problemsOf(p.qualities)...)
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
@@ -91,12 +98,14 @@ func For(in Input) Plan {
 }
 
 func (p *planner) tasks() []Chore {
-	list := slices.Concat(p.compact(), p.build(), p.optimize())
+	builds := p.build()
+	list := slices.Concat(p.compact(), builds, p.optimize())
 	if cleanup, overdue := p.cleanup(); overdue {
 		list = slices.Concat(cleanup, list) // or it would never have its turn while workers are busy
 	} else {
 		list = append(list, cleanup...)
 	}
+	list = append(list, p.measure(builds)...)
 	if p.blocked() != "" {
 		list = p.despiteDamage(list)
 	}
@@ -124,6 +133,11 @@ func (p *planner) schedule(c *Chore) {
 	for _, b := range p.status.Backoffs {
 		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
 			continue
+		}
+		if b.Cause == job.CauseRejected {
+			c.Stuck, c.Wrong, c.At = true, true, job.MillisOf(p.Now)
+			c.Waits = b.Message + "; it is tried again when the rule or half of the rows have changed"
+			return
 		}
 		c.notBefore(b.RetryAt.Time(), b.Message)
 		// A compaction loses for as long as others write, which is no fault.

@@ -32,6 +32,9 @@ func (p *planner) despiteDamage(tasks []Chore) []Chore {
 
 // check stops a task that could leave the table worse off, or that admission would refuse.
 func (p *planner) check(c *Chore) {
+	if c.Mutation.Kind().ReadOnly {
+		return
+	}
 	stop := func(why string) { c.Stuck, c.Wrong, c.Waits = true, true, why }
 	if err := p.nameable(c.Index); err != nil && c.Mutation != job.MutationOptimize {
 		stop(err.Error())

@@ -60,6 +60,7 @@ func (c *Chore) Submission(table job.Target, rule *job.Rule) job.Submission {
 	}
 	if c.build != nil {
 		s.Column, s.IndexType, s.Properties = c.build.Column, string(c.build.Type), c.build.Properties()
+		s.Recall, s.MaxSize = c.build.Recall, c.build.MaxSize
 	}
 	return s
 }

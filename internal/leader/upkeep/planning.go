@@ -21,6 +21,7 @@ type visit struct {
 	rule   *job.Rule
 	places places
 	began  time.Time
+	fleet  fleet
 	forJob bool // it reads just before or after one, so the workers set the pace, and not the budget
 
 	events
@@ -42,6 +43,7 @@ func (r *run) visit(t *table) *visit {
 	v := r.newVisit(r.ctx, r.places, job.TargetIn(r.places.catalogs, t.locator), t.rule)
 	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.worked && t.faults == 0
 	v.recall(t)
+	v.fleet = r.fleet
 	return v
 }
 
@@ -113,6 +115,7 @@ func (v *visit) take(d *lance.Dataset) {
 }
 
 func (v *visit) plan() planner.Plan {
+	v.NoChecks = v.fleet.noChecks()
 	v.input.Evidence, v.input.Now = v.Evidence, v.read
 	return planner.For(v.input)
 }

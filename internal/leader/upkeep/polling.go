@@ -34,6 +34,7 @@ func (r *run) startPolls(c *catalog, now time.Time) (next time.Time) {
 			return t.pollAt
 		}
 		c.dequeue(t)
+		r.cfg.State.Read(func(l *job.Live) { r.updateFleet(l, now) })
 		c.polling, c.turns = c.polling+1, c.turns+1
 		v := r.visit(t)
 		t.polling, t.events, t.pollAt = true, events{}, never
@@ -61,13 +62,14 @@ func (v *visit) poll() (*planner.Plan, error) {
 	return v.reconcile()
 }
 
-// expired reports whether time alone calls for a new plan: a task has become due, or the table was not read for long.
+// expired reports whether an unchanged table needs a new plan: a task has become due, the workers are others, or it was not
+// read for long.
 func (v *visit) expired() bool {
 	every := readEvery
 	if local(v.target.Locator) {
 		every = readLocally
 	}
-	return v.began.Sub(v.read) >= every || v.auditDue(false) || !v.before.nextTask(v.read).After(v.began)
+	return v.began.Sub(v.read) >= every || v.NoChecks != v.fleet.noChecks() || v.auditDue(false) || !v.before.nextTask(v.read).After(v.began)
 }
 
 // nextTask is when the first task becomes due that was not at a time.

@@ -101,7 +101,9 @@ func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan,
 
 // expense orders mutations by what they cost. Drops come first, since they take something away.
 func expense(m job.Mutation) int {
-	return slices.Index([]job.Mutation{job.MutationCleanup, job.MutationOptimize, job.MutationCompact, job.MutationCreate, job.MutationReplace, job.MutationDrop}, m)
+	return slices.Index([]job.Mutation{
+		job.MutationCleanup, job.MutationCheck, job.MutationOptimize, job.MutationCompact, job.MutationCreate, job.MutationReplace, job.MutationDrop,
+	}, m)
 }
 
 // foresee reads the tables and adds what would be done as soon as work may begin.
@@ -145,6 +147,7 @@ func (v *visit) addTo(p *Plan, name string, tasks []planner.Chore) {
 // preview plans a table for a person, and stores nothing. If it is thorough, it also asks admission about each task that is
 // due: some refusals depend on other tables and on the cluster.
 func (v *visit) preview(thorough bool) (planner.Plan, error) {
+	v.cfg.State.Read(func(l *job.Live) { v.fleet = v.countFleet(l, v.began) })
 	err := v.open()
 	if err == nil {
 		err = v.inspect(thorough, thorough)

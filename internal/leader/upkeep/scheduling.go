@@ -100,7 +100,7 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 	target := job.TargetIn(r.places.catalogs, t.locator)
 	switch {
-	case t.rule.Opens(now).After(now):
+	case t.rule.Opens(now).After(now), t.cache.NoChecks != room.fleet.noChecks(): // it was planned for other workers
 		r.refresh(t, now)
 		return false
 	case room.waiting[t.catalog.name] >= room.mayWait:

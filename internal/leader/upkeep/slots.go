@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -32,7 +33,11 @@ type fleet struct {
 	own     [slotKinds]int
 	shared  int // of workers that have one limit for both kinds
 	workers map[job.BackendID]bool
+	checks  bool // one of them measures indexes
 }
+
+// noChecks is false without workers: one that is about to come will most likely measure indexes.
+func (f fleet) noChecks() bool { return len(f.workers) > 0 && !f.checks }
 
 // countFleet asks for the heartbeat of each worker, so its answer is used for a second.
 func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
@@ -43,6 +48,7 @@ func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
 			continue
 		}
 		f.workers[b.ID] = true
+		f.checks = f.checks || status.Worker != nil && slices.Contains(status.Worker.Mutations, job.MutationCheck.String())
 		if limits := dispatch.LimitsOf(b, status.Worker, l.Settings()); limits.Short == 0 {
 			f.shared += limits.Slots
 		} else {
@@ -78,10 +84,14 @@ type room struct {
 	quota *int
 }
 
-func (r *run) room(l *job.Live, now time.Time) *room {
+func (r *run) updateFleet(l *job.Live, now time.Time) {
 	if now.Sub(r.fleet.counted).Abs() >= retry || len(r.fleet.workers) == 0 {
 		r.fleet = r.countFleet(l, now)
 	}
+}
+
+func (r *run) room(l *job.Live, now time.Time) *room {
+	r.updateFleet(l, now)
 	s, open := l.Settings(), l.Jobs()
 	m := &room{fleet: r.fleet, waiting: map[string]int{}, mayWait: max(s.MaxUnresolvedPerCatalog/2, 1)}
 	if l.Cluster().Level < 2 {

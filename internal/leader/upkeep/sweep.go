@@ -1,9 +1,13 @@
 package upkeep
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const (
@@ -35,7 +39,7 @@ func (r *run) sweep() {
 		page, err := r.cfg.State.CaresAfter(after, sweepPage)
 		for _, care := range page {
 			after = job.TableKey{Store: care.Store, Locator: care.Locator}
-			if err == nil && care.Status != nil && !r.watches(after) {
+			if err == nil && care.Status != nil && !r.watches(after) && !r.stillMeasured(after, care.Status) {
 				err = r.noteGone(after, care)
 			}
 		}
@@ -52,6 +56,24 @@ func (r *run) watches(key job.TableKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tables[key.Locator] != nil && job.TargetIn(r.places.catalogs, key.Locator).TableKey() == key
+}
+
+// stillMeasured reports whether a status that is about to be forgotten tells of an index that is still there. A table under
+// no rule keeps its measurements and its targets, at the cost of one reading a day.
+func (r *run) stillMeasured(key job.TableKey, status *job.TableStatus) bool {
+	measured := slices.ContainsFunc(status.Indexes, func(x job.IndexStatus) bool { return x.Quality.Newest() != nil })
+	if !measured || status.GoneAt == 0 || r.cfg.Now().Sub(status.GoneAt.Time()) <= keepGone {
+		return false
+	}
+	r.mu.Lock()
+	v := r.newVisit(r.ctx, r.places, job.TargetIn(r.places.catalogs, key.Locator), nil)
+	r.mu.Unlock()
+	v.run = r
+	d, err := paid(v, func(ctx context.Context) (*lance.Dataset, error) { return r.cfg.Tables.Examine(ctx, v.target) })
+	if err != nil {
+		return v.target.TableKey() == key && lance.CodeOf(err) != lance.DatasetMissing
+	}
+	return slices.ContainsFunc(planner.Qualities(nil, d, status), func(q planner.IndexQuality) bool { return q.Current != nil })
 }
 
 // noteGone tells the journal that a table is not there.

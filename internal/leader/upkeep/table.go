@@ -78,6 +78,7 @@ type segment struct {
 type outlook struct {
 	report       health.Report
 	problems     []health.Problem
+	quality      []planner.IndexQuality
 	tasks        []planner.Chore
 	blocked      string
 	oldestReader job.LanceVersion
@@ -86,7 +87,9 @@ type outlook struct {
 }
 
 func outlookOf(p planner.Plan) outlook {
-	o := outlook{report: p.Report, problems: p.Problems, tasks: p.Tasks, blocked: p.Blocked, oldestReader: p.OldestReader, revision: p.Status.Rev()}
+	o := outlook{
+		report: p.Report, problems: p.Problems, quality: p.Quality, tasks: p.Tasks, blocked: p.Blocked, oldestReader: p.OldestReader, revision: p.Status.Rev(),
+	}
 	for _, x := range p.Status.Clone().Indexes {
 		if x.StaleSince != 0 && (o.staleSince.IsZero() || x.StaleSince.Time().Before(o.staleSince)) {
 			o.staleSince = x.StaleSince.Time()

@@ -20,18 +20,19 @@ type TableHealth struct {
 	Rule    string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
 	Health  health.Report `json:"health"`
 	// Problems are what is wrong, the worst first.
-	Problems     []string              `json:"problems"`
-	Behind       map[string]job.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
-	Next         []planner.Chore       `json:"next" doc:"what will be done, in this order"`
-	Blocked      string                `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
-	Halted       string                `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Notes        []string              `json:"notes,omitzero" doc:"what others were seen to do"`
-	OldestReader job.LanceVersion      `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
-	Done         *job.Care             `json:"done,omitempty" doc:"what was done by upkeep"`
-	Status       *job.TableStatus      `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
-	LookedAt     job.Millis            `json:"looked_at,omitzero"`
-	LookAt       job.Millis            `json:"next_look_at,omitzero"`
-	Error        string                `json:"error,omitzero" doc:"why the last look failed"`
+	Problems     []string               `json:"problems"`
+	Quality      []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
+	Behind       map[string]job.Millis  `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
+	Next         []planner.Chore        `json:"next" doc:"what will be done, in this order"`
+	Blocked      string                 `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
+	Halted       string                 `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Notes        []string               `json:"notes,omitzero" doc:"what others were seen to do"`
+	OldestReader job.LanceVersion       `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
+	Done         *job.Care              `json:"done,omitempty" doc:"what was done by upkeep"`
+	Status       *job.TableStatus       `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
+	LookedAt     job.Millis             `json:"looked_at,omitzero"`
+	LookAt       job.Millis             `json:"next_look_at,omitzero"`
+	Error        string                 `json:"error,omitzero" doc:"why the last look failed"`
 }
 
 // Soonest is what will be done first, or nil.
@@ -50,6 +51,11 @@ func (v TableHealth) Undone() string {
 	return ""
 }
 
+// QualityOf returns that of an index. It is empty if nothing is known.
+func (v TableHealth) QualityOf(index string) planner.IndexQuality {
+	return planner.QualityOf(v.Quality, index)
+}
+
 func isWrong(c planner.Chore) bool { return c.Wrong }
 
 // How much a table needs a person.
@@ -62,7 +68,8 @@ func (t *table) attention() int {
 	switch {
 	case t.failed != "":
 		return unreadable
-	case t.outlook.blocked != "" || slices.ContainsFunc(t.outlook.tasks, isWrong):
+	case t.outlook.blocked != "" || slices.ContainsFunc(t.outlook.tasks, isWrong),
+		slices.ContainsFunc(t.outlook.quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }):
 		return wrong
 	}
 	return 0
@@ -87,7 +94,7 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 	o := &t.outlook
 	v := TableHealth{
 		Name: t.name, Locator: t.locator, Health: o.report, Problems: []string{}, Next: append([]planner.Chore{}, o.tasks...), Blocked: o.blocked,
-		OldestReader: o.oldestReader, LookedAt: job.MillisOf(t.polled), Error: t.failed, Halted: halted,
+		Quality: o.quality, OldestReader: o.oldestReader, LookedAt: job.MillisOf(t.polled), Error: t.failed, Halted: halted,
 	}
 	if care != nil && len(care.Days) > 0 {
 		v.Done = care

@@ -42,6 +42,7 @@ type world struct {
 	idle        func(*job.Record) bool // jobs that no worker takes
 	unrefreshed bool                   // refreshes never end
 	hollow      string                 // an index that never covers anything
+	engine      *engine                // measures indexes; nil: the worker is one that does not
 
 	mu         sync.Mutex
 	state      *jobtest.State
@@ -100,7 +101,11 @@ func (w *world) restart() {
 	service, err := New(Config{
 		State: w, Tables: w, Submit: w.submit, Propose: w.Propose, Forecaster: func() spare.Forecast { return w.forecast },
 		Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
-			return backends.Status{Alive: true, Worker: &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}}, true
+			info := &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
+			if w.engine != nil {
+				info.Mutations = []string{job.MutationCheck.String()}
+			}
+			return backends.Status{Alive: true, Worker: info}, true
 		},
 	})
 	if err != nil {
@@ -387,6 +392,14 @@ func (w *world) work(id job.ID) {
 		code = job.CodeResourceRejected
 	}
 	end := job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: "told", Proof: job.ProofChildReaped, Work: done}
+	var said job.WorkerOutcome
+	w.locked(func() {
+		if said = w.said; w.engine != nil && code == job.CodeNativeOK && w.state.Cluster().Level > 1 {
+			if rec, end.Measurements = w.engine.do(rec, before); rec == nil {
+				code, end.Code, said = job.CodeResourceRejected, job.CodeResourceRejected, job.OutcomeRejected
+			}
+		}
+	})
 	if code == job.CodeNativeOK {
 		end.Work.Amount = cmp.Or(w.change(rec, before), done.Amount)
 	}
@@ -394,7 +407,7 @@ func (w *world) work(id job.ID) {
 		if w.state.Cluster().Level > 1 && code == job.CodeNativeOK {
 			end.Figures = figures(rec, before, done)
 		} else if w.state.Cluster().Level > 1 {
-			end.Outcome = w.said
+			end.Outcome = said
 		}
 	})
 	w.locked(func() { took = w.reporting })
@@ -419,6 +432,9 @@ func (w *world) work(id job.ID) {
 
 // figures are those of a job that rewrites all that it touches.
 func figures(rec *job.Record, before *lance.Dataset, done job.Work) job.Figures {
+	if rec.Spec.Mutation == job.MutationCheck {
+		return job.Figures{{Name: job.FigureBytesRead, Value: before.Rows * vectorBytes}}
+	}
 	var bytes int64
 	for _, x := range before.Indexes {
 		if rec.Spec.Mutation != job.MutationCleanup && (rec.Target.IndexName == "" || x.Name == rec.Target.IndexName) && x.Bytes != 0 {
@@ -444,7 +460,7 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 	}
 	name := rec.Target.IndexName
 	switch rec.Spec.Mutation {
-	case job.MutationCleanup:
+	case job.MutationCleanup, job.MutationCheck:
 		return 0
 	case job.MutationCompact:
 		var rows int64
@@ -468,9 +484,12 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 	default:
 		if rec.Spec.Mutation.Builds() {
 			d.Indexes = slices.DeleteFunc(d.Indexes, func(x lance.Index) bool { return x.Name == name })
-			x := lance.Index{Name: name, Type: rec.Spec.IndexType, FieldIDs: []int32{0}}
+			x := lance.Index{Name: name, Type: rec.Spec.IndexType, FieldIDs: []int32{0}, DatasetVersion: before.Version}
 			if rec.Spec.Column == "vec" {
 				x.FieldIDs, x.Metric = []int32{1}, lance.L2
+			}
+			if rec.Spec.Column == "vec" && w.engine != nil {
+				x.Metric, x.TypeURL = metricOf(rec), "/lance.table.VectorIndexDetails"
 			}
 			d.Indexes = append(d.Indexes, x)
 		}

@@ -1,0 +1,52 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// forColumn leaves out what only a vector index takes, unless the column holds vectors: keep puts that on all indexes.
+func forColumn(x job.RuleIndex, d *lance.Dataset) job.RuleIndex {
+	if !holdsVectors(d, x.Column) {
+		x.Recall, x.MaxSize, x.Set = 0, 0, slices.DeleteFunc(slices.Clone(x.Set), isMetric)
+	}
+	return x
+}
+
+func holdsVectors(d *lance.Dataset, path string) bool {
+	column, err := d.Column(path)
+	return err == nil && (column.Type().Kind == lance.VectorKind || lance.ParseLogicalType(column.Items).Kind == lance.VectorKind)
+}
+
+func isMetric(pair string) bool { return sets([]string{pair}, "metric") }
+
+// leftToWorker reports whether the worker chooses the definition of an index that has been there: the rule names none,
+// and either has a goal, or the worker chose the last one.
+func leftToWorker(x job.RuleIndex, remembered job.Goal) bool {
+	return job.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || remembered.Choose)
+}
+
+// targetOf returns the recall to keep, or 0: that of the rule, else a person's, else the one that the worker chooses for.
+func targetOf(x job.RuleIndex, remembered job.Goal) float64 {
+	if leftToWorker(x, remembered) {
+		return cmp.Or(x.Recall, remembered.Recall, job.DefaultRecall)
+	}
+	return cmp.Or(x.Recall, remembered.Recall)
+}
+
+// aimed returns the request that rebuilds an index. With a target and no type, it lets the worker choose again.
+func (p *planner) aimed(x job.RuleIndex) job.RuleIndex {
+	st := p.index(x.Name)
+	if !p.measures() || !holdsVectors(p.Manifest, x.Column) {
+		return x
+	}
+	goal := st.Quality.Goal
+	if goal.Binding() && !leftToWorker(x, goal) {
+		x.Type = cmp.Or(x.Type, job.IndexType(st.Type))
+	}
+	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
+	return x
+}

@@ -1,0 +1,97 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+const (
+	// checkShare of the rows may change before recall is measured again.
+	checkShare = 0.1
+	// checkAnyway is after how long a table that was written is measured in any case: rows that somebody else's optimize
+	// has replaced are not counted.
+	checkAnyway = 30 * 24 * time.Hour
+	// checkReplaced is the pause after which an index that somebody else has rebuilt is measured. That may be a habit.
+	checkReplaced = 24 * time.Hour
+	// confirmAfter is the pause before slow queries are timed again, so that the worker may have another load.
+	confirmAfter = time.Hour
+	// CheckBudget is how many bytes the checks of one table may read in a day, on average.
+	CheckBudget = 100e9
+)
+
+// measures reports whether there are workers that keep goals and do checks.
+func (p *planner) measures() bool {
+	return p.Level >= job.MutationCheck.Kind().Level && !p.NoChecks
+}
+
+// measure orders the checks of vector indexes, of the one that has waited longest first. builds are those of the same plan.
+func (p *planner) measure(builds []Chore) (list []Chore) {
+	if !p.measures() || !p.Rule.Allows(job.MutationCheck) || p.report.Rows < health.FewRows {
+		return nil
+	}
+	for _, x := range p.report.Indexes {
+		st := p.status.Index(x.Name)
+		rebuilt := p.Rule.Allows(job.MutationReplace) && !p.rejected(job.MutationReplace, x.Name) &&
+			slices.ContainsFunc(builds, func(c Chore) bool { return c.Index == x.Name && !c.Stuck })
+		if st == nil || rebuilt || !holdsVectors(p.Manifest, st.Column) || p.coversNothing(x) || p.nameable(x.Name) != nil {
+			continue
+		}
+		if c := p.checkOf(*st); c.Reason != "" {
+			c.notBefore(p.status.CheckedAt.Time().Add(p.interval()), "the last check was less than "+job.FormatDuration(p.interval())+" ago")
+			c.notBefore(p.roomToCheck(), "the last check has used the table's budget of reads until then")
+			if p.Rule.Allows(job.MutationOptimize) && float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
+				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), "new rows are indexed first")
+			}
+			list = append(list, c)
+		}
+	}
+	measured := func(c Chore) job.Millis { return cmp.Or(p.index(c.Index).Quality.Newest(), &job.Sample{}).At }
+	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(measured(a), measured(b)) })
+	return list
+}
+
+// checkOf says why and when an index is to be measured. Without a reason, it is not.
+func (p *planner) checkOf(st job.IndexStatus) Chore {
+	c := Chore{Mutation: job.MutationCheck, Index: st.Name, Text: "measure the recall of " + st.Name}
+	last := st.Quality.Newest()
+	if last == nil || last.Version == 0 {
+		c.Reason = "it has not been measured"
+		return c
+	}
+	switch changed := p.changedSince(st, last.Rows, last.AddedRows); {
+	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
+		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
+	case p.quality(st.Name).Current == nil:
+		c.Reason, c.At = "somebody else has rebuilt it since it was measured", job.MillisOf(last.At.Time().Add(checkReplaced))
+	case p.slowSamples(st) == 1:
+		c.Reason, c.At = "its queries were slow in one measurement", job.MillisOf(last.At.Time().Add(confirmAfter))
+	case p.Manifest.Version > last.Version && p.Now.Sub(last.At.Time()) >= checkAnyway:
+		c.Reason = "the table was written, and the last measurement is over " + job.Duration(checkAnyway).InDays() + " old"
+	}
+	return c
+}
+
+// changedSince returns about how many rows were added to an index, deleted or updated, since the table had some rows and
+// optimize had added some. New rows count once they are indexed: until then they are searched exactly.
+func (p *planner) changedSince(st job.IndexStatus, rows, addedRows int64) int64 {
+	indexed := p.report.Rows
+	if x, there := p.health(st.Name); there {
+		indexed = p.covered(x)
+	}
+	added := max(st.AddedRows-addedRows, 0)
+	return max(added, indexed-rows, rows+added-p.report.Rows)
+}
+
+// roomToCheck returns when the budget has made up for what the last checks read.
+func (p *planner) roomToCheck() time.Time {
+	const longest = 10 * 365 // keeps the duration in range
+	days := float64(p.status.CheckedBytes) / CheckBudget
+	return p.status.CheckedAt.Time().Add(time.Duration(min(days, longest) * float64(24*time.Hour)))
+}
+
+func (p *planner) quality(index string) IndexQuality { return QualityOf(p.qualities, index) }

@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// clearFall is how much recall an index without a target may lose, beyond the error of both measurements.
+const clearFall = 0.02
+
+// IndexQuality is how well an index answers, as builds and checks have measured it.
+type IndexQuality struct {
+	Index      string       `json:"index"`
+	Target     float64      `json:"target,omitzero" doc:"the recall that a rule keeps"`
+	Current    *job.Sample  `json:"current,omitempty" doc:"the newest measurement; missing: there is none, or somebody else has replaced the index since"`
+	OwnQueries *job.Sample  `json:"own_queries,omitempty" doc:"the newest measurement with a caller's vectors"`
+	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
+	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, or clearly below what it had"`
+	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
+}
+
+// Recall returns the current one, if it is known.
+func (q IndexQuality) Recall() (recall float64, known bool) {
+	if q.Current == nil || q.Current.Recall == nil {
+		return 0, false
+	}
+	return *q.Current.Recall, true
+}
+
+// Problem says why searches with the index do not work as they should, or nothing.
+func (q IndexQuality) Problem() string {
+	switch {
+	case q.Wrong != "":
+		return fmt.Sprintf("index %s gives wrong rows: %s", q.Index, q.Wrong)
+	case q.Low != "":
+		return fmt.Sprintf("index %s has %s", q.Index, q.Low)
+	}
+	return ""
+}
+
+// Qualities returns those of a table's indexes that have a measurement or a target. The rule and the status may be nil,
+// and the manifest need not be whole.
+func Qualities(rule *job.Rule, d *lance.Dataset, status *job.TableStatus) (list []IndexQuality) {
+	wanted := map[string]job.RuleIndex{}
+	for _, x := range cmp.Or(rule, &job.Rule{}).Indexes {
+		if m, found := seek(forColumn(x, d), d, map[string]bool{}); found {
+			wanted[m.index.Name] = m.index
+		}
+	}
+	for _, st := range status.Clone().Indexes {
+		i := slices.IndexFunc(d.Indexes, func(x lance.Index) bool { return x.Name == st.Name })
+		if i < 0 {
+			continue
+		}
+		q := IndexQuality{Index: st.Name, History: st.Quality.History}
+		if otherKind(st.Quality.Baseline, d.Indexes[i]) {
+			st.Quality.Goal = job.Goal{}
+		}
+		if holdsVectors(d, st.Column) {
+			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
+		}
+		if describes(st.Quality.OwnQueries, d, st.Name) {
+			q.OwnQueries = st.Quality.OwnQueries
+		}
+		if newest := st.Quality.Newest(); describes(newest, d, st.Name) {
+			q.Current, q.Wrong, q.Low = newest, st.Quality.Wrong, low(newest, st.Quality.Baseline, q.Target)
+		}
+		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil {
+			list = append(list, q)
+		}
+	}
+	slices.SortFunc(list, func(a, b IndexQuality) int { return cmp.Compare(a.Index, b.Index) })
+	return list
+}
+
+// QualityOf finds that of an index in a list. It is empty if there is none.
+func QualityOf(list []IndexQuality, index string) IndexQuality {
+	if i := slices.IndexFunc(list, func(q IndexQuality) bool { return q.Index == index }); i >= 0 {
+		return list[i]
+	}
+	return IndexQuality{}
+}
+
+// describes reports whether a sample is of the index that a table has now. Optimize and compaction keep the version from
+// which the oldest segment was built, and only a new build has a later one.
+func describes(s *job.Sample, d *lance.Dataset, index string) bool {
+	if s == nil || d.Version < s.Version || d.Version == s.Version && s.Transaction != "" && d.Transaction != s.Transaction {
+		return false // the table was created again
+	}
+	return slices.ContainsFunc(d.Indexes, func(x lance.Index) bool {
+		return x.Name == index && x.DatasetVersion < s.Version && !otherKind(s, x)
+	})
+}
+
+// otherKind reports whether an index is known to have another type or metric than was measured.
+func otherKind(s *job.Sample, x lance.Index) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	return s != nil && (differ(s.Type, string(x.Type)) || differ(s.Metric, string(x.Metric)))
+}
+
+// low says how a recall is too low, or nothing. The error of a measurement is never enough for that.
+func low(s, baseline *job.Sample, target float64) string {
+	switch {
+	case s.Recall == nil:
+	case *s.Recall+s.RecallError < target:
+		return fmt.Sprintf("recall %.2f, and its target is %g", math.Floor(*s.Recall*100+1e-9)/100, target)
+	case target == 0 && fallen(s, baseline):
+		return fmt.Sprintf("recall %.2f, down from %.2f", *s.Recall, *baseline.Recall)
+	}
+	return ""
+}
+
+func fallen(s, baseline *job.Sample) bool {
+	return baseline != nil && baseline.Recall != nil && *baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
+}
+
+// problemsOf ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.
+func problemsOf(qualities []IndexQuality) (list []health.Problem) {
+	for _, q := range qualities {
+		switch {
+		case q.Wrong != "":
+			list = append(list, health.Problem{Text: q.Problem(), Degree: math.Inf(1)})
+		case q.Low != "":
+			list = append(list, health.Problem{Text: q.Problem(), Degree: 1 / health.UncoveredShare})
+		}
+	}
+	return list
+}

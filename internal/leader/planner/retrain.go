@@ -1,0 +1,97 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+const (
+	// muchChanged is the share of new or deleted rows from which a table counts as another one.
+	muchChanged = 0.5
+	// slower is by what factor queries must have slowed down, and noticeMillis by how much at least.
+	slower, noticeMillis = 3, 5
+	// outgrown is by what factor a table must have grown, if the scan has slowed down along with the index.
+	outgrown = 4
+)
+
+// retraining says why a vector index is to be trained again, in a few words and in full; or nothing.
+func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
+	q := p.quality(st.Name)
+	_, known := q.Recall()
+	switch {
+	case p.report.Rows < health.FewRows:
+	case !p.measures(), !p.Rule.Allows(job.MutationCheck) && q.Low == "", q.Current != nil && !known:
+		return p.mostlyNew(st)
+	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):
+		return "its recall is low", "the index has " + q.Low
+	case known && p.slowSamples(st) > 1:
+		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
+			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
+	}
+	return "", ""
+}
+
+// asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one
+// would end likewise.
+func asGoodAsBuilt(q IndexQuality, kept job.Quality) bool {
+	return q.Target != 0 && kept.BuiltFor >= q.Target && kept.Baseline != nil && low(kept.Baseline, nil, q.Target) != "" && !fallen(q.Current, kept.Baseline)
+}
+
+// mostlyNew stands in for a measurement where none can be had.
+func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
+	rows := p.report.Rows
+	newer := max(rows-st.TrainedRows, st.AddedRows)
+	if !sets(st.Set, "metric") || st.TrainedRows == 0 || float64(newer) < muchChanged*float64(rows) {
+		return "", ""
+	}
+	return "half of its rows are new", fmt.Sprintf("the index was trained on %d rows, and %d of %d are newer", st.TrainedRows, min(newer, rows), rows)
+}
+
+// slowSamples counts the newest measurements in a row whose queries were clearly slower than at first. Times are noisy, so
+// they count only once much of the table has changed.
+func (p *planner) slowSamples(st job.IndexStatus) (n int) {
+	first := st.Quality.Baseline
+	if first == nil || first.QueryMillis <= 0 || !p.changedMuch(st, first.Rows, first.AddedRows) {
+		return 0
+	}
+	for _, s := range slices.Backward(st.Quality.History) {
+		if s.At <= first.At || !slow(s, *first) {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// slow compares two samples, which different machines may have measured. A slower machine has a slower scan, too; so has a
+// larger table, but there a new index helps.
+func slow(s, first job.Sample) bool {
+	own := s.QueryMillis - s.ScanMillis*float64(s.Unindexed)/float64(max(s.Rows, 1)) // no rebuild is needed for unindexed rows
+	if own < max(slower*first.QueryMillis, first.QueryMillis+noticeMillis) {
+		return false
+	}
+	return s.Rows >= outgrown*first.Rows || s.ScanMillis > 0 && own*first.ScanMillis >= slower*first.QueryMillis*s.ScanMillis
+}
+
+func (p *planner) changedMuch(st job.IndexStatus, rows, addedRows int64) bool {
+	return float64(p.changedSince(st, rows, addedRows)) >= muchChanged*float64(max(rows, p.report.Rows, 1))
+}
+
+func (p *planner) rejected(m job.Mutation, index string) bool {
+	return p.status.Backoff(m, index).Cause == job.CauseRejected
+}
+
+// observeRejections notes how the table was when a build was rejected, and lets it be tried again once that has changed much.
+func (p *planner) observeRejections() {
+	for i := range p.status.Backoffs {
+		if b := &p.status.Backoffs[i]; b.Cause == job.CauseRejected && b.Rows == 0 {
+			b.Rows, b.AddedRows = max(p.report.Rows, 0), p.index(b.Index).AddedRows
+		}
+	}
+	p.status.Backoffs = slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool {
+		return b.Cause == job.CauseRejected && p.report.Rows > 0 && p.changedMuch(p.index(b.Index), b.Rows, b.AddedRows)
+	})
+}

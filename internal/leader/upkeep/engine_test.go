@@ -1,0 +1,96 @@
+package upkeep
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+const (
+	vectorBytes = 4096
+	recallError = 0.01
+)
+
+// engine is the part of a worker that chooses, verifies and checks the indexes on the column vec. The world's lock guards it.
+type engine struct {
+	best    float64 // the recall of a new index; one of IVF_PQ has 0.7
+	drift   float64 // the recall that an index loses until all its rows are new
+	trained map[string]int64
+	recall  map[string]float64 // of each index when it was built
+	wrong   string
+	own     float64                                       // the recall of a caller's queries
+	times   func(m job.Measurement) (query, scan float64) // nil: they stay the same
+	checks  int
+}
+
+// measuring gives the worker an engine.
+func measuring(w *world) *engine {
+	w.service.Stop()
+	w.engine = &engine{best: 0.98, trained: map[string]int64{}, recall: map[string]float64{}}
+	w.restart()
+	return w.engine
+}
+
+func metricOf(rec *job.Record) lance.Metric {
+	return lance.Metric(cmp.Or(rec.Spec.Properties()["metric"], "l2"))
+}
+
+// do returns the job as it is carried out, or nil if its index is rejected.
+func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measurement) {
+	name := rec.Target.IndexName
+	old := slices.IndexFunc(d.Indexes, func(x lance.Index) bool { return x.Name == name })
+	switch {
+	case rec.Spec.Mutation == job.MutationCheck:
+		m := e.measure(d.Indexes[old], e.now(d.Indexes[old], d), d)
+		if e.checks, m.Wrong = e.checks+1, e.wrong; rec.Spec.Queries != "" {
+			m.Recall = new(e.own)
+		}
+		return rec, []job.Measurement{m}
+	case !rec.Spec.Mutation.Builds() || rec.Spec.Column != "vec":
+		return rec, nil
+	}
+	rec, goal := rec.Clone(), rec.Spec.Goal
+	if goal.Choose {
+		if rec.Spec.IndexType = job.IndexIVFRQ; d.Rows < 5000 {
+			rec.Spec.IndexType = job.IndexIVFFlat
+		}
+	}
+	recall := e.fresh(rec.Spec.IndexType)
+	measured := []job.Measurement{e.measure(lance.Index{Name: name, Type: rec.Spec.IndexType, Metric: metricOf(rec)}, recall, d)}
+	if recall < goal.Recall || goal.NoWorse && recall+recallError < e.now(d.Indexes[old], d) {
+		return nil, measured
+	}
+	e.trained[name], e.recall[name] = written(d), recall
+	return rec, measured
+}
+
+func (e *engine) fresh(kind job.IndexType) float64 {
+	if kind == job.IndexIVFPQ {
+		return min(e.best, 0.7)
+	}
+	return e.best
+}
+
+// written counts the rows that a table has ever had, if all its fragments are of one size.
+func written(d *lance.Dataset) int64 {
+	last := d.Fragments[len(d.Fragments)-1]
+	return int64(last.ID+1) * last.Rows
+}
+
+func (e *engine) now(x lance.Index, d *lance.Dataset) float64 {
+	newer := float64(written(d)-e.trained[x.Name]) / float64(d.Rows)
+	return cmp.Or(e.recall[x.Name], e.fresh(x.Type)) - e.drift*min(max(newer, 0), 1)
+}
+
+func (e *engine) measure(x lance.Index, recall float64, d *lance.Dataset) job.Measurement {
+	m := job.Measurement{
+		Index: x.Name, Column: "vec", Type: string(x.Type), Set: []string{"metric=" + string(x.Metric)}, Rows: d.Rows,
+		Queries: 100, Recall: &recall, RecallError: recallError, QueryMillis: 5, ScanMillis: 100,
+	}
+	if e.times != nil {
+		m.QueryMillis, m.ScanMillis = e.times(m)
+	}
+	return m
+}

@@ -1,0 +1,380 @@
+package upkeep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+func aiming(recall float64, columns ...string) job.Rule {
+	r := indexing("lake/t", columns...)
+	for i := range r.Indexes {
+		r.Indexes[i].Recall = recall
+	}
+	return r
+}
+
+// ask has a person's job done on the table t.
+func (w *world) ask(s job.Submission) {
+	w.t.Helper()
+	s.Actor, s.Table = "ann", "lake/t"
+	if _, err := w.submit(w.t.Context(), s); err != nil {
+		w.t.Fatal(err)
+	}
+	w.wait(time.Minute)
+}
+
+// fill gives the table t so many fragments of 1,000 rows.
+func (w *world) fill(fragments int) {
+	for range fragments {
+		w.write("t", 1000)
+	}
+}
+
+// roll replaces a fragment of the table t each day, and returns the lowest recall that its vector index had.
+func (w *world) roll(days int) (lowest float64) {
+	lowest = 1
+	for range days {
+		w.write("t", 1000)
+		w.edit(func(d *lance.Dataset) { d.Fragments, d.Rows = d.Fragments[1:], d.Rows-1000 })
+		w.wait(day)
+		w.locked(func() {
+			d := w.tables["s3://lake/t.lance"]
+			lowest = min(lowest, w.engine.now(d.Indexes[0], d))
+		})
+	}
+	return lowest
+}
+
+// foreign puts an index that somebody else has built in the place of those of the table t.
+func (w *world) foreign(kind job.IndexType) {
+	w.edit(func(d *lance.Dataset) {
+		covers := roaring.New()
+		covers.AddRange(0, uint64(len(d.Fragments)))
+		d.Indexes = []lance.Index{{Name: "vec_idx", Type: kind, Metric: lance.L2, FieldIDs: []int32{1}, Covers: covers, DatasetVersion: d.Version}}
+	})
+}
+
+func (w *world) quality() planner.IndexQuality { return w.show("t").QualityOf("vec_idx") }
+
+func (w *world) builds() (specs []job.Spec) {
+	w.locked(func() {
+		for _, r := range w.done {
+			if r.Spec.Mutation.Builds() && r.Creator == job.ActorSystem {
+				specs = append(specs, r.Spec)
+			}
+		}
+	})
+	return specs
+}
+
+func TestADriftingTableKeepsItsTarget(t *testing.T) {
+	for name, c := range map[string]struct {
+		asked  *job.Submission
+		rule   job.Rule
+		target float64
+		chosen bool
+	}{
+		"of the rule":          {rule: aiming(0.9, "vec"), target: 0.9, chosen: true},
+		"by default":           {rule: aiming(0, "vec"), target: 0.95, chosen: true},
+		"of a person":          {asked: &job.Submission{Recall: 0.92}, rule: aiming(0), target: 0.92, chosen: true},
+		"of a person's type":   {asked: &job.Submission{Recall: 0.92, IndexType: "ivf_sq"}, rule: aiming(0, "vec"), target: 0.92},
+		"of the rule and more": {asked: &job.Submission{Recall: 0.8}, rule: aiming(0.93, "vec"), target: 0.93, chosen: true},
+	} {
+		play(t, func(w *world) {
+			measuring(w).drift = 0.2
+			w.fill(20)
+			if c.asked != nil {
+				c.asked.Column = "vec"
+				w.ask(*c.asked)
+			}
+			w.keep(c.rule)
+			w.wait(hour)
+			w.jobs()
+			lowest := w.roll(30)
+			w.restart()
+			if lowest = min(lowest, w.roll(30)); lowest < c.target-2*recallError-1e-9 {
+				t.Errorf("with a target %s recall fell to %.3f", name, lowest)
+			}
+			builds, fewest := w.builds(), int(0.2*3/(0.98-c.target+3*recallError))
+			if len(builds) < fewest || len(builds) > int(0.2*3/(0.98-c.target)) {
+				t.Fatalf("with a target %s there were %d builds", name, len(builds))
+			}
+			if b := builds[len(builds)-1]; b.Goal != (job.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != job.IndexIVFSQ {
+				t.Errorf("with a target %s the last build was %+v", name, b)
+			}
+			if q := w.quality(); q.Target != c.target || len(q.History) != job.MaxSamples || q.Low != "" {
+				t.Errorf("with a target %s the quality is %+v", name, q)
+			}
+		})
+	}
+}
+
+// Neither new rows nor noise in the times are a reason to rebuild.
+func TestASteadyTableIsNotRebuilt(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		e.times = func(job.Measurement) (float64, float64) {
+			return []float64{5, 40, 6, 50, 50}[e.checks%5], []float64{100, 100, 90, 1000, 1000}[e.checks%5]
+		}
+		w.fill(20)
+		w.keep(aiming(0.95, "vec", "id"))
+		w.wait(40 * day)
+		if jobs := w.jobs(); jobs["replace t"] > 0 || jobs["check t"] > 1 {
+			t.Errorf("while nothing was written, the jobs were %v", jobs)
+		}
+		w.roll(60)
+		if jobs := w.jobs(); jobs["replace t"] > 0 || jobs["check t"] < 25 || jobs["check t"] > 40 {
+			t.Errorf("while all rows were replaced three times, the jobs were %v", jobs)
+		}
+	})
+}
+
+func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
+	for rule, rebuilds := range map[string]bool{"vec": true, "": false} {
+		play(t, func(w *world) {
+			e := measuring(w)
+			w.fill(20)
+			w.foreign(job.IndexIVFPQ)
+			e.trained["vec_idx"], e.drift = 20_000, 0.2
+			w.keep(indexing("lake/t", rule))
+			w.wait(hour)
+			if recall, _ := w.quality().Recall(); recall != 0.7 {
+				t.Errorf("an index that nobody has measured has %+v", w.quality())
+			}
+			w.roll(10)
+			builds := w.builds()
+			if !rebuilds {
+				if told := w.worst().Problems; len(builds) > 0 || len(told) != 1 || !strings.Contains(told[0], "recall 0.60, down from 0.70") {
+					t.Errorf("an index that the rule does not name got %+v, and a person is told %q", builds, told)
+				}
+			} else if len(builds) != 2 || builds[1].IndexType != job.IndexIVFPQ || builds[1].Goal != (job.Goal{NoWorse: true}) {
+				t.Errorf("the builds were %+v", builds)
+			}
+		})
+	}
+}
+
+func TestANewTargetLeadsToOneRebuild(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.foreign(job.IndexIVFPQ)
+		w.keep(aiming(0, "vec"))
+		w.expect(day, "replace t", 0)
+		w.keep(aiming(0.95, "vec"))
+		w.expect(10*day, "replace t", 1)
+		if v := w.show("t"); v.Health.Indexes[0].Type != job.IndexIVFRQ || len(v.Problems)+len(v.Next) > 0 {
+			t.Errorf("the table is %+v", v)
+		}
+	})
+}
+
+func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
+	for _, kind := range []string{"create t", "replace t"} {
+		play(t, func(w *world) {
+			measuring(w)
+			if w.fill(20); kind == "replace t" {
+				w.foreign(job.IndexIVFSQ)
+			}
+			w.keep(aiming(0.999, "vec"))
+			w.expect(hour, kind, 1)
+			for range 15 {
+				w.write("t", 1000)
+				w.expect(3*day, kind, 0)
+				w.restart()
+			}
+			w.wait(hour)
+			if l := w.service.List("", 0, 1); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(l.Tables[0].Undone(), "half of the rows") {
+				t.Errorf("a person is told %+v", l)
+			}
+			w.fill(5)
+			w.expect(10*day, kind, 1)
+			w.keep(aiming(0.995, "vec"))
+			w.expect(10*day, kind, 1)
+			w.keep(aiming(0.95, "vec"))
+			if w.wait(hour); w.service.List("", 0, 1).Summary.Wrong != 0 {
+				t.Errorf("with a target that can be met, a person is told %q", w.worst().Undone())
+			}
+		})
+	}
+}
+
+// The worker may commit the best index that it finds for the default target.
+func TestABuildBelowItsTargetIsNotRepeated(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).best = 0.9
+		w.fill(20)
+		w.keep(aiming(0, "vec"))
+		w.wait(hour)
+		if w.roll(10); len(w.builds()) != 1 || w.quality().Low == "" {
+			t.Errorf("the builds were %+v, and the quality is %+v", w.builds(), w.quality())
+		}
+	})
+}
+
+func TestChecksKeepToTheirBudget(t *testing.T) {
+	const rows, days = 50_000_000, 20
+	play(t, func(w *world) {
+		e := measuring(w)
+		w.write("t", rows)
+		w.keep(aiming(0, "vec"))
+		for range 4 * days {
+			w.wait(day / 4)
+			w.write("t", rows)
+			w.edit(func(d *lance.Dataset) { d.Fragments, d.Rows = d.Fragments[1:], rows })
+		}
+		if allowed := days * planner.CheckBudget / (rows * vectorBytes); float64(e.checks) > allowed+1 || float64(e.checks) < allowed-2 {
+			t.Errorf("%d checks, where the budget allows %.1f", e.checks, allowed)
+		}
+	})
+}
+
+func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).times = func(m job.Measurement) (float64, float64) {
+			if m.Type == string(job.IndexIVFFlat) {
+				return float64(m.Rows) / 1000, float64(m.Rows) / 500
+			}
+			return 5, float64(m.Rows) / 500
+		}
+		w.keep(aiming(0, "vec"))
+		for range 100 {
+			w.write("t", 1000)
+			w.wait(6 * hour)
+		}
+		if builds := w.builds(); len(builds) != 2 || !builds[1].Goal.Choose || w.quality().Current.Type != string(job.IndexIVFRQ) {
+			t.Errorf("the builds were %+v", builds)
+		}
+	})
+}
+
+func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(1)
+		w.ask(job.Submission{Column: "vec", IndexName: "mine", Recall: 0.9, Properties: map[string]string{"metric": "dot"}})
+		w.keep(aiming(0, "vec"))
+		w.wait(day)
+		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		w.wait(day)
+		builds := w.builds()
+		if len(builds) != 1 || builds[0].Goal != (job.Goal{Choose: true, Recall: 0.9}) || builds[0].Properties()["metric"] != "dot" {
+			t.Errorf("the builds were %+v", builds)
+		}
+		if q := w.show("t").QualityOf("mine"); q.Target != 0.9 || q.Current == nil {
+			t.Errorf("the quality is %+v", q)
+		}
+	})
+}
+
+func TestWhatOnlyVectorsTakeIsLeftOutForOtherColumns(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(1)
+		rule := aiming(0.9, "id")
+		rule.Indexes[0].MaxSize, rule.Indexes[0].Set = 1e6, []string{"metric=cosine"}
+		w.keep(rule)
+		if w.wait(day); len(w.builds()) != 1 || w.builds()[0].Goal.Binding() || w.worst().Undone() != "" {
+			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), w.worst().Undone())
+		}
+	})
+}
+
+func TestAWrongIndexIsRebuiltOnce(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		w.fill(20)
+		w.foreign(job.IndexIVFSQ)
+		e.wrong = "a row is found twice"
+		rule := aiming(0)
+		rule.Never = append(rule.Never, "REPLACE")
+		w.keep(rule)
+		w.expect(day, "replace t", 0)
+		if l := w.service.List("", 0, 1); l.Summary.Wrong != 1 || !slices.Equal(l.Tables[0].Problems, []string{"index vec_idx gives wrong rows: a row is found twice"}) {
+			t.Errorf("a person is told %+v", l)
+		}
+		w.keep(aiming(0))
+		w.wait(hour)
+		if w.roll(20); len(w.builds()) != 1 || !strings.Contains(w.worst().Undone(), "wrong again") {
+			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), w.worst().Undone())
+		}
+	})
+}
+
+func TestACallersQueriesSteerNothing(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).own = 0.5
+		w.fill(20)
+		w.keep(aiming(0.95, "vec"))
+		w.wait(hour)
+		w.ask(job.Submission{Mutation: job.MutationCheck, Queries: [][]float32{make([]float32, 32)}})
+		w.expect(day, "replace t", 0)
+		if q := w.quality(); *q.Current.Recall != 0.98 || *q.OwnQueries.Recall != 0.5 || q.Low != "" {
+			t.Errorf("the quality is %+v", q)
+		}
+	})
+}
+
+func TestAMeasurementEndsWithItsIndex(t *testing.T) {
+	for _, kind := range []job.IndexType{job.IndexIVFRQ, job.IndexIVFPQ} {
+		for _, ruled := range []bool{false, true} {
+			play(t, func(w *world) {
+				measuring(w)
+				w.fill(20)
+				if w.ask(job.Submission{Column: "vec", Recall: 0.9}); ruled {
+					w.keep(aiming(0))
+				}
+				w.wait(90 * day)
+				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
+				w.write("t", 10)
+				w.ask(job.Submission{Mutation: job.MutationOptimize})
+				if q := w.quality(); q.Current == nil || q.Target != 0.9 {
+					t.Errorf("after an optimize the quality is %+v", q)
+				}
+				w.foreign(kind)
+				if q := w.quality(); q.Current != nil || len(q.History) == 0 || (q.Target == 0) != (kind == job.IndexIVFPQ) {
+					t.Errorf("after somebody else has built an %s the quality is %+v", kind, q)
+				}
+				if w.wait(40 * day); (w.quality().Current != nil) != ruled || (len(w.state.Cares()) > 0) != ruled || len(w.builds()) > 0 {
+					t.Errorf("later the quality of the %s is %+v, after the builds %+v", kind, w.quality(), w.builds())
+				}
+			})
+		}
+	}
+}
+
+// Where nothing is measured, the share of new rows decides, and nothing alarms.
+func TestWithoutChecksNewRowsDecide(t *testing.T) {
+	for _, how := range []string{"never", "old worker", "level 1"} {
+		level := job.CurrentLevel
+		if how == "level 1" {
+			level = 1
+		}
+		playAt(t, level, func(w *world) {
+			rule := aiming(0, "vec")
+			if how != "old worker" {
+				measuring(w)
+			}
+			if how == "never" {
+				rule.Never = append(rule.Never, "CHECK")
+			}
+			w.keep(rule)
+			for range 4 {
+				w.fill(5)
+				w.wait(day)
+			}
+			want := map[bool]int{true: 2}[level > 1] // level 1 has no rebuild that is known to do no harm
+			if s, jobs := w.service.List("", 0, 1).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] < want || jobs["replace t"] > 2 || s.Wrong+s.Waiting > 0 {
+				t.Errorf("with %s the jobs were %v, and the summary is %+v", how, jobs, s)
+			}
+		})
+	}
+}
