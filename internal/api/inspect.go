@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // Inspect names a table to look at.
@@ -26,6 +27,8 @@ type Table struct {
 	Fields         []Field    `json:"fields"`
 	Indexes        []Index    `json:"indexes"`
 	Held           []Held     `json:"held" doc:"index names that jobs hold"`
+
+	Quality []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 }
 
 // Field is one column, or a part of one.
@@ -81,7 +84,12 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		}
 		out.Column, out.SchemaContract = column.Path, contract.JSON()
 	}
+	care, err := s.cfg.State.Care(target.TableKey())
+	if err != nil {
+		return Table{}, err
+	}
 	s.cfg.State.Read(func(l *job.Live) {
+		out.Quality = planner.Qualities(job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), locator)), d, care.State())
 		for _, r := range l.Jobs() {
 			if r.HoldsFence() && r.Target.Locator == locator {
 				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID})

@@ -116,11 +116,12 @@ func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (up
 	return s.cfg.Upkeep.Plan(ctx, in.Body.Rules, in.Body.Prune)
 }
 
-func (s *Server) listTables(_ context.Context, in *struct {
+func (s *Server) listTables(ctx context.Context, in *struct {
 	Search string `query:"search" doc:"only tables with this text in their name"`
 	Offset int    `query:"offset" minimum:"0" doc:"how many to leave out"`
 	Limit  int    `query:"limit" minimum:"1" maximum:"10000" default:"100"`
 }) (upkeep.Listing, error) {
+	s.cfg.Upkeep.Audit(ctx, in.Search)
 	return s.cfg.Upkeep.List(in.Search, in.Offset, in.Limit), nil
 }
 

@@ -259,7 +259,8 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return err
 	}
 	a.webhook, err = webhook.New(webhook.Config{
-		State: a.machine, Journal: a.journal, Resolver: references, Post: refresh.HTTP{Resolver: references}.Post, Behind: a.upkeep.Behind,
+		State: a.machine, Journal: a.journal, Resolver: references, Post: refresh.HTTP{Resolver: references}.Post,
+		Behind: a.upkeep.Behind, LowRecall: a.upkeep.LowRecall,
 		Describe: describe, Now: a.now, Logger: a.log.With("part", "webhook"), Registerer: a.registry,
 	})
 	return err

@@ -171,6 +171,7 @@ func (w *eventful) Write(p []byte) (int, error) {
 //	nothing, or both X, Y
 //	members                     the cluster has three masters, one of which is gone
 //	backend, worker             a backend is registered, and answers
+//	fixtures                    DIR/lance has copies of the fixtures, with all their files
 //	run JOB                     a job is sent to backend 1
 //	end JOB CODE [PROOF]        its backend reports
 //	measured JOB OUTCOME JSON   its worker reports these measurements
@@ -200,6 +201,11 @@ func (s *session) happen(t *testing.T, what string) {
 		s.typed = []string{}
 	case "screen":
 		s.screen = int(id)
+	case "fixtures":
+		all, _ := filepath.Glob("../../testdata/lance/*.lance")
+		for _, fixture := range all {
+			copyWhole(t, filepath.Base(fixture), filepath.Join(s.dir, "lance", filepath.Base(fixture)))
+		}
 	case "members":
 		s.master.Status = threeMasters()
 	case "file":

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const tableHelp = `TABLE is CATALOG/NAME, an address such as s3://lake/db/items.lance, or a path that begins with /, ./ or ../`
@@ -234,6 +235,8 @@ func (a *cli) indexListCmd() *cobra.Command {
 		Long: `List a table's indexes as its newest version has them, and the jobs that hold index names of it. A name that is
 held but not there yet is listed without a type.
 
+RECALL is from the index's build or its last check. EARLIER has the measurements before that, the oldest first.
+
 ` + tableHelp + ".",
 		Example: `  lancemaster index list lake/items`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -261,22 +264,28 @@ func indexTable(out *page, table api.Table) {
 	for _, h := range table.Held {
 		held[h.IndexKey] = h.Job
 	}
-	t := newTable(out, "INDEX", "TYPE", "COLUMNS", "AGE", "HELD-BY", "PARAMETERS").wide("VERSION", "UUID")
+	t := newTable(out, "INDEX", "TYPE", "COLUMNS", "AGE", "HELD-BY", "RECALL", "EARLIER", "PARAMETERS").wide("VERSION", "UUID")
 	for i, x := range table.Indexes {
 		newer := func(o api.Index) bool { return o.Name == x.Name }
 		if !out.wide && slices.ContainsFunc(table.Indexes[i+1:], newer) { // each time that rows are folded in, it gets a further segment
 			continue
 		}
-		key := job.NormalizeIndexName(x.Name)
-		t.row(x.Name, x.Type, strings.Join(x.Columns, ","), out.age(x.CreatedAt), holder(held[key]), parameters(x), x.DatasetVersion, x.UUID)
+		key, q := job.NormalizeIndexName(x.Name), planner.QualityOf(table.Quality, x.Name)
+		t.row(x.Name, x.Type, strings.Join(x.Columns, ","), out.age(x.CreatedAt), holder(held[key]),
+			text.IndexRecall(q), text.EarlierRecall(q), parameters(x), x.DatasetVersion, x.UUID)
 		delete(held, key)
 	}
 	for _, h := range table.Held {
 		if held[h.IndexKey] != 0 {
-			t.row(h.IndexKey, "", "", "", holder(h.Job), "", "", "")
+			t.row(h.IndexKey, "", "", "", holder(h.Job), "", "", "", "", "")
 		}
 	}
 	t.end()
+	for _, q := range table.Quality {
+		if problem := q.Problem(); problem != "" {
+			fmt.Fprintln(out, clean(problem))
+		}
+	}
 }
 
 func holder(id job.ID) string {

@@ -407,7 +407,7 @@ func tableListing(out *page, l upkeep.Listing) {
 		fmt.Fprintln(out, "no table is under a rule yet; new ones are found within 5 minutes")
 		return
 	}
-	t := newTable(out, "TABLE", "ROWS", "INDEXES", "NEXT", "PROBLEM").wide("RULE", "LOOKED")
+	t := newTable(out, "TABLE", "ROWS", "INDEXES", "RECALL", "NEXT", "PROBLEM").wide("RULE", "LOOKED")
 	for _, v := range l.Tables {
 		next := ""
 		if c := v.Soonest(); c != nil {
@@ -421,7 +421,7 @@ func tableListing(out *page, l upkeep.Listing) {
 		if v.LookedAt == 0 {
 			rows, indexes = "", ""
 		}
-		t.row(v.Name, rows, indexes, next, problem, v.Rule, out.age(v.LookedAt))
+		t.row(v.Name, rows, indexes, lowestRecall(v.Quality), next, problem, v.Rule, out.age(v.LookedAt))
 	}
 	t.end()
 	fmt.Fprintf(out, "\n%s, %d behind their rule, %d with work to do now.\n", text.Counted(s.Tables, "table"), s.Late, s.Waiting)
@@ -464,6 +464,7 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 		default:
 			c.addf("index "+x.Name, "%s, for %s", text.Counted(int(x.Coverage.UncoveredRows), "unindexed row"), out.age(v.Behind[x.Name]))
 		}
+		qualityLines(out, c, v.QualityOf(x.Name))
 	}
 	if v.OldestReader != 0 {
 		c.add("oldest reader", v.OldestReader.String())
@@ -510,6 +511,8 @@ func nextLines(out *page, c *card, v upkeep.TableHealth) {
 		c.add("next", "nothing: the table needs attention")
 	case v.Blocked != "":
 		c.add("next", "nothing: "+v.Blocked)
+	case len(v.Next) == 0 && len(v.Problems) > 0:
+		c.add("next", "nothing: its rule does not cover that")
 	case len(v.Next) == 0:
 		c.add("next", "nothing: all is well")
 	case v.Halted != "":

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,11 +32,13 @@ func (a *cli) scanCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "scan ADDRESS",
 		Short: "Say which tables below a folder need care, the worst first",
-		Long: `Say which tables below a folder need care, the worst first: rows that are in no index, many small fragments,
-deleted rows. With each come the commands that help. ADDRESS is a folder, one table, or an address such as s3://lake/db.
+		Long: `Say which tables below a folder need care, the worst first: missing files, vectors or rows that are in no index,
+many small fragments, deleted rows. With each come the commands that help. ADDRESS is a folder, one table, or an address
+such as s3://lake/db.
 
-It needs no master, changes nothing, and reads one small file of each table. For S3 it takes the credentials and the
-endpoint that the aws command takes, such as AWS_PROFILE and AWS_ENDPOINT_URL.
+It needs no master and changes nothing. Of each table it reads the manifest and lists the files: in an object store,
+up to 10,000 in each folder. For S3 it takes the credentials and the endpoint that the aws command takes, such as
+AWS_PROFILE and AWS_ENDPOINT_URL.
 
 The 20 worst tables are shown, with -o wide all that need care. -o json has the numbers of every table.
 
@@ -49,7 +52,7 @@ Exit status: 0 all is well, 1 failed or a table could not be read, 2 wrong usage
 			return err
 		}
 		s := scan{cli: a, found: scanned{Tables: []scannedTable{}, Failures: []scanFailure{}}}
-		reader := lance.Reader{Whole: true}
+		reader := lance.Reader{Whole: true, Audit: true}
 		err = reader.Find(ctx, locator, nil, listing, s.add)
 		s.progress("")
 		if err != nil {
@@ -85,8 +88,9 @@ type scanned struct {
 type scannedTable struct {
 	Table string `json:"table"`
 	health.Report
-	StoredBytes int64         `json:"stored_bytes,omitempty"` // of all its files
-	Problems    []scanProblem `json:"problems"`               // the worst first
+	StoredBytes int64         `json:"stored_bytes,omitempty"`    // of all its files
+	Unchecked   bool          `json:"files_unchecked,omitempty"` // some were not looked for
+	Problems    []scanProblem `json:"problems"`                  // the worst first
 
 	degree float64  // of the worst problem
 	cures  []string // commands, in the order in which to run them
@@ -137,11 +141,18 @@ func (s *scan) add(found lance.Found) {
 // examine says what a table needs: what the default rule would do for it now, if it has a problem.
 func examine(address string, found lance.Found, now time.Time) scannedTable {
 	plan := planner.For(planner.Input{
-		Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored},
+		Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
-	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Problems: []scanProblem{}}
-	command := func(c health.Cure) string {
+	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
+	if loss := found.Loss.String(); loss != "" {
+		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
+	}
+	command := func(p health.Problem) string {
+		c := p.Cure
+		if c == health.Index && plan.Blocked == "" {
+			return fmt.Sprintf("lancemaster index create %s %s", text.Quoted(address), text.Quoted(p.Column))
+		}
 		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
 			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck
 		})
@@ -151,12 +162,14 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		return fmt.Sprintf("lancemaster table %s %s", c, text.Quoted(address))
 	}
 	for _, p := range plan.Problems {
-		t.Problems = append(t.Problems, scanProblem{p.Text, command(p.Cure)})
+		t.Problems = append(t.Problems, scanProblem{p.Text, command(p)})
 		t.degree = max(t.degree, p.Degree)
 	}
 	for _, c := range health.Cures {
-		if next := command(c); next != "" && slices.ContainsFunc(plan.Problems, func(p health.Problem) bool { return p.Cure == c }) {
-			t.cures = append(t.cures, next)
+		for _, p := range plan.Problems {
+			if next := command(p); p.Cure == c && next != "" && !slices.Contains(t.cures, next) {
+				t.cures = append(t.cures, next)
+			}
 		}
 	}
 	return t
@@ -225,6 +238,9 @@ func (s *scan) people(out *page) {
 	}
 	if len(s.found.Tables) > 0 {
 		fmt.Fprintln(out, s.summary())
+	}
+	if i := slices.IndexFunc(s.found.Tables, func(t scannedTable) bool { return t.Unchecked }); i >= 0 {
+		fmt.Fprintf(out, "not all files were looked for, as in %s; try --listing\n", clean(s.found.Tables[i].Table))
 	}
 	if more := s.ailing - len(shown); more > 0 {
 		fmt.Fprintf(out, "%d of them are not shown; see all with -o wide\n", more)

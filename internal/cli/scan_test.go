@@ -3,18 +3,23 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -23,9 +28,24 @@ func lake(t *testing.T, fixture string, names ...string) string {
 	t.Helper()
 	root := t.TempDir()
 	for _, name := range names {
-		ok(t, os.CopyFS(filepath.Join(root, name), os.DirFS(repository(t)+"/testdata/lance/"+fixture)))
+		copyWhole(t, fixture, filepath.Join(root, name))
 	}
 	return root
+}
+
+// copyWhole copies a fixture. Some are only a manifest, and get stand-ins for their other files.
+func copyWhole(t testing.TB, fixture, to string) {
+	t.Helper()
+	err := os.CopyFS(to, os.DirFS("../../testdata/lance/"+fixture))
+	for err == nil {
+		var loss lance.Loss
+		if loss, err = new(lance.Reader).Missing(t.Context(), "file://"+to, nil); err == nil && loss.Example == "" {
+			return
+		}
+		file := filepath.Join(to, loss.Example)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o644), os.Truncate(file, 1<<20))
+	}
+	t.Fatal(err)
 }
 
 func runScan(t testing.TB, errs *screen, args ...string) (status int, out string) {
@@ -64,7 +84,9 @@ func TestScanGoesOn(t *testing.T) {
 }
 
 // slowLake is an S3 server of tables that are all the same, and takes its time for each answer.
-func slowLake(t testing.TB, tables int, delay time.Duration) {
+func slowLake(t testing.TB, tables int, delay time.Duration) (folder string, requests *atomic.Int64) {
+	folder, requests = filepath.Join(t.TempDir(), "t.lance"), new(atomic.Int64)
+	copyWhole(t, "behind.lance", folder)
 	const name = "_versions/18446744073709551608.manifest"
 	manifest, err := os.ReadFile("../../testdata/lance/behind.lance/" + name)
 	if err != nil {
@@ -73,13 +95,23 @@ func slowLake(t testing.TB, tables int, delay time.Duration) {
 	const page = 1000
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		await.Moment(delay)
+		requests.Add(1)
 		query := r.URL.Query()
 		switch prefix := query.Get("prefix"); {
 		case !query.Has("list-type"):
 			w.Header().Set("ETag", `"1"`)
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(manifest))
 		case prefix != "":
-			fmt.Fprintf(w, "<ListBucketResult><Contents><Key>%s%s</Key><Size>%d</Size></Contents></ListBucketResult>", prefix, path.Base(name), len(manifest)) //nolint:gosec // no browser reads it
+			table, sub, _ := strings.Cut(prefix, "/")
+			fmt.Fprint(w, "<ListBucketResult>")
+			_ = fs.WalkDir(os.DirFS(folder), path.Clean(sub), func(name string, e fs.DirEntry, err error) error {
+				if err == nil && !e.IsDir() {
+					info, _ := e.Info()
+					fmt.Fprintf(w, "<Contents><Key>%s/%s</Key><Size>%d</Size></Contents>", table, name, info.Size()) //nolint:gosec // no browser reads it
+				}
+				return err
+			})
+			fmt.Fprint(w, "</ListBucketResult>")
 		default:
 			from, _ := strconv.Atoi(query.Get("continuation-token")) // none: 0
 			fmt.Fprintf(w, "<ListBucketResult><IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken>", from+page < tables, from+page)
@@ -96,6 +128,7 @@ func slowLake(t testing.TB, tables int, delay time.Duration) {
 	} {
 		t.Setenv(name, value)
 	}
+	return folder, requests
 }
 
 func TestScanS3(t *testing.T) {
@@ -103,6 +136,38 @@ func TestScanS3(t *testing.T) {
 	status, out := runScan(t, &screen{}, "s3://lake")
 	if status != exitNeedsCare || !strings.Contains(out, "  next: lancemaster table compact s3://lake/t0.lance\n") || !strings.Contains(out, "1100 tables read, 1100 need care") {
 		t.Errorf("exit %d\n%s", status, out)
+	}
+}
+
+func TestScanFindsMissingFiles(t *testing.T) {
+	for sub, want := range map[string]string{"data": "62 files are missing", "_deletions": `the file "_deletions/`, "_indices": "files of index "} {
+		folder, requests := slowLake(t, 1, 0)
+		ok(t, os.RemoveAll(filepath.Join(folder, sub)))
+		for _, address := range []string{folder, "s3://lake"} {
+			status, out := runScan(t, &screen{}, address)
+			if status != exitNeedsCare || !strings.Contains(out, want) || strings.Contains(out, "table compact") {
+				t.Errorf("without %s: exit %d\n%s", sub, status, out)
+			}
+		}
+		// The bucket, the manifest three times, and three folders.
+		if n := requests.Load(); n > 1+3*2+3 {
+			t.Errorf("without %s it took %d requests", sub, n)
+		}
+	}
+}
+
+func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
+	d := &lance.Dataset{Version: 1, Rows: 300_000, Fragments: []lance.Fragment{{Rows: 300_000}}, Fields: []lance.Field{
+		{ID: 0, ParentID: -1, Name: "box", LogicalType: "fixed_size_list:float:4"},
+		{ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:384"},
+	}}
+	want := []scanProblem{{"column vec has 300000 vectors and no index", "lancemaster index create /t.lance vec"}}
+	if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); !slices.Equal(got.Problems, want) || !slices.Equal(got.cures, []string{want[0].Next}) {
+		t.Errorf("got %+v", got)
+	}
+	d.Rows = 20_000
+	if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); len(got.Problems) > 0 {
+		t.Errorf("with few rows got %+v", got)
 	}
 }
 

@@ -108,7 +108,7 @@ var settingDefs = []SettingDef{
 		func(s *Settings) *bool { return &s.UpkeepPaused }),
 	number("upkeep.requests_per_second", "50", 1, 10_000, "requests to object stores in a second to find and poll tables, for each 10,000 tables",
 		func(s *Settings) *int { return &s.UpkeepRequests }),
-	words("webhook.events", webhookEvents, "what the webhook is told: "+strings.Join(webhookEvents, ", "),
+	words("webhook.events", allEvents, webhookEvents, "what the webhook is told: "+strings.Join(webhookEvents, ", ")+"; the default stands for all",
 		func(s *Settings) *string { return &s.WebhookEvents }),
 	plain("webhook.secret", "file:PATH or env:NAME on each master: the key that signs what the webhook is told; empty: nothing is signed",
 		reference, func(s *Settings) *string { return &s.WebhookSecret }),
@@ -170,8 +170,8 @@ func plain(name, help string, valid func(string) (string, string), field func(*S
 	}
 }
 
-// words is a setting of some of a few words, by default all.
-func words(name string, all []string, help string, field func(*Settings) *string) SettingDef {
+// words is a setting of some of a few words.
+func words(name, def string, all []string, help string, field func(*Settings) *string) SettingDef {
 	d := plain(name, help, func(v string) (string, string) {
 		var chosen []string
 		for _, word := range strings.Split(v, ",") {
@@ -183,7 +183,7 @@ func words(name string, all []string, help string, field func(*Settings) *string
 		slices.Sort(chosen)
 		return strings.Join(slices.Compact(chosen), ","), ""
 	}, field)
-	d.Default = strings.Join(all, ",")
+	d.Default = def
 	return d
 }
 

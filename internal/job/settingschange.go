@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -112,7 +113,7 @@ func changeSettings(v View, p Position, c ChangeSettings) (Change, *Refusal) {
 			Name: s.Name, Old: old, New: value, At: c.At, Actor: c.Actor, Reset: c.Reset,
 		})
 	}
-	if refusal := checkTogether(after); refusal != nil {
+	if refusal := cmp.Or(checkTogether(after), checkEvents(level, after)); refusal != nil {
 		return Change{}, refusal
 	}
 	if refusal := checkQuarantined(v, before, after); refusal != nil {

@@ -13,13 +13,25 @@ const (
 	TellNotCommitted = "job.not_committed"
 	TellUnknown      = "job.unknown"
 	TellBehind       = "tables.behind"
+	TellLowRecall    = "indexes.low_recall" // from feature level 2 on
 )
 
-var webhookEvents = []string{TellCommitted, TellNotCommitted, TellUnknown, TellBehind}
+var webhookEvents = []string{TellCommitted, TellNotCommitted, TellUnknown, TellBehind, TellLowRecall}
+
+// allEvents is the default of webhook.events. Clusters have it in their journals, so it stands for newer events, too.
+const allEvents = TellCommitted + "," + TellNotCommitted + "," + TellUnknown + "," + TellBehind
 
 // Tells reports whether the webhook wants to hear of an event.
 func (s Settings) Tells(event string) bool {
-	return s.WebhookURL != "" && strings.Contains(","+s.WebhookEvents+",", ","+event+",")
+	return s.WebhookURL != "" && (s.WebhookEvents == allEvents || strings.Contains(","+s.WebhookEvents+",", ","+event+","))
+}
+
+// checkEvents refuses an event that an older master would not know.
+func checkEvents(level int32, s Settings) *Refusal {
+	if level < 2 && strings.Contains(s.WebhookEvents, TellLowRecall) {
+		return aboveLevel("the event "+TellLowRecall, 2, level)
+	}
+	return nil
 }
 
 // told moves the webhook's place in the log.

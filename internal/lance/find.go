@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // atOnce is how many datasets and folders are read at once.
@@ -22,6 +25,7 @@ type Found struct {
 	Locator string
 	Dataset *Dataset // nil if Err is not
 	Stored  int64    // bytes of all files in its folder, if asked for
+	Loss    Loss     // if the reader audits
 	Err     error
 }
 
@@ -53,7 +57,11 @@ type page struct {
 func (r *Reader) Find(ctx context.Context, locator string, options map[string]string, sizes bool, found func(Found)) error {
 	s := &search{turn: func() error { return nil }}
 	s.read = func(ctx context.Context, p place) {
-		if f := r.read(ctx, p, sizes); ctx.Err() == nil {
+		f := r.read(ctx, p, sizes)
+		if r.Audit && f.Err == nil {
+			f.Loss = r.audit(ctx, p, options, sizes)
+		}
+		if ctx.Err() == nil {
 			found(f)
 		}
 	}
@@ -191,6 +199,20 @@ func (r *Reader) read(ctx context.Context, p place, sizes bool) Found {
 		d, err = inTime(ctx, storeTime, p.locator, func(ctx context.Context) (*Dataset, error) { return openSource(ctx, p, r.Whole) })
 	}
 	return Found{Locator: p.locator, Dataset: d, Stored: stored, Err: err}
+}
+
+// auditedFiles bounds the listing of one folder in an object store, where each thousand files cost a request.
+const auditedFiles = 10_000
+
+// audit looks for missing files. The table was read, so a failure only leaves that open.
+func (r *Reader) audit(ctx context.Context, p place, options map[string]string, all bool) Loss {
+	scheme, most := job.LocatorScheme(p.locator), auditedFiles
+	if all || scheme == "file" {
+		most = math.MaxInt
+	}
+	loss, err := inTime(ctx, historyTime, p.locator, func(ctx context.Context) (Loss, error) { return r.missing(ctx, p, scheme, options, most) })
+	loss.Partial = loss.Partial || err != nil
+	return loss
 }
 
 func (d dir) in(name string) folder { return dir(filepath.Join(string(d), name)) }

@@ -1,9 +1,12 @@
 package lance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -11,8 +14,9 @@ import (
 // Loss is what the newest version of a table refers to, and is not there or too short.
 type Loss struct {
 	Files   int      // that hold rows or deletions
-	Example string   // one of them
+	Example string   // one of them, or else one of an index
 	Indexes []string // that have lost a file
+	Partial bool     // some files were not looked for
 }
 
 // String says what is missing and what to do, or nothing.
@@ -31,66 +35,100 @@ func (l Loss) String() string {
 
 // Missing looks for the files of a table's newest version, also in the table that it is a clone of.
 func (r *Reader) Missing(ctx context.Context, locator string, options map[string]string) (Loss, error) {
-	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (l Loss, _ error) {
-		o, err := latestOutline(ctx, in, true)
-		if err != nil {
-			return l, err
-		}
-		files, own, err := contents(ctx, in)
-		if err != nil {
-			return l, err
-		}
-		sizes := make(map[string]int64, len(files))
-		for _, f := range files {
-			sizes[f.path] = f.size
-		}
-		truncated := func(f ref) bool { // Lance writes no empty file
-			size, listed := sizes[f.path]
-			return listed && size < max(f.size, 1)
-		}
-		sources, absent := r.sources(ctx, o, job.LocatorScheme(locator), options), map[ref]string{}
-		for _, f := range o.refs {
-			switch {
-			case !f.borrowed && (!own[f.path] || truncated(f)):
-				absent[f] = f.path
-			case f.borrowed && sources[f.base] != nil && !sources[f.base][f.path]:
-				absent[f] = o.bases[f.base].path + "/" + f.path
-			}
-		}
-		if len(absent) == 0 {
-			return l, nil
-		}
-		// Others may have replaced and cleaned up a file during the listing.
-		if o, err = latestOutline(ctx, in, true); err != nil {
-			return l, err
-		}
-		for _, f := range o.refs {
-			switch {
-			case absent[f] == "":
-			case f.index == "":
-				l.Files, l.Example = l.Files+1, absent[f]
-			case !slices.Contains(l.Indexes, f.index):
-				l.Indexes = append(l.Indexes, f.index)
-			}
-		}
-		return l, nil
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (Loss, error) {
+		return r.missing(ctx, in, job.LocatorScheme(locator), options, math.MaxInt)
 	})
+}
+
+// missing lists at most so many files of each folder.
+func (r *Reader) missing(ctx context.Context, in folder, scheme string, options map[string]string, most int) (l Loss, _ error) {
+	o, err := latestOutline(ctx, in, true)
+	if err != nil {
+		return l, err
+	}
+	own, err := listNeeded(ctx, in, o.refs, func(f ref) bool { return !f.borrowed }, most)
+	if err != nil {
+		return l, err
+	}
+	sources, absent := r.sources(ctx, o, scheme, options, most), map[ref]string{}
+	for _, f := range o.refs {
+		listed, path := own, f.path
+		if f.borrowed {
+			listed, path = sources[f.base], o.bases[f.base].path+"/"+f.path
+		}
+		size, there := listed.sizes[f.path]
+		switch {
+		case listed.sizes == nil:
+		case !there && listed.cut[folderOf(f.path)]:
+			l.Partial = true
+		case !there, size < max(f.size, 1): // Lance writes no empty file
+			absent[f] = path
+		}
+	}
+	if len(absent) == 0 {
+		return l, nil
+	}
+	// Others may have replaced and cleaned up a file during the listing.
+	if o, err = latestOutline(ctx, in, true); err != nil {
+		return l, err
+	}
+	for _, f := range o.refs {
+		switch {
+		case absent[f] == "":
+		case f.index == "":
+			l.Files, l.Example = l.Files+1, absent[f]
+		case !slices.Contains(l.Indexes, f.index):
+			l.Indexes, l.Example = append(l.Indexes, f.index), cmp.Or(l.Example, absent[f])
+		}
+	}
+	return l, nil
 }
 
 // sources lists the datasets from which a version borrows files. It leaves out those that cannot be reached from here,
 // such as one with a relative path.
-func (r *Reader) sources(ctx context.Context, o *outline, scheme string, options map[string]string) map[uint64]map[string]bool {
-	found := map[uint64]map[string]bool{}
+func (r *Reader) sources(ctx context.Context, o *outline, scheme string, options map[string]string, most int) map[uint64]listedFiles {
+	found := map[uint64]listedFiles{}
 	for id, b := range o.bases {
 		locator, err := job.NormalizeLocator(b.path)
 		if err != nil || !b.dataset || job.LocatorScheme(locator) != scheme {
 			continue
 		}
 		if in, err := r.source(ctx, locator, options); err == nil {
-			if _, there, err := contents(ctx, in); err == nil {
+			if there, err := listNeeded(ctx, in, o.refs, func(f ref) bool { return f.borrowed && f.base == id }, most); err == nil {
 				found[id] = there
 			}
 		}
 	}
 	return found
 }
+
+// listedFiles are those of some folders of a dataset.
+type listedFiles struct {
+	sizes map[string]int64 // by path; the folder of an index segment has one, too
+	cut   map[string]bool  // folders that have more files
+}
+
+// listNeeded lists the folders that hold the wanted files. Each other one would cost a request for nothing.
+func listNeeded(ctx context.Context, in folder, refs []ref, wanted func(ref) bool, most int) (listedFiles, error) {
+	listed := listedFiles{map[string]int64{}, map[string]bool{}}
+	for _, sub := range []string{dataDir, deletionsDir, indicesDir} {
+		if !slices.ContainsFunc(refs, func(f ref) bool { return wanted(f) && folderOf(f.path) == sub }) {
+			continue
+		}
+		seen := 0
+		err := in.walk(ctx, sub, func(f entry) bool {
+			if sub == indicesDir {
+				listed.sizes[unit(f.path)] = math.MaxInt64
+			}
+			seen++
+			listed.sizes[f.path], listed.cut[sub] = f.size, seen >= most
+			return seen < most
+		})
+		if err != nil {
+			return listedFiles{}, err
+		}
+	}
+	return listed, nil
+}
+
+func folderOf(path string) string { return path[:strings.IndexByte(path, '/')+1] }

@@ -25,6 +25,8 @@ const storeTime = 15 * time.Second
 type Reader struct {
 	// Whole also keeps the fragments and what the indexes cover, which only upkeep needs.
 	Whole bool
+	// Audit has Find look for missing files, too.
+	Audit bool
 
 	mu      sync.Mutex
 	learned time.Time                     // when the following was empty

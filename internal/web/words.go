@@ -46,6 +46,10 @@ func (s *site) words() template.FuncMap {
 		"search":    text.Search,
 		"millis":    text.Millis,
 		"event":     event,
+
+		"indexRecall":   text.IndexRecall,
+		"earlierRecall": text.EarlierRecall,
+		"queryTime":     text.QueryTime,
 	}
 }
 

@@ -312,6 +312,16 @@ groups:
           description: "It is {{ $value | humanizeDuration }} over. Queries read the new rows one by one meanwhile."
           runbook_url: docs/operations.md#lancemasterindexeslag
 
+      # A rebuild usually follows by itself, and gets two hours.
+      - alert: LancemasterRecallLow
+        expr: max by (job, cluster) (lancemaster_upkeep_low_recall_indexes) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: Searches miss results, because an index has a low recall or gives wrong rows.
+          description: "Indexes below their target, or clearly below what they had: {{ $value }}."
+          runbook_url: docs/operations.md#lancemasterrecalllow
+
       - alert: LancemasterWebhookFailing
         expr: max by (job, cluster) (lancemaster_webhook_failing_seconds) > 900
         for: 5m

@@ -32,6 +32,24 @@ tests:
               description: "It has heard nothing for 21m 0s. Whoever relies on it does not know what happens."
               runbook_url: "docs/operations.md#lancemasterwebhookfailing"
 
+  - name: "a rebuild restores one recall within the hour, and another stays low"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_low_recall_indexes{job="lancemaster",cluster="c",instance="m1:8030"}'
+        values: '1x59 0x59 1x200'
+    alert_rule_test:
+      - eval_time: 3h50m
+        alertname: LancemasterRecallLow
+        exp_alerts: []
+      - eval_time: 4h
+        alertname: LancemasterRecallLow
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "Searches miss results, because an index has a low recall or gives wrong rows."
+              description: "Indexes below their target, or clearly below what they had: 1."
+              runbook_url: "docs/operations.md#lancemasterrecalllow"
+
   - name: "upkeep stands still, an index lags, and two tables cannot be read"
     interval: 1m
     input_series:

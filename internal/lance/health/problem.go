@@ -27,7 +27,7 @@ var Cures = []Cure{Compact, Optimize, Index, Cleanup}
 type Problem struct {
 	Text string
 	Cure Cure
-	// Column is the one to index.
+	// Column is the one on which to build an index, if that helps.
 	Column string
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64

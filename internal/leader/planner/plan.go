@@ -86,7 +86,7 @@ func For(in Input) Plan {
 	p.observe()
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
-	out.Quality, out.Problems = p.qualities, append(out.Problems, problemsOf(p.qualities)...)
+	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()

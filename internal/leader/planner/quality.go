@@ -120,14 +120,15 @@ func fallen(s, baseline *job.Sample) bool {
 	return baseline != nil && baseline.Recall != nil && *baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
 }
 
-// problemsOf ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.
-func problemsOf(qualities []IndexQuality) (list []health.Problem) {
-	for _, q := range qualities {
-		switch {
-		case q.Wrong != "":
-			list = append(list, health.Problem{Text: q.Problem(), Degree: math.Inf(1)})
-		case q.Low != "":
-			list = append(list, health.Problem{Text: q.Problem(), Degree: 1 / health.UncoveredShare})
+// qualityProblems ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.
+func (p *planner) qualityProblems() (list []health.Problem) {
+	for _, q := range p.qualities {
+		problem := health.Problem{Text: q.Problem(), Column: p.index(q.Index).Column, Degree: 1 / health.UncoveredShare}
+		if q.Wrong != "" {
+			problem.Degree = math.Inf(1)
+		}
+		if problem.Text != "" {
+			list = append(list, problem)
 		}
 	}
 	return list

@@ -39,6 +39,11 @@ const (
 // Due reports whether the task can begin.
 func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= job.MillisOf(now) }
 
+// Builds reports whether the task builds an index on a column.
+func (c *Chore) Builds(column string) bool {
+	return c.build != nil && strings.EqualFold(c.build.Column, column)
+}
+
 // notBefore puts the task off.
 func (c *Chore) notBefore(at time.Time, why string) {
 	if job.MillisOf(at) <= c.At {

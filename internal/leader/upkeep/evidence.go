@@ -15,25 +15,9 @@ import (
 const (
 	// inspectEvery is how old the listing of a table's files, and its history, may be when a task is ordered.
 	inspectEvery = 24 * time.Hour
-	// auditEvery is how often the files of a table without tasks are listed. On local disks that costs little.
-	auditEvery, auditLocally = 7 * 24 * time.Hour, 10 * time.Minute
 	// youngVersion is an age at which no sensible cleanup removes a version.
 	youngVersion = time.Hour
 )
-
-// auditDue reports whether to look for missing files: before work, now and then, after a failure, and until they are back.
-func (v *visit) auditDue(work bool) bool {
-	age := v.began.Sub(v.audited)
-	switch {
-	case v.suspect, work && age >= inspectEvery:
-		return true
-	case v.Loss.String() != "":
-		return v.outdated || age >= auditLocally
-	case local(v.target.Locator):
-		return age >= auditLocally
-	}
-	return v.began.Sub(job.Later(v.audited, v.firstRead)) >= auditEvery
-}
 
 // historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.
 func (v *visit) historyDue(due []planner.Chore) bool {

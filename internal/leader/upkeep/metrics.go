@@ -31,7 +31,7 @@ func newMetrics() *metrics {
 			Name: "lancemaster_upkeep_jobs_total", Help: "Jobs of upkeep that ended while this master led, by what they did and whether they went well.",
 		}, []string{"mutation", "result"}),
 	}
-	for _, mutation := range []job.Mutation{job.MutationOptimize, job.MutationCompact, job.MutationCleanup} {
+	for _, mutation := range []job.Mutation{job.MutationOptimize, job.MutationCompact, job.MutationCleanup, job.MutationCheck} {
 		m.jobs.WithLabelValues(mutation.String(), "ok")
 		m.jobs.WithLabelValues(mutation.String(), "failed")
 	}
@@ -70,6 +70,10 @@ var (
 	stalledDesc = gauge("stalled_seconds", "How long upkeep has stood still: tables are due for a look, or work waits and nothing is done. Only on the leader.")
 	worstRows   = gauge("table_unindexed_rows", "Rows that are missing from an index, of the 20 worst tables. Only on the leader.", "table")
 	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
+
+	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows. Only on the leader.")
+	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
+	targetDesc = gauge("index_recall_target", "The recall to keep, of those of the 20 worst indexes that have a target. Only on the leader.", "table", "index")
 )
 
 // collector exports what the present term knows of the tables.
@@ -77,7 +81,9 @@ type collector struct{ *Service }
 
 // Describe names the metrics.
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag} {
+	for _, d := range []*prometheus.Desc{
+		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, targetDesc,
+	} {
 		ch <- d
 	}
 	c.metrics.requests.Describe(ch)
@@ -108,6 +114,15 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	send(overdueDesc, time.Duration(sum.Overdue).Seconds())
 	send(waitingDesc, float64(sum.Waiting))
 	send(stalledDesc, time.Duration(sum.Stalled).Seconds())
+	send(lowDesc, float64(sum.LowRecall))
+	for _, x := range sum.recalls {
+		if x.Recall != nil {
+			send(recallDesc, *x.Recall, x.Table, x.Index)
+		}
+		if x.Target != 0 {
+			send(targetDesc, x.Target, x.Table, x.Index)
+		}
+	}
 	for _, w := range sum.worst {
 		send(worstRows, float64(w.rows), w.name)
 		send(worstLag, w.late.Seconds(), w.name)

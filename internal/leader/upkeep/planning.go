@@ -22,6 +22,7 @@ type visit struct {
 	places places
 	began  time.Time
 	fleet  fleet
+	tables int  // under rules
 	forJob bool // it reads just before or after one, so the workers set the pace, and not the budget
 
 	events
@@ -43,7 +44,7 @@ func (r *run) visit(t *table) *visit {
 	v := r.newVisit(r.ctx, r.places, job.TargetIn(r.places.catalogs, t.locator), t.rule)
 	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.worked && t.faults == 0
 	v.recall(t)
-	v.fleet = r.fleet
+	v.fleet, v.tables = r.fleet, len(r.tables)
 	return v
 }
 

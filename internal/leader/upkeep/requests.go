@@ -75,7 +75,7 @@ func daily(every time.Duration) float64 {
 }
 
 // poll adds a table. Each poll is two HEAD requests. One that finds a change also reads the manifest: a LIST and a GET.
-func (e *estimate) poll(t *table, s job.Settings, now time.Time) {
+func (e *estimate) poll(t *table, s job.Settings, tables int, now time.Time) {
 	pace := t.pace(s, now)
 	polls, reads := daily(pace), daily(readEvery)
 	if t.local() {
@@ -86,7 +86,7 @@ func (e *estimate) poll(t *table, s job.Settings, now time.Time) {
 		reads = polls + daily(min(s.UpkeepInterval, t.rule.MaxLag()/2)) // and after each job
 	}
 	const auditLists = 4
-	audits := daily(auditEvery)
+	audits := daily(auditPause(tables))
 	e.head, e.get, e.list = e.head+2*polls, e.get+reads+audits, e.list+reads+auditLists*audits
 }
 

@@ -20,6 +20,7 @@ type run struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	budget  *rate.Limiter // of requests to object stores
+	asked   asked
 
 	discoverer, scheduler signal
 
@@ -33,7 +34,7 @@ type run struct {
 
 func newRun(ctx context.Context, s *Service) *run {
 	r := &run{
-		Service: s, budget: rate.NewLimiter(1, atOnce), discoverer: newSignal(), scheduler: newSignal(),
+		Service: s, budget: rate.NewLimiter(1, atOnce), asked: newAsked(), discoverer: newSignal(), scheduler: newSignal(),
 		tables: map[string]*table{}, catalogs: map[string]*catalog{},
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)

@@ -76,6 +76,55 @@ func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
 	})
 }
 
+// A table without work is audited, too: soon after it is found, each day, and when somebody lists.
+func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
+	play(t, func(w *world) {
+		lost := lance.Loss{Files: 1, Example: "data/a.lance"}
+		expect := func(when string, loss lance.Loss) {
+			t.Helper()
+			if v := w.worst(); v.Blocked != loss.String() {
+				t.Errorf("%s the table is %+v", when, v)
+			}
+			w.locked(func() { w.loss = lance.Loss{} })
+			w.wait(2 * hour)
+			w.locked(func() { w.loss = lost })
+		}
+		w.write("t", 1000)
+		w.loss = lost
+		w.keep(indexing("lake/t"))
+		w.wait(time.Minute)
+		expect("at first", lost)
+		w.wait(day)
+		expect("after a day", lost)
+		w.service.Audit(w.t.Context(), "")
+		expect("in a list", lost)
+
+		w.locked(func() { w.loss, w.requests = lance.Loss{}, nil })
+		for range 3600 {
+			w.service.Audit(w.t.Context(), "")
+			w.wait(time.Second)
+		}
+		if audits := w.requests[lance.Get]; audits < 60 || audits > 60+askedAudits+1 {
+			t.Errorf("a list each second caused %d audits in an hour", audits)
+		}
+	})
+}
+
+func TestManyVectorsNeedAnIndex(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 300_000)
+		w.keep(indexing("lake/t"))
+		w.wait(hour)
+		if got := w.worst().Problems; len(got) != 1 || got[0] != "column vec has 300000 vectors and no index; run: lancemaster index create TABLE vec" {
+			t.Errorf("the problems are %q", got)
+		}
+		w.keep(indexing("lake/t", "vec"))
+		if w.wait(hour); len(w.worst().Problems) > 0 {
+			t.Errorf("with an index the problems are %q", w.worst().Problems)
+		}
+	})
+}
+
 func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 	play(t, func(w *world) {
 		erase := func(d *lance.Dataset) { d.Indexes = nil }

@@ -18,6 +18,7 @@ type Summary struct {
 	Late       int          `json:"late" doc:"of which an index lags longer than its rule allows"`
 	Unreadable int          `json:"unreadable" doc:"that could not be looked at the last time"`
 	Wrong      int          `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
+	LowRecall  int          `json:"low_recall,omitzero" doc:"indexes whose recall is too low, or that give wrong rows"`
 	Waiting    int          `json:"waiting" doc:"with work that is due and has not begun"`
 	Rows       int64        `json:"unindexed_rows"`
 	Overdue    job.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
@@ -27,7 +28,8 @@ type Summary struct {
 	Rules      int          `json:"rules"`
 	Halted     string       `json:"halted,omitzero" doc:"why no work begins anywhere"`
 
-	worst []standing
+	worst   []standing
+	recalls []IndexRecall
 }
 
 // standing is how far a table is behind its rule.
@@ -89,7 +91,7 @@ func (r *run) sum() (s Summary) {
 			continue
 		}
 		s.add(t, now)
-		requests.poll(t, r.places.settings, now)
+		requests.poll(t, r.places.settings, len(r.tables), now)
 		if !t.dueSince.IsZero() && !works {
 			stalled = max(stalled, now.Sub(job.Later(t.dueSince, r.started)))
 		}
@@ -105,6 +107,8 @@ func (r *run) sum() (s Summary) {
 		return cmp.Or(cmp.Compare(b.late, a.late), cmp.Compare(b.rows, a.rows), cmp.Compare(a.name, b.name))
 	})
 	s.worst = s.worst[:min(len(s.worst), worstShown)]
+	worstFirst(s.recalls)
+	s.recalls = s.recalls[:min(len(s.recalls), worstShown)]
 	return s
 }
 
@@ -124,6 +128,11 @@ func (s *Summary) add(t *table, now time.Time) {
 	}
 	if !t.dueSince.IsZero() {
 		s.Waiting++
+	}
+	for _, x := range t.recalls() {
+		if s.recalls = append(s.recalls, x); x.Problem != "" {
+			s.LowRecall++
+		}
 	}
 	if rows > 0 || late > 0 {
 		s.worst = append(s.worst, standing{t.name, rows, max(late, 0)})

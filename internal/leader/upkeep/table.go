@@ -39,6 +39,9 @@ type table struct {
 	outlook  outlook
 	volatile *job.TableStatus // its status until feature level 2, when the journal takes over
 
+	auditing   bool      // for somebody who lists
+	askedAudit time.Time // when that last began
+
 	ready    []planner.Chore // due when it was planned, and not yet ordered
 	dueSince time.Time
 	ordering bool

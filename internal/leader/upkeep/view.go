@@ -90,6 +90,17 @@ type Listing struct {
 	More    int           `json:"more,omitzero" doc:"how many are left out"`
 }
 
+// advice is the next step against a problem that no task is about.
+func (t *table) advice(p health.Problem) string {
+	if p.Column == "" || t.rule != nil && slices.ContainsFunc(t.outlook.tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }) {
+		return ""
+	}
+	if p.Cure == health.Index {
+		return "; run: lancemaster index create TABLE " + p.Column
+	}
+	return "; rebuild it with: lancemaster index create TABLE " + p.Column + " --replace"
+}
+
 func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, halted string) TableHealth {
 	o := &t.outlook
 	v := TableHealth{
@@ -112,7 +123,7 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 		v.LookAt = job.MillisOf(now)
 	}
 	for _, p := range o.problems {
-		v.Problems = append(v.Problems, p.Text)
+		v.Problems = append(v.Problems, p.Text+t.advice(p))
 	}
 	for _, x := range o.report.Indexes {
 		if st := status.Clone().Index(x.Name); st != nil && st.StaleSince != 0 {

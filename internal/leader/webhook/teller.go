@@ -32,6 +32,7 @@ type teller struct {
 	rest     time.Duration   // the pause after the last failure; 0 after a message was accepted
 	fresh    []upkeep.Behind // tables that are being told; a retry has the same ones, and so the same id
 	freshAt  time.Time
+	low      lowRecall
 }
 
 func (t *teller) run(ctx context.Context, done chan struct{}) {
@@ -42,7 +43,7 @@ func (t *teller) run(ctx context.Context, done chan struct{}) {
 		settings := t.settings()
 		if settings != before { // somebody else may listen now, or to more
 			clear(t.told)
-			before, t.rest, t.fresh = settings, 0, nil
+			before, t.rest, t.fresh, t.low = settings, 0, nil, lowRecall{}
 		}
 		err := t.tell(ctx)
 		if ctx.Err() != nil {
@@ -102,7 +103,7 @@ func (t *teller) tell(ctx context.Context) error {
 			return err
 		}
 		if len(events) == 0 {
-			return t.tellBehind(ctx)
+			return t.tellTables(ctx)
 		}
 		if err := t.tellJobs(ctx, events, cluster.Told); err != nil {
 			return err
@@ -155,7 +156,7 @@ func (t *teller) tellJob(ctx context.Context, e job.Event) error {
 	if err != nil {
 		return err
 	}
-	if rec == nil || rec.Creator == job.ActorSystem && e.To != job.StateUnknown {
+	if rec == nil || rec.Creator == job.ActorSystem && e.To != job.StateUnknown && (rec.Result == nil || rec.Result.Outcome != job.OutcomeRejected) {
 		return nil // removed since, or everyday upkeep: it counts if a table falls behind
 	}
 	text, details := t.cfg.Describe(rec)
@@ -168,11 +169,19 @@ func (t *teller) tellJob(ctx context.Context, e job.Event) error {
 	return err
 }
 
-// tellBehind tells once a minute of the tables that have fallen behind since. Of each it tells once a day.
-func (t *teller) tellBehind(ctx context.Context) error {
+// tellTables tells once a minute what has become worse since.
+func (t *teller) tellTables(ctx context.Context) error {
 	if time.Since(t.looked) < look {
 		return nil
 	}
+	if err := t.tellLowRecall(ctx); err != nil {
+		return err
+	}
+	return t.tellBehind(ctx)
+}
+
+// tellBehind tells of the tables that have fallen behind. Of each it tells once a day.
+func (t *teller) tellBehind(ctx context.Context) error {
 	if t.fresh == nil {
 		t.freshAt = t.cfg.Now()
 		for _, b := range t.cfg.Behind() {

@@ -40,6 +40,8 @@ type Config struct {
 	Post     func(context.Context, refresh.Message) (evidence string, err error)
 	// Behind are the tables that are behind their rules, the worst first.
 	Behind func() []upkeep.Behind
+	// LowRecall are the indexes whose recall is too low, the worst first.
+	LowRecall func() []upkeep.IndexRecall
 	// Describe says in a sentence how a job ended, and gives all that is known of it.
 	Describe   func(*job.Record) (text string, details any)
 	Now        func() time.Time // the cluster's time
@@ -66,7 +68,8 @@ type Fault struct {
 
 // New returns a service that is not started.
 func New(cfg Config) (*Service, error) {
-	if cfg.State == nil || cfg.Journal == nil || cfg.Resolver == nil || cfg.Post == nil || cfg.Behind == nil || cfg.Describe == nil || cfg.Now == nil {
+	if cfg.State == nil || cfg.Journal == nil || cfg.Resolver == nil || cfg.Post == nil || cfg.Behind == nil || cfg.LowRecall == nil ||
+		cfg.Describe == nil || cfg.Now == nil {
 		return nil, errors.New("webhook: all of Config but Logger and Registerer are required")
 	}
 	if cfg.Logger == nil {

@@ -29,6 +29,7 @@ type world struct {
 	state    *jobtest.State
 	changed  chan struct{}
 	behind   []upkeep.Behind
+	low      []upkeep.IndexRecall
 	received []event
 	// take says what the receiver makes of a message, and journal what becomes of a command. What they say can be an error
 	// although it was done.
@@ -52,8 +53,9 @@ func (w *world) lead() *Service {
 	w.t.Helper()
 	s, err := New(Config{
 		State: w, Journal: w, Resolver: w, Post: w.post, Now: time.Now,
-		Behind:   func() []upkeep.Behind { w.mu.Lock(); defer w.mu.Unlock(); return w.behind },
-		Describe: func(r *job.Record) (string, any) { return "job " + r.State.String(), r.ID },
+		Behind:    func() []upkeep.Behind { w.mu.Lock(); defer w.mu.Unlock(); return w.behind },
+		LowRecall: func() []upkeep.IndexRecall { w.mu.Lock(); defer w.mu.Unlock(); return w.low },
+		Describe:  func(r *job.Record) (string, any) { return "job " + r.State.String(), r.ID },
 	})
 	if err == nil {
 		err = s.Start(w.t.Context(), 1)
@@ -257,6 +259,37 @@ func TestOnlyWhatIsWanted(t *testing.T) {
 		if e := w.received[0]; e.Type != "lancemaster.job.not_committed" || e.Subject != "s3://b/t.lance" || e.Data["text"] != "job NOT_COMMITTED" {
 			t.Errorf("got %+v", e)
 		}
+	})
+}
+
+func TestALowRecallIsToldOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.set("webhook.url", "https://host/x")
+		defer w.lead().Stop()
+		expect := func(want int, measured job.ID, names ...string) {
+			t.Helper()
+			w.mu.Lock()
+			w.low = nil
+			for _, name := range names {
+				w.low = append(w.low, upkeep.IndexRecall{Table: "lake/t", Locator: "s3://b/t", Index: name, Job: measured, Problem: "it is low"})
+			}
+			w.mu.Unlock()
+			await.Pass(48 * time.Hour)
+			if got := w.ids(); len(got) != want {
+				t.Fatalf("with %v got %v, want %d", names, got, want)
+			}
+		}
+		expect(1, 1, "a", "b")
+		expect(1, 2, "a", "b")
+		expect(1, 3, "b")
+		expect(2, 4, "a", "b")
+		if e := w.received[1]; e.Type != "lancemaster.indexes.low_recall" || e.Data["count"] != 1.0 {
+			t.Errorf("got %+v", e)
+		}
+		w.set("webhook.events", "tables.behind")
+		expect(2, 5, "c")
+		w.set("webhook.events", "indexes.low_recall")
+		expect(3, 5, "c")
 	})
 }
 

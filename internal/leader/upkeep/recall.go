@@ -1,0 +1,63 @@
+package upkeep
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+// IndexRecall is the current recall of an index of a table under a rule.
+type IndexRecall struct {
+	Table   string   `json:"table"` // CATALOG/NAME
+	Locator string   `json:"locator"`
+	Index   string   `json:"index"`
+	Recall  *float64 `json:"recall,omitzero"` // nil: an exact index, which gives wrong rows
+	Target  float64  `json:"target,omitzero"`
+	Problem string   `json:"problem,omitzero"`
+
+	Job     job.ID       `json:"job_id"` // that measured it
+	History []job.Sample `json:"history"`
+}
+
+// recalls lists the indexes that have a recall or a problem.
+func (t *table) recalls() (list []IndexRecall) {
+	for _, q := range t.outlook.quality {
+		if _, known := q.Recall(); known || q.Wrong != "" {
+			list = append(list, IndexRecall{
+				Table: t.name, Locator: t.locator, Index: q.Index, Recall: q.Current.Recall, Target: q.Target, Problem: q.Problem(),
+				Job: q.Current.Job, History: q.History,
+			})
+		}
+	}
+	return list
+}
+
+// worstFirst sorts those with a problem first, then by recall.
+func worstFirst(list []IndexRecall) {
+	rank := func(x IndexRecall) float64 {
+		recall := *cmp.Or(x.Recall, new(0.0))
+		if x.Problem != "" {
+			return recall - 2
+		}
+		return recall
+	}
+	slices.SortFunc(list, func(a, b IndexRecall) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
+	})
+}
+
+// LowRecall lists the indexes whose recall is too low or that give wrong rows, the worst first.
+func (s *Service) LowRecall() (low []IndexRecall) {
+	r := s.current()
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	for _, t := range r.tables {
+		low = append(low, slices.DeleteFunc(t.recalls(), func(x IndexRecall) bool { return x.Problem == "" })...)
+	}
+	r.mu.Unlock()
+	worstFirst(low)
+	return low
+}
