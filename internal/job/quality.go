@@ -17,9 +17,9 @@ const (
 type Quality struct {
 	// Goal has the bounds that a person has set, and whether the worker chose the definition. Those of a rule are not
 	// kept, so that they end with it.
-	Goal       Goal    `cbor:"1,keyasint,omitzero"`
-	BuiltFor   float64 `cbor:"2,keyasint,omitzero"` // the recall that its build aimed at
-	Definition string  `cbor:"3,keyasint,omitzero"` // as its build reported it, without the partitions
+	Goal     Goal    `cbor:"1,keyasint,omitzero"`
+	BuiltFor float64 `cbor:"2,keyasint,omitzero"` // the recall that its build aimed at
+	Set      string  `cbor:"3,keyasint,omitzero"` // the parameters that its build reported, with spaces between
 
 	Baseline *Sample  `cbor:"4,keyasint,omitzero"` // of its build, or else its first check
 	History  []Sample `cbor:"5,keyasint,omitzero"` // the oldest first; it goes on across rebuilds
@@ -51,6 +51,12 @@ type Sample struct {
 	Unindexed   int64  `cbor:"15,keyasint,omitzero" json:"-"` // about how many rows its queries had to scan
 }
 
+// OtherKind reports whether an index is known to have another type or metric than was measured. The sample may be nil.
+func (s *Sample) OtherKind(kind, metric string) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	return s != nil && (differ(s.Type, kind) || differ(s.Metric, metric))
+}
+
 // Newest returns the last sample of the history, or nil.
 func (q Quality) Newest() *Sample {
 	if len(q.History) == 0 {
@@ -70,7 +76,7 @@ func (q Quality) Voided() Quality {
 
 func (q Quality) with(s Sample) Quality {
 	q.History = append(slices.Clone(q.History[max(len(q.History)-MaxSamples+1, 0):]), s)
-	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.Type != s.Type || q.Baseline.Metric != s.Metric {
+	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.OtherKind(s.Type, s.Metric) {
 		q.Baseline = &s
 	}
 	return q
@@ -83,12 +89,13 @@ func (q Quality) afterBuild(r *Record) Quality {
 		m = r.Result.Measurements[0]
 	}
 	next := q.Voided()
-	next.Definition, next.BuiltFor, next.Repaired = definitionOf(m), goal.Recall, r.Creator == ActorSystem && (q.Wrong != "" || q.Repaired)
+	next.Set, next.BuiltFor = cut(strings.Join(m.Set, " "), maxSampleText), goal.Recall
+	next.Repaired = r.Creator == ActorSystem && (q.Wrong != "" || q.Repaired)
 	if goal.Choose {
 		next.BuiltFor = cmp.Or(goal.Recall, DefaultRecall)
 	}
 	// A plain rebuild, or one by maintenance, leaves what a person has asked for.
-	same := r.Spec.Mutation == MutationReplace && next.Definition == q.Definition
+	same := r.Spec.Mutation == MutationReplace && !q.redefinedBy(m)
 	if r.Creator == ActorSystem || same && !goal.Binding() {
 		next.Goal.Choose = goal.Choose || same && q.Goal.Choose
 	} else {
@@ -118,7 +125,7 @@ func (x *IndexStatus) afterCheck(r *Record, m Measurement) Quality {
 	if r.Spec.Queries != "" {
 		return q
 	}
-	if b := q.Baseline; b != nil && m.Type != "" && b.Type != "" && (b.Type != s.Type || b.Metric != s.Metric) {
+	if q.Baseline.OtherKind(s.Type, s.Metric) {
 		q = Quality{History: q.Voided().History} // somebody else has built another index under this name
 	}
 	q.Wrong, q.Repaired = cut(m.Wrong, maxSampleText), q.Repaired && m.Wrong != ""
@@ -139,7 +146,11 @@ func sampleOf(r *Record, m Measurement) Sample {
 	return s
 }
 
-func definitionOf(m Measurement) string {
-	set := slices.DeleteFunc(slices.Sorted(slices.Values(m.Set)), func(pair string) bool { return strings.HasPrefix(pair, "num_partitions=") })
-	return cut(strings.Join(append([]string{m.Type}, set...), " "), maxSampleText)
+// redefinedBy reports whether a build has changed the type or a parameter. Those of the partitions follow the table.
+func (q Quality) redefinedBy(m Measurement) bool {
+	was := RuleIndex{Set: strings.Fields(q.Set)}.Properties()
+	return q.Newest().OtherKind(m.Type, "") || slices.ContainsFunc(m.Set, func(pair string) bool {
+		name, value, _ := strings.Cut(pair, "=")
+		return was[name] != "" && was[name] != value && !strings.Contains(name, "partition")
+	})
 }

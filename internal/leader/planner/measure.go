@@ -16,8 +16,8 @@ const (
 	// checkAnyway is after how long a table that was written is measured in any case: rows that somebody else's optimize
 	// has replaced are not counted.
 	checkAnyway = 30 * 24 * time.Hour
-	// checkReplaced is the pause after which an index that somebody else has rebuilt is measured. That may be a habit.
-	checkReplaced = 24 * time.Hour
+	// checkAgain is the pause after a measurement that says nothing of the index, as that may happen each time.
+	checkAgain = 24 * time.Hour
 	// confirmAfter is the pause before slow queries are timed again, so that the worker may have another load.
 	confirmAfter = time.Hour
 	// CheckBudget is how many bytes the checks of one table may read in a day, on average.
@@ -64,10 +64,12 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 		return c
 	}
 	switch changed := p.changedSince(st, last.Rows, last.AddedRows); {
+	case last.Rows == 0 && !last.Built:
+		c.Reason, c.At = "the last check has measured nothing", job.MillisOf(last.At.Time().Add(checkAgain))
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil:
-		c.Reason, c.At = "somebody else has rebuilt it since it was measured", job.MillisOf(last.At.Time().Add(checkReplaced))
+		c.Reason, c.At = "somebody else has rebuilt it since it was measured", job.MillisOf(last.At.Time().Add(checkAgain))
 	case p.slowSamples(st) == 1:
 		c.Reason, c.At = "its queries were slow in one measurement", job.MillisOf(last.At.Time().Add(confirmAfter))
 	case p.Manifest.Version > last.Version && p.Now.Sub(last.At.Time()) >= checkAnyway:

@@ -98,10 +98,8 @@ func describes(s *job.Sample, d *lance.Dataset, index string) bool {
 	})
 }
 
-// otherKind reports whether an index is known to have another type or metric than was measured.
 func otherKind(s *job.Sample, x lance.Index) bool {
-	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
-	return s != nil && (differ(s.Type, string(x.Type)) || differ(s.Metric, string(x.Metric)))
+	return s.OtherKind(string(x.Type), string(x.Metric))
 }
 
 // low says how a recall is too low, or nothing. The error of a measurement is never enough for that.

@@ -22,6 +22,7 @@ type engine struct {
 	wrong   string
 	own     float64                                       // the recall of a caller's queries
 	times   func(m job.Measurement) (query, scan float64) // nil: they stay the same
+	mute    bool                                          // its checks measure nothing
 	checks  int
 }
 
@@ -47,6 +48,12 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 		if e.checks, m.Wrong = e.checks+1, e.wrong; rec.Spec.Queries != "" {
 			m.Recall = new(e.own)
 		}
+		if e.wrong != "" {
+			m.Set, m.Recall = nil, nil
+		}
+		if e.mute {
+			return rec, nil
+		}
 		return rec, []job.Measurement{m}
 	case !rec.Spec.Mutation.Builds() || rec.Spec.Column != "vec":
 		return rec, nil
@@ -62,6 +69,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	if recall < goal.Recall || goal.NoWorse && recall+recallError < e.now(d.Indexes[old], d) {
 		return nil, measured
 	}
+	measured[0].Set = append(measured[0].Set, "num_bits="+cmp.Or(rec.Spec.Properties()["num_bits"], "8"))
 	e.trained[name], e.recall[name] = written(d), recall
 	return rec, measured
 }

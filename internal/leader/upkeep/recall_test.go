@@ -237,6 +237,38 @@ func TestChecksKeepToTheirBudget(t *testing.T) {
 	})
 }
 
+func TestACheckThatMeasuresNothingMakesNoLoop(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w).mute = true
+		w.fill(20)
+		w.foreign(job.IndexIVFSQ)
+		w.keep(aiming(0.95, "vec"))
+		w.expect(3*day-hour, "check t", 3)
+	})
+}
+
+func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		for _, step := range []struct {
+			asked job.Submission
+			want  float64
+		}{
+			{job.Submission{Recall: 0.9}, 0.9},
+			{job.Submission{}, 0.9},
+			{job.Submission{Properties: map[string]string{"num_bits": "1"}}, 0},
+			{job.Submission{Recall: 0.8}, 0.8},
+			{job.Submission{IndexType: "ivf_sq"}, 0},
+		} {
+			step.asked.Mutation, step.asked.Column = job.MutationReplace, "vec"
+			if w.ask(step.asked); w.quality().Target != step.want {
+				t.Errorf("after %+v the target is %v", step.asked, w.quality().Target)
+			}
+		}
+	})
+}
+
 func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w).times = func(m job.Measurement) (float64, float64) {
