@@ -2,7 +2,7 @@
 # python.sh FOLDER makes a virtual environment with the pylance that this release installs.
 set -euo pipefail
 
-pylance=pylance==$(sed -n 's/^const Pylance = "\(.*\)"$/\1/p' internal/worker/install.go)
+pylance="pylance[numpy]==$(sed -n 's/^const Pylance = "\(.*\)"$/\1/p' internal/worker/install.go)"
 if ! python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then
   echo "Python 3.10 or newer is missing, or its venv. Install it, and start again:" >&2
   if command -v apt-get >/dev/null; then

@@ -276,7 +276,8 @@ func environment(dir string) []string {
 			own = append(own, kv)
 		}
 	}
-	return append(own, "TMPDIR="+dir, "LANCE_LOG=error")
+	// The engine spreads its matrix products over threads itself, and those of OpenBLAS would spin beside them.
+	return append(own, "TMPDIR="+dir, "LANCE_LOG=error", "OPENBLAS_NUM_THREADS=1")
 }
 
 // tail keeps the end of what is written to it.

@@ -31,7 +31,7 @@ func Install(ctx context.Context, folder string, say func(string)) (string, erro
 	say("pylance, which builds the indexes, is not installed; installing it into " + folder)
 	for _, command := range [][]string{
 		{base, "-I", "-m", "venv", "--clear", folder},
-		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pylance==" + Pylance},
+		{python, "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pylance[numpy]==" + Pylance},
 	} {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // what is run stands above
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -15,6 +15,7 @@ from engine.maintenance.compaction import compact
 from engine.maintenance.optimize import optimize
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Result, Supervisor
+from engine.quality.check import check
 from engine.safety import diskwatch, owner
 from engine.settle import settle
 
@@ -26,6 +27,7 @@ class Operation:
     reads_data: bool = True  # or only manifests
     creates_files: bool = True
     frees_space: bool = False  # so it may use the disk's reserve
+    read_only: bool = False  # so it needs no precautions
 
 
 # By the names in internal/job/kinds.go.
@@ -36,6 +38,7 @@ OPERATIONS = {
     "OPTIMIZE": Operation(optimize, idempotent=True),
     "COMPACT": Operation(compact, idempotent=True),
     "CLEANUP": Operation(cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True),
+    "CHECK": Operation(check, idempotent=True, read_only=True),
 }
 
 
@@ -51,6 +54,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
         result = failed(job, faults.classify(error, job.table, index))
     if job.figures:
         result["figures"] = job.figures
+    if job.measurements:
+        result["measurements"] = job.measurements
     if job.probed:
         result["probed"] = True
     return result
@@ -58,6 +63,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
+    if operation.read_only and not job.request.get("settle"):
+        return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files):
         if job.request.get("settle"):
             return settle(job)

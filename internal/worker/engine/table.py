@@ -52,9 +52,10 @@ class Table:
         """Let the opens of this job share what they read. A job that proves something from the history must not."""
         self._session = SESSIONS.lend(self.uri)
 
-    def open(self) -> LanceDataset:
+    def open(self, session: lance.Session | None = None) -> LanceDataset:
         """Open the newest version."""
-        read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=self._session)
+        session = session or self._session
+        read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=session)
         path = disk.local(self.uri)
         try:
             ds = read() if path else self._bounded(read)
@@ -63,7 +64,7 @@ class Table:
             if re.search("was not found|NoSuchBucket", str(error)) and (not path or listable(path)):
                 raise Failure(Outcome.STALE, f"the table is gone: {brief(error)}") from error
             raise
-        if self._session:
+        if session and session is self._session:
             SESSIONS.last = ds
         return ds
 

@@ -8,15 +8,17 @@ from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine import figures
 from engine.commit import Guard, added, removed, stub, success
-from engine.indexes.build import build
+from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
+from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
-from engine.outcome import Failure, Outcome
-from engine.protocol import Result
+from engine.outcome import Failure, Outcome, size
+from engine.protocol import Measurement, Result
 from engine.safety import autocleanup
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
+SHORT, LONG = 10, 300  # seconds
 
 
 def create(job: Job) -> Result:
@@ -38,7 +40,7 @@ def create(job: Job) -> Result:
             )
         autocleanup.check(job, ds)
         if not segment or not fits(guard, ds, built):
-            segment, built = build(job, ds), ds.version
+            segment, built = Verifier(job, ds).build(), ds.version
         tx = attempt(guard, ds, segment)
         check_files(job, segment)
         newest = job.table.open()
@@ -46,7 +48,7 @@ def create(job: Job) -> Result:
         autocleanup.check(job, newest)
         job.supervisor.ready()
         if version := guard.commit(tx):
-            return committed(job, ds, "committed", version, tx)
+            return committed(job, ds, summary(job.measurements[0]), version, tx)
         job.supervisor.again()
     raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
 
@@ -75,11 +77,13 @@ def subject(job: Job, ds: LanceDataset) -> tuple[object, ...]:
     return column.id(), str(column.to_arrow().type), index
 
 
-def check_files(job: Job, segment: Index) -> None:
-    """Look for the new files. If a cleanup took them, the commit would succeed, and queries would fail ever after."""
-    paths = [file.path for file in segment.files or []]
-    if missing := [path for path in paths if not job.table.files.contains(f"_indices/{segment.uuid}/{path}")]:
-        raise Failure(Outcome.FAILED, f"a cleanup removed files of the new index: {', '.join(missing)}", retry=True)
+def summary(found: Measurement) -> str:
+    seconds = found["build_seconds"] + found["verify_seconds"]
+    took = (
+        f"{seconds:.2g} s" if seconds < SHORT else f"{seconds:.0f} s" if seconds < LONG else f"{seconds / 60:.0f} min"
+    )
+    recall = f"recall {found['recall']:.2f}, " if "recall" in found else ""
+    return f"built {found['index']} ({found['type']}) in {took}, {recall}{size(found['bytes'])}"
 
 
 def committed(job: Job, ds: LanceDataset, message: str, version: int, tx: Transaction) -> Result:

@@ -40,6 +40,11 @@ def path(ds: LanceDataset, name: str) -> str:
     return ".".join("`" + field.name().replace("`", "``") + "`" for field in fields)
 
 
+def spelled(ds: LanceDataset, name: str) -> str:
+    """Spell a requested column as Lance does."""
+    return ".".join(part if re.search("[.`]", part[1:-1]) else part[1:-1] for part in re.findall(NAME, path(ds, name)))
+
+
 def covered(ds: LanceDataset, index: IndexDescription) -> list[LanceFragment]:
     ids = {fragment for segment in index.segments for fragment in segment.fragment_ids}
     return [fragment for fragment in ds.get_fragments() if fragment.fragment_id in ids]

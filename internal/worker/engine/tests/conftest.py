@@ -9,6 +9,7 @@ import pyarrow as pa
 import pytest
 
 ROWS = 600
+COMMIT = lance.LanceDataset.commit
 
 
 def rows(count: int, start: int = 0) -> pa.Table:
@@ -32,3 +33,12 @@ def uri(tmp_path) -> str:
     path = str(tmp_path / "table")
     lance.write_dataset(rows(ROWS), path, max_rows_per_file=ROWS // 3)
     return path
+
+
+def intercept_commits(monkeypatch, instead) -> None:
+    """Replace the commits to a table. Those to a preview name no address."""
+
+    def commit(to, *args, **kwargs):
+        return (instead if isinstance(to, str) else COMMIT)(to, *args, **kwargs)
+
+    monkeypatch.setattr(lance.LanceDataset, "commit", commit)

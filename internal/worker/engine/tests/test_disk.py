@@ -14,7 +14,7 @@ import pytest
 
 from engine.outcome import Failure, Outcome
 from engine.safety import disk, diskwatch
-from engine.tests.conftest import ROWS
+from engine.tests.conftest import ROWS, intercept_commits
 from engine.tests.test_engine import append, coverage, request, run
 
 MB, GB = 1000**2, 1000**3
@@ -66,7 +66,7 @@ def test_a_commit_into_a_full_disk_is_not_retried(uri, monkeypatch, code):
     def commit(*_, **__):
         raise OSError(os.strerror(code))
 
-    monkeypatch.setattr(lance.LanceDataset, "commit", commit)
+    intercept_commits(monkeypatch, commit)
     assert_refused(run(request(uri)))
 
 

@@ -11,12 +11,12 @@ import lance
 import pytest
 
 from engine import commit, operations, selftest
-from engine.indexes import create
+from engine.indexes import create, verified
 from engine.indexes.kinds import KINDS, NEEDED
 from engine.job import Job
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
-from engine.tests.conftest import ROWS, rows
+from engine.tests.conftest import ROWS, intercept_commits, rows
 
 
 class Others(Supervisor):
@@ -137,8 +137,8 @@ def test_a_build_that_loses_to_a_compaction_is_repeated(uri):
 
 def test_a_finished_index_survives_an_optimize(uri, monkeypatch):
     assert run(request(uri))["outcome"] == Outcome.DONE
-    builds, build = [], create.build
-    monkeypatch.setattr(create, "build", lambda *args: builds.append(args) or build(*args))
+    builds, build = [], verified.build
+    monkeypatch.setattr(verified, "build", lambda *args: builds.append(args) or build(*args))
 
     def optimize():
         append(uri)
@@ -195,7 +195,8 @@ def test_the_verdict_on_a_committed_job(uri):
     ended = run(asked)
     append(uri)
     verdict = run(asked | {"settle": True, "attempt": 3})
-    assert verdict == ended
+    del ended["measurements"]  # the table does not keep them
+    assert verdict == ended | {"message": "committed"}
 
 
 @pytest.mark.parametrize("replaced", [False, True])
@@ -225,7 +226,7 @@ def test_a_verdict_that_cannot_be_reached_is_asked_for_again(uri, monkeypatch):
     def denied(*_, **__):
         raise OSError("403 Forbidden")
 
-    monkeypatch.setattr(lance.LanceDataset, "commit", denied)
+    intercept_commits(monkeypatch, denied)
     monkeypatch.setattr(commit.time, "sleep", pytest.fail)
     ended = run(request(uri) | {"settle": True})
     assert (ended["outcome"], ended["retry"], "403" in ended["message"]) == (Outcome.DENIED, True, True)
@@ -242,10 +243,10 @@ def test_an_unclear_answer_is_checked_against_the_table(uri, monkeypatch, landed
         if len(calls) == 1:
             raise OSError("the connection broke")
 
-    monkeypatch.setattr(lance.LanceDataset, "commit", unclear)
+    intercept_commits(monkeypatch, unclear)
     monkeypatch.setattr(commit, "PAUSES", (0, 0))
     assert (run(request(uri))["outcome"], len(calls), coverage(uri)) == (Outcome.DONE, 1 if landed else 2, [ROWS])
-    monkeypatch.setattr(lance.LanceDataset, "commit", lambda *_, **__: None)
+    intercept_commits(monkeypatch, lambda *_, **__: None)
     ended = run(request(uri, "REPLACE"))
     assert (ended["outcome"], ended["retry"]) == (Outcome.UNKNOWN, True)
 
@@ -320,14 +321,14 @@ def test_what_cannot_be_built_is_refused(uri, tmp_path):
 
 
 def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
-    build = create.build
+    build = verified.build
 
-    def and_lose(job, ds):
-        segment = build(job, ds)
+    def and_lose(*args):
+        segment = build(*args)
         shutil.rmtree(f"{uri}/_indices/{segment.uuid}")
         return segment
 
-    monkeypatch.setattr(create, "build", and_lose)
+    monkeypatch.setattr(verified, "build", and_lose)
     ended = run(request(uri))
     assert (ended["outcome"], ended["retry"], coverage(uri)) == (Outcome.FAILED, True, [])
 

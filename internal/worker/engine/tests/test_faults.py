@@ -18,7 +18,7 @@ import pytest
 
 from engine import commit, faults, table
 from engine.outcome import Outcome
-from engine.tests.conftest import ROWS, rows
+from engine.tests.conftest import ROWS, intercept_commits, rows
 from engine.tests.test_engine import append, compact, coverage, request, run
 from engine.tests.test_maintenance import build, keep
 from engine.tests.test_owner import STRANGER
@@ -159,7 +159,7 @@ def test_a_commit_is_in_doubt_only_while_it_may_be_on_its_way(uri, monkeypatch, 
     def answer(*_, **__):
         raise OSError(left.pop(0))
 
-    monkeypatch.setattr(lance.LanceDataset, "commit", answer)
+    intercept_commits(monkeypatch, answer)
     monkeypatch.setattr(commit, "PAUSES", (0, 0))
     ended = run(request(uri))
     assert (ended["outcome"], ended["retry"], left) == (outcome, outcome == Outcome.UNKNOWN, [])

@@ -1,0 +1,190 @@
+"""Chooses a vector index for a recall target, by trying candidates on a sample.
+
+A random sample would flatter them: its neighbours are far apart, and easy to tell from each other. This one holds the
+true neighbourhood of each test query, and is partitioned by the centroids of the whole table. So a candidate makes
+about the same mistakes on it as on the table.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+import pyarrow as pa
+from lance.indices import IndicesBuilder
+
+from engine import faults
+from engine.indexes.build import Recipe
+from engine.job import Job
+from engine.outcome import Failure, Outcome, size
+from engine.quality import columns, truth
+from engine.quality.space import Space
+from engine.quality.truth import K, Query, Recall
+
+SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
+RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
+GLANCE = 30  # queries, after which a candidate that is far off is given up
+NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
+ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
+ALL_FOUND, HEADROOM = 0.995, 0.01
+# Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
+CODES = (*(("IVF_RQ", bits) for bits in (1, 3, 4, 5, 6, 7)), ("IVF_SQ", 8), ("IVF_RQ", 8))
+
+
+@dataclass(frozen=True)
+class Candidate:
+    type: str
+    partition: int
+    bits: float = 0  # for each dimension; 0: the vectors as they are
+
+
+def ladder(rows: int) -> Iterator[Candidate]:
+    """List the candidates by the cost of a query, and then by size."""
+
+    def coded(*partitions: int) -> Iterator[Candidate]:
+        return (Candidate(name, partition, bits) for partition in partitions for name, bits in CODES)
+
+    yield from coded(NARROW, WIDE)
+    yield Candidate("IVF_HNSW_SQ", WHOLE, 8)
+    if rows < WHOLE:
+        yield from coded(WIDER)
+    yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", NARROW), Candidate("IVF_FLAT", WIDE))
+    yield from coded(WIDER, WHOLE)
+    yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
+
+
+class Chooser:
+    def __init__(self, job: Job, space: Space, queries: list[Query]) -> None:
+        self.job, self.space, self.queries = job, space, queries
+        self.rows = space.ds.count_rows()
+        self.centroids = functools.cache(self._centroids)
+        self.trial = functools.cache(self._trial)
+
+    def recipes(self, target: float, floor: float = 0) -> Iterator[Recipe]:
+        """Yield what is worth building, the best first. The floor is a second target, which needs no margin."""
+        exact = Candidate("IVF_FLAT", WHOLE)
+        if (self.rows <= SMALL or not self.queries) and self.readable(exact) and self.fits(exact):
+            return iter([self.recipe(exact)])
+        return map(self.recipe, self.candidates(target, floor))
+
+    def candidates(self, target: float, floor: float) -> Iterator[Candidate]:
+        # Stored vectors are a little easier than real queries, and the table will change.
+        aim = target + min(HEADROOM, (1 - target) / 5)
+        tried: dict[Candidate, Recall] = {}
+        built: set[Candidate] = set()
+        for candidate in self.allowed():
+            if not candidate.bits and tried and not built:  # no margin is worth four times the size
+                best = max(tried, key=lambda other: tried[other].value)
+                if tried[best].value >= max(target + tried[best].error / 2, floor):
+                    built.add(best)
+                    yield best
+            if self.promising(candidate, max(aim, floor)) and (recall := self.trial(candidate, max(aim, floor))):
+                tried[candidate] = recall
+                if recall.value >= max(aim + recall.error, floor):
+                    built.add(candidate)
+                    yield candidate
+        if not tried:
+            raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; name a --type")
+        if not built:  # the table itself has the last word
+            most = max(recall.value for recall in tried.values())
+            enough = most if most >= target else most - HEADROOM
+            yield next(candidate for candidate, recall in tried.items() if recall.value >= enough)
+
+    def allowed(self) -> list[Candidate]:
+        """Return the candidates that the readers can use and that fit the size, without those that repeat another."""
+        candidates = list(ladder(self.rows))
+        if self.job.request.get("max_index_bytes"):  # product quantization is smaller, but slow to train
+            widths = [width for width in (2, 4, 8, 16, 32, 64) if self.space.dimension % width == 0]
+            small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]
+            candidates += [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:]
+        usable = list(filter(self.readable, candidates))
+        if usable and not any(map(self.fits, usable)):
+            raise Failure(
+                Outcome.REJECTED,
+                f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
+                f"and {size(self.job.request['max_index_bytes'])} are allowed; raise --max-size",
+            )
+        distinct: dict[tuple[str, float, int], Candidate] = {}
+        for candidate in filter(self.fits, usable):
+            distinct.setdefault((candidate.type, candidate.bits, self.partitions(candidate)), candidate)
+        return list(distinct.values())
+
+    def readable(self, candidate: Candidate) -> bool:
+        return candidate.type not in self.job.request.get("unreadable_index_types", {})
+
+    def fits(self, candidate: Candidate) -> bool:
+        most = self.job.request.get("max_index_bytes")
+        return not most or self.size(candidate) <= most
+
+    def size(self, candidate: Candidate) -> float:
+        kind = self.space.type.value_type
+        bits = candidate.bits or getattr(kind, "value_type", kind).bit_width
+        beside = GRAPH_BYTES if "HNSW" in candidate.type else ROW_BYTES if "RQ" in candidate.type else 8
+        models = self.partitions(candidate) + (256 if "PQ" in candidate.type else 0)
+        return float(self.rows * (self.space.dimension * bits / 8 + beside) + models * self.space.dimension * 4)
+
+    def partitions(self, candidate: Candidate) -> int:
+        return max(1, min(round(self.rows / candidate.partition), self.job.request.get("max_num_partitions", 4096)))
+
+    def promising(self, candidate: Candidate, target: float) -> bool:
+        """Skip partitions whose probes alone miss the target, and wider ones where narrow ones lose nothing."""
+        if "HNSW" in candidate.type or candidate.type == "IVF_PQ":
+            return True
+        narrow = self.trial(Candidate("IVF_FLAT", NARROW), target)
+        if candidate.bits and candidate.partition > NARROW and narrow and narrow.value >= max(ALL_FOUND, target):
+            return False
+        probed = self.trial(Candidate("IVF_FLAT", candidate.partition), target)
+        return not probed or self.partitions(candidate) == 1 or probed.value - probed.error >= min(target, ALL_FOUND)
+
+    def recipe(self, candidate: Candidate) -> Recipe:
+        partitions = self.partitions(candidate)
+        settings = {"metric": self.space.metric, "num_partitions": partitions}
+        if partitions > 1:  # a rebuild then keeps their size as the table grows
+            settings["target_partition_size"] = max(candidate.partition, self.rows // partitions // 2)
+        if candidate.type == "IVF_RQ":
+            settings["num_bits"] = candidate.bits
+        if candidate.type == "IVF_PQ":
+            settings["num_sub_vectors"] = int(self.space.dimension * candidate.bits / 8)
+        return Recipe(candidate.type, settings, self.centroids(partitions) if partitions > 1 else None)
+
+    def _centroids(self, partitions: int) -> pa.Array | None:
+        """Train on the table, once for the trials and the build. Lance cannot do that for every column."""
+        with unless_refused():
+            builder = IndicesBuilder(self.space.ds, self.space.column)
+            return builder.train_ivf(num_partitions=partitions, distance_type=self.space.metric).centroids
+        return None
+
+    @functools.cached_property
+    def sample(self) -> tuple[Space, list[Query]]:
+        drawn = columns.sample(self.space.ds, columns.quoted(self.space.column), RANDOM_ROWS)["id"].to_pylist()
+        near = [row for query in self.queries for row in (query.own, *query.nearest) if row is not None]
+        space, ids = self.space.subset(drawn + near)
+        new: dict[int | None, int] = {row: i for i, row in enumerate(ids)}
+        moved = [replace(q, own=new.get(q.own), nearest=tuple(map(new.__getitem__, q.nearest))) for q in self.queries]
+        return space, moved
+
+    def _trial(self, candidate: Candidate, target: float) -> Recall | None:
+        """Return a candidate's recall on the sample, or None if Lance does not build it on such vectors."""
+        self.job.supervisor.progress("choosing")
+        (space, queries), recipe = self.sample, self.recipe(candidate)
+        with unless_refused():
+            space.ds.create_index(space.column, replace=True, **recipe.arguments())
+            answers = [space.search(query.vector, K + 1) for query in queries[:GLANCE]]
+            glance = truth.recall(space, queries[:GLANCE], answers)
+            if glance.value + 2 * glance.error < target:
+                return glance
+            answers += [space.search(query.vector, K + 1) for query in queries[GLANCE:]]
+            return truth.recall(space, queries, answers)
+        return None
+
+
+@contextlib.contextmanager
+def unless_refused() -> Iterator[None]:
+    """Go on if Lance does not take these arguments or these vectors."""
+    try:
+        yield
+    except BaseException as error:  # a panic in Lance is no Exception
+        if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or faults.about_storage(error):
+            raise

@@ -1,0 +1,152 @@
+"""Builds an index and queries it in a preview. Only one that passes may be committed."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import math
+import time
+from collections.abc import Iterator
+
+from lance import Index, LanceDataset
+
+from engine.indexes import definition, scalars
+from engine.indexes.build import Recipe, build, check_files, discard, requested
+from engine.indexes.choice import Chooser
+from engine.job import Job
+from engine.outcome import Failure, Outcome, size
+from engine.protocol import Measurement
+from engine.quality import columns, vectors
+from engine.quality.exam import Exam
+from engine.quality.preview import preview
+from engine.quality.space import Space
+from engine.quality.vectors import DEFAULT_TARGET
+
+BUILDS = 3  # of the whole table, if the sample has promised too much
+LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
+HEADROOM = 0.01  # of recommended query options, which are tried on fewer queries
+
+
+class Verifier:
+    def __init__(self, job: Job, ds: LanceDataset) -> None:
+        self.job, self.ds, self.exam = job, ds, Exam(job, ds)
+        self.chooses = job.request.get("choose", False)
+        self.target = job.request.get("min_recall") or (DEFAULT_TARGET if self.chooses else 0)
+        self.started = time.monotonic()
+        self._old: dict[str, Measurement] = {}
+
+    def build(self) -> Index:
+        """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
+        objection = ""
+        for recipe in itertools.islice(self.recipes(), BUILDS):
+            with contextlib.ExitStack() as unless_passed:
+                segment = build(self.job, self.ds, recipe)
+                unless_passed.callback(discard, self.job, segment)
+                check_files(self.job, segment)
+                found = self.measure(recipe, segment)
+                self.job.measurements = [found]
+                if not (objection := self.objection(recipe, found)):
+                    unless_passed.pop_all()
+                    return segment
+            if "wrong" in found or self.too_large(found):  # the next candidate is no cure
+                break
+        raise Failure(Outcome.REJECTED, f"{self.job.index} is not committed, and the table is as it was: {objection}")
+
+    def recipes(self) -> Iterator[Recipe]:
+        request = self.job.request
+        if not self.chooses:
+            yield requested(self.job, self.ds)
+        elif not definition.is_vector(request["index_type"].upper()):
+            name, hints = scalars.choose(self.job, self.ds)
+            self.job.warnings += hints
+            yield requested(self.job, self.ds, name)
+        else:
+            old = definition.replaced(self.job, self.ds)
+            named = json.loads(request.get("properties_json") or "{}")
+            metric = named.get("metric") or (old.parameters.get("metric") if old else None) or "l2"
+            column = columns.spelled(self.ds, request["column_name"])
+            space = Space(self.ds, column, metric, vectors.usual_options(request))
+            floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
+            yield from Chooser(self.job, space, self.exam.queries(space)).recipes(self.target, floor)
+
+    def measure(self, recipe: Recipe, segment: Index) -> Measurement:
+        with self.exam.timed():
+            cache = vectors.cache_size(recipe.type, sum(file.size_bytes for file in segment.files or []))
+            ds = preview(self.ds, segment, cache)
+            index = next(index for index in ds.describe_indices() if index.name == segment.name)
+            found = self.exam.measure(ds, index)
+            warnings = [*self.job.warnings, *found.get("warnings", [])]
+            aim = self.target or DEFAULT_TARGET
+            if (
+                "wrong" not in found
+                and found.get("recall", 1) + (0 if self.target else found.get("recall_error", 0)) < aim
+            ):
+                found["options"] = self.exam.options(ds, index, min(1, aim + HEADROOM))
+                if not self.target:
+                    warnings.insert(0, low_recall(found))
+        found["set"] = sorted(f"{name}={text(value)}" for name, value in recipe.settings.items())
+        found["warnings"] = list(dict.fromkeys(warnings))
+        found["verify_seconds"] = round(self.exam.seconds, 2)
+        found["build_seconds"] = round(time.monotonic() - self.started - self.exam.seconds, 2)
+        return found
+
+    def old(self, metric: str) -> Measurement:
+        """Measure the index that an unasked rebuild must not fall behind. One that does not work sets no bar."""
+        index = next((index for index in self.ds.describe_indices() if index.name == self.job.index), None)
+        if not self.job.request.get("no_worse") or not index or not vectors.is_vector(index):
+            return {}
+        if metric not in self._old:
+            self._old[metric] = {}
+            share = index.num_rows_indexed / max(1, self.ds.count_rows())
+            with definition.unless_damaged(self.job, index.name):
+                if share and vectors.space_of(self.job.request, self.ds, index).metric == metric:
+                    self._old[metric] = on_indexed_rows(self.exam.measure(self.ds, index), min(share, 1))
+        return self._old[metric]
+
+    def too_large(self, found: Measurement) -> bool:
+        return found["bytes"] > (self.job.request.get("max_index_bytes") or math.inf)
+
+    def objection(self, recipe: Recipe, found: Measurement) -> str:
+        """Say why an index must not be committed, and what to do about it."""
+        if "wrong" in found:
+            return f"{found['wrong']}; check the table with Lance itself, or choose another --type"
+        if self.too_large(found):
+            most = size(self.job.request["max_index_bytes"])
+            return f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed; raise --max-size"
+        if "recall" not in found:
+            return ""
+        measured = f"as {recipe.type} it has a recall of {found['recall']:.3f} ± {found['recall_error']:.3f}"
+        if found["recall"] < self.target:
+            return f"{measured}, and the target is {self.target:g}; {self.ways_out(found)}"
+        old = self.old(recipe.settings.get("metric", "l2"))
+        error = max(LEAST_ERROR, math.hypot(found["recall_error"], old.get("recall_error", 0)))
+        if found["recall"] < old.get("recall", 0) - error:
+            return f"{measured}, and the old index has {old['recall']:.3f}; to replace it anyway, rebuild it by hand"
+        return ""
+
+    def ways_out(self, found: Measurement) -> str:
+        way = "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
+        way = way if self.chooses else "leave out the type and its parameters"
+        line = vectors.advice(found["options"], self.target)
+        lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
+        return f"{way}, or ask for --recall {lower:g}: {line}" if line else way
+
+
+def on_indexed_rows(found: Measurement, share: float) -> Measurement:
+    """Unindexed rows are searched exactly, which flatters an index until its next optimize."""
+    if "recall" not in found or "wrong" in found:
+        return {}
+    return {"recall": 1 - (1 - found["recall"]) / share, "recall_error": found["recall_error"] / share}
+
+
+def low_recall(found: Measurement) -> str:
+    line = vectors.advice(found["options"], DEFAULT_TARGET)
+    return (
+        f"recall is only {found['recall']:.2f}{f'; {line}' if line else ''}; "
+        f"for an index that needs no query options, rebuild it with --recall {DEFAULT_TARGET}"
+    )
+
+
+def text(value: object) -> str:
+    return value if isinstance(value, str) else json.dumps(value)

@@ -1,0 +1,62 @@
+"""Measures the indexes of a table, whoever built them. It writes nothing."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import lance
+from lance import LanceDataset
+
+from engine.indexes import definition
+from engine.job import Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Measurement, Result
+from engine.quality import vectors
+from engine.quality.exam import Exam, partitions
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+MOST = 32  # measurements in a result
+OPTIONS, NEARLY_ALL = 3, 0.995  # the table of options has so many rows, and more until one has this recall
+TRAINING = ("sample_rate", "max_iters")  # Lance notes them for every index
+
+
+def check(job: Job) -> Result:
+    indexes = chosen(job, job.table.open())
+    cache = max(vectors.cache_size(definition.type_of(index), index.total_size_bytes or 0) for index in indexes)
+    ds = job.table.open(lance.Session(index_cache_size_bytes=cache))  # a shared session would keep the indexes
+    exam = Exam(job, ds)
+    for index in chosen(job, ds)[:MOST]:
+        before = exam.seconds
+        found = exam.measure(ds, index)
+        if "recall" in found and "wrong" not in found:
+            found |= {"set": parameters(ds, index), "options": exam.options(ds, index, NEARLY_ALL, OPTIONS)}
+        job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
+    job.count(bytes_read=ds.io_stats_snapshot().read_bytes)
+    left = f"; {len(indexes) - MOST} more must be checked by name" if len(indexes) > MOST else ""
+    return {"outcome": Outcome.DONE, "message": f"checked {', '.join(map(summary, job.measurements))}{left}"}
+
+
+def chosen(job: Job, ds: LanceDataset) -> list[IndexDescription]:
+    indexes = [index for index in ds.describe_indices() if index.fields and not index.name.startswith("__")]
+    if not job.index and not indexes:
+        raise Failure(Outcome.NOTHING_TO_DO, "the table has no index")
+    if job.index and not (indexes := [index for index in indexes if index.name == job.index]):
+        raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
+    return indexes
+
+
+def parameters(ds: LanceDataset, index: IndexDescription) -> list[str]:
+    details = definition.flattened(index.details or {})
+    named = {name: details[key] for key, name in definition.VECTOR_DETAILS.items() if key in details}
+    stated = named | {"num_partitions": partitions(ds, index)}
+    return sorted(f"{name}={value}".lower() for name, value in stated.items() if name not in TRAINING)
+
+
+def summary(found: Measurement) -> str:
+    if "wrong" in found:
+        return f"{found['index']} (wrong rows)"
+    if "recall" in found:
+        return f"{found['index']} (recall {found['recall']:.2f})"
+    return f"{found['index']} ({'agrees with a scan' if found['queries'] else 'not tested'})"
