@@ -65,7 +65,7 @@ class Chooser:
     def recipes(self, target: float, floor: float = 0) -> Iterator[Recipe]:
         """Yield what is worth building, the best first. The floor is a second target, which needs no margin."""
         exact = Candidate("IVF_FLAT", WHOLE)
-        if (self.rows <= SMALL or not self.queries) and self.readable(exact) and self.fits(exact):
+        if (self.rows <= SMALL or target >= 1 or not self.queries) and self.readable(exact) and self.fits(exact):
             return iter([self.recipe(exact)])
         return map(self.recipe, self.candidates(target, floor))
 

@@ -24,7 +24,7 @@ T = TypeVar("T")
 NAME = r"`(?:[^`]|``)*`|[^.]+"  # in a field path
 PROBE = 16  # rows that tell how large the others are
 SAMPLE_BYTES = 32 << 20
-CUT_OFF = r"failed to fill whole buffer|invalid seek|416 Range Not Satisfiable|Invalid range|too small"
+CUT_OFF = r"failed to fill whole buffer|invalid seek|416 Range Not Satisfiable|Invalid range|too small|exceeds buffer"
 PASSING = rf"{DENIED}|{UNREACHABLE}|Not found: |Resources exhausted|os error"
 
 

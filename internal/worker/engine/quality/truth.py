@@ -19,6 +19,7 @@ from engine.quality.space import Space, Vector
 K = 10  # recall is recall@10
 DEPTH = 32  # neighbours that are kept: those that an index may take for the nearest K
 QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
+TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
 ROUNDING = 1e-5  # distances that differ by less are a tie
 Z = 1.96
 
@@ -57,6 +58,7 @@ def stored(space: Space) -> list[Query]:
     for row, place in drawn:
         value = rows["value"][place]
         vector = (value.value if isinstance(value, pa.ExtensionScalar) else value).as_py()
+        vector = vector[:TOKENS] if space.multivector else vector
         if len(queries) < count and searchable(space, vector):
             queries.append(Query(vector, row))
     return queries

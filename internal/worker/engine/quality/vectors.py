@@ -59,7 +59,8 @@ def measure(space: Space, name: str, queries: Sequence[Query]) -> Measurement:
     if not queries:
         return columns.untested("the column has fewer than two vectors")
     try:
-        if not re.search(rf"name={re.escape(name)}(,|$)", space.scanner(queries[0].vector, K).explain_plan(), re.M):
+        plan = space.scanner(queries[0].vector, K).explain_plan()
+        if not re.search(rf"name={re.escape(name)},|\bWarp:", plan):  # the search of multivectors names no index
             return {"queries": len(queries), "wrong": "the plan of a vector search does not use the index"}
         answers = [space.search(query.vector, K + 1) for query in queries]
         took = query_time(space, queries)
@@ -132,8 +133,8 @@ def with_options(space: Space, queries: Sequence[Query], index_type: str, partit
 
 def advice(options: Sequence[QueryOptions], target: float) -> str:
     """Say which options reach a recall, as they are written in a LanceDB query."""
-    for found in options:
-        if found["recall"] >= target:
-            line = "".join(f".{name}({value})" for name, value in found.items() if name not in ("recall", "query_ms"))
-            return f"queries with {line} reach {found['recall']:.2f} in {found['query_ms']:.3g} ms"
-    return ""
+    best = max(options, key=lambda found: found["recall"])
+    line = "".join(f".{name}({value})" for name, value in best.items() if name not in ("recall", "query_ms"))
+    if best["recall"] < target:
+        return ""
+    return f"queries with {line} reach {best['recall']:.2f} in {best['query_ms']:.3g} ms"
