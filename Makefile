@@ -43,7 +43,7 @@ $(BIN)/python/pylance: internal/worker/install.go deploy/demo/python.sh
 
 .PHONY: pytest
 pytest: pylance
-	@'$(LANCEMASTER_PYTHON)' -c 'import pytest' 2>/dev/null || $(PIP_INSTALL) pytest==9.2.0
+	@'$(LANCEMASTER_PYTHON)' -c 'import numpy, pytest' 2>/dev/null || $(PIP_INSTALL) numpy pytest==9.2.0
 
 .PHONY: demo-outcomes
 demo-outcomes: build ## See how jobs end and what each end holds, with a simulated backend
@@ -167,6 +167,14 @@ upkeep-trial: build $(BIN)/tools/versitygw ## Write to 20 tables, kill masters a
 bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Measure speed, memory and cost beside baselines; ONLY=regexp, SCALE=0.1 (etcd)
 	@GO='$(GO)' LANCEMASTER_BIN='$(BIN)' LANCEMASTER_LANCEDB_PYTHON='$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
 		LANCEMASTER_BENCH_SCALE='$(or $(SCALE),1)' bash .ci/bench.sh '$(ONLY)'
+
+.PHONY: bench-recall
+bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Compare recall, query time and job time with LanceDB's default index on real data; ONLY=regexp (apt, Hugging Face)
+	LANCE_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/recall/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall' --only '$(ONLY)'
+$(BIN)/recall/$(LANCEDB_PYTHON):
+	python3 -m venv --clear '$(@D)/env'
+	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors
+	touch '$@'
 
 .PHONY: bench-build
 bench-build: build ## Compare builds through a master and a worker with the same in bare pylance (pylance: make pylance)

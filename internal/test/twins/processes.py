@@ -42,9 +42,11 @@ def running(*command: str | Path, **streams: Any) -> Iterator[subprocess.Popen]:
 
 
 @contextmanager
-def master(program: Path, folder: Path, log: Path) -> Iterator[Callable[..., Any]]:
+def master(
+    program: Path, folder: Path, log: Path, python: str = sys.executable, patience: int = PATIENCE
+) -> Iterator[Callable[..., Any]]:
     """Run lancemaster up, and yield a function that runs a command against it."""
-    up = ("up", folder, "--listen", "127.0.0.1:0", "--python", sys.executable, "--log-level", "info")
+    up = ("up", folder, "--listen", "127.0.0.1:0", "--python", python, "--log-level", "info")
     with log.open("w") as out, running(program, *up, stdout=out, stderr=out) as process:
 
         def address() -> str:
@@ -57,7 +59,7 @@ def master(program: Path, folder: Path, log: Path) -> Iterator[Callable[..., Any
 
         def run(*args: str) -> str:
             ran = subprocess.run(
-                [program, *args, *common], capture_output=True, text=True, timeout=PATIENCE, check=False
+                [program, *args, *common], capture_output=True, text=True, timeout=patience, check=False
             )
             if ran.returncode:
                 raise Failed(f"lancemaster {' '.join(args)}: {ran.stderr}{ran.stdout}")

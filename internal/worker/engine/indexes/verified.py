@@ -17,9 +17,8 @@ from engine.indexes.choice import Chooser
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement
-from engine.quality import columns, vectors
+from engine.quality import columns, preview, vectors
 from engine.quality.exam import Exam
-from engine.quality.preview import preview
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
 
@@ -72,9 +71,7 @@ class Verifier:
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
         with self.exam.timed():
-            cache = vectors.cache_size(recipe.type, sum(file.size_bytes for file in segment.files or []))
-            ds = preview(self.ds, segment, cache)
-            index = next(index for index in ds.describe_indices() if index.name == segment.name)
+            ds, index = preview.with_segment(self.ds, segment, recipe.type)
             found = self.exam.measure(ds, index)
             warnings = [*self.job.warnings, *found.get("warnings", [])]
             aim = self.target or DEFAULT_TARGET
@@ -98,10 +95,10 @@ class Verifier:
             return {}
         if metric not in self._old:
             self._old[metric] = {}
-            share = index.num_rows_indexed / max(1, self.ds.count_rows())
-            with definition.unless_damaged(self.job, index.name):
-                if share and vectors.space_of(self.job.request, self.ds, index).metric == metric:
-                    self._old[metric] = on_indexed_rows(self.exam.measure(self.ds, index), min(share, 1))
+            if index.num_rows_indexed and vectors.space_of(self.job.request, self.ds, index).metric == metric:
+                with self.exam.timed(), definition.unless_damaged(self.job, index.name):
+                    found = self.exam.measure(*preview.optimized(self.ds, index))
+                    self._old[metric] = {} if "wrong" in found else found
         return self._old[metric]
 
     def too_large(self, found: Measurement) -> bool:
@@ -131,13 +128,6 @@ class Verifier:
         line = vectors.advice(found["options"], self.target)
         lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
         return f"{way}, or ask for --recall {lower:g}: {line}" if line else way
-
-
-def on_indexed_rows(found: Measurement, share: float) -> Measurement:
-    """Unindexed rows are searched exactly, which flatters an index until its next optimize."""
-    if "recall" not in found or "wrong" in found:
-        return {}
-    return {"recall": 1 - (1 - found["recall"]) / share, "recall_error": found["recall_error"] / share}
 
 
 def low_recall(found: Measurement) -> str:

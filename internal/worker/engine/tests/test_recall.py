@@ -82,7 +82,9 @@ def true_recall(uri, metric="l2", queries=None, **options):
 
 
 def contents(uri):
-    return {str(path): path.is_file() and path.stat().st_size for path in Path(uri).rglob("*") if path.name != "_indices"}
+    return {
+        str(path): path.is_file() and path.stat().st_size for path in Path(uri).rglob("*") if path.name != "_indices"
+    }
 
 
 @pytest.mark.parametrize(("metric", "target"), [("l2", 0), ("cosine", 0), ("dot", 0), ("l2", 0.7), ("l2", 1)])
@@ -166,6 +168,7 @@ def test_unindexed_rows_do_not_block_a_rebuild(uri):
     table(uri, embeddings(ROWS, 2), mode="append")
     flattered = measured(checked(uri))["recall"]
     assert measured(named(uri, "IVF_RQ", "REPLACE", no_worse=True))["recall"] < flattered - 0.05
+    assert len(list(Path(uri).glob("_indices/*"))) == 2
 
 
 def other_rows(uri, tmp_path, build, job, ds, recipe):
