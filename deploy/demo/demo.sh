@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three indexes on 200,000 rows, and what they change: what `make demo` shows.
+# Three indexes on 200,000 rows, what they change, and their recall: what `make demo` shows.
 #
 # It runs `lancemaster up` on free ports, with all data in a temporary folder. LANCEMASTER_PYTHON is a Python with pylance.
 set -euo pipefail
@@ -35,6 +35,12 @@ wrapped run index create local/items text --type fts --wait
 
 say "The same queries with them"
 "$python" deploy/demo/items.py query "$work/tables/items.lance"
+
+say "An index that misses its recall target does not go live"
+wrapped ends 3 index create local/items vec --replace --type ivf_rq --set num_bits=1 --recall 0.95 --wait
+
+say "The first one is still there, and can be measured at any time"
+wrapped run index check local/items vec_idx
 run job list
 stop up
 

@@ -10,7 +10,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance.query import FullTextOperator, MatchQuery
 
-ROWS, DIMENSION = 200_000, 32
+ROWS, DIMENSION = 200_000, 96
+TRAITS = 8
 WORDS = [
     "red orange yellow green blue violet white black grey brown golden silver",
     "wooden iron copper glass leather woollen cotton paper stone clay",
@@ -20,14 +21,23 @@ WORDS = [
 
 
 def write(path: str) -> None:
-    """Write things with a description. Each word has a vector, and a thing's is their sum: like things are near."""
+    """Write things with a description. As in an embedding, like things are near.
+
+    Each word has a vector, and a thing's is their sum. Traits that the text leaves out add ever weaker ones.
+    """
     dice = random.Random(7)
-    vectors = pa.array(dice.choices([-0.2, -0.1, 0.0, 0.1, 0.2], k=ROWS * DIMENSION), pa.float32())
-    text = []
+
+    def draw(kinds: int, weight: float) -> tuple[pa.Array, pa.Array]:
+        chosen = pa.array(dice.choices(range(kinds), k=ROWS))
+        meanings = [[dice.gauss(0, weight) for _ in range(DIMENSION)] for _ in range(kinds)]
+        return chosen, pc.list_flatten(pa.array(meanings, pa.list_(pa.float32())).take(chosen))
+
+    vectors, text = pa.scalar(0, pa.float32()), []
+    for trait in range(TRAITS):
+        vectors = pc.add(vectors, draw(4, 1 / (2 + trait))[1])
     for words in map(str.split, WORDS):
-        chosen = pa.array(dice.choices(range(len(words)), k=ROWS))
-        meanings = pa.array([[dice.gauss(0, 1) for _ in range(DIMENSION)] for _ in words], pa.list_(pa.float32()))
-        vectors = pc.add(vectors, pc.list_flatten(meanings.take(chosen)))
+        chosen, meaning = draw(len(words), 1)
+        vectors = pc.add(vectors, meaning)
         text.append(pa.array(words).take(chosen))
     text = pc.binary_join_element_wise(*text[:3], "for the", text[3], " ")
     vectors = pa.FixedSizeListArray.from_arrays(vectors, DIMENSION)

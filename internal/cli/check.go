@@ -112,7 +112,7 @@ func measurements(out *page, j api.Job) {
 		}
 		fmt.Fprintln(out)
 		t := newTable(out, "RECALL", "TIME", "QUERY IN LANCEDB")
-		for _, o := range m.Options {
+		for _, o := range text.Options(m) {
 			t.row(fmt.Sprintf("%.3f", o.Recall), text.Millis(o.QueryMillis), text.Search(o))
 		}
 		t.end()

@@ -16,12 +16,14 @@ type Estimate struct {
 }
 
 const (
-	// losslessRows is the size of a table below which a worker chooses an index that loses nothing.
-	losslessRows = 5000
+	// losslessRows is the size of a table up to which a worker chooses an index that loses nothing.
+	losslessRows = 10_000
 	// textBytes stands for the length of a string, which no manifest tells.
 	textBytes = 100
 	// startSeconds is what a job takes on any table.
 	startSeconds = 1
+	// trialSeconds is what the test queries of a vector index take, and the choice of one as much again.
+	trialSeconds = 3
 )
 
 // EstimateBuild estimates a build on a column, or returns nil if its rows are not known.
@@ -32,22 +34,25 @@ func EstimateBuild(spec *Spec, c Column) *Estimate {
 	kind, properties := spec.IndexType, spec.Properties()
 	vector := kind.Takes(metric.Name)
 	if vector && spec.Goal.Choose {
-		kind, properties = likelyChoice(spec, c), map[string]string{"num_bits": "6"}
+		kind, properties = likelyChoice(spec, c), nil
 	}
-	row, least := scalarCost(kind, c), 170<<20
+	row, least, fixed := scalarCost(kind, c), 170<<20, float64(startSeconds)
 	if vector {
-		row, least = vectorCost(kind, properties, c), 350<<20
+		row, least, fixed = vectorCost(kind, properties, c), 350<<20, fixed+trialSeconds
+	}
+	if vector && spec.Goal.Choose && c.Rows > losslessRows {
+		fixed += trialSeconds
 	}
 	rows := float64(c.Rows)
 	return &Estimate{
-		Type: kind, Seconds: math.Round(startSeconds + rows*row.micros/1e6),
+		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6),
 		Memory: int64(least) + int64(rows*row.memory), Bytes: int64(rows * row.bytes),
 	}
 }
 
 func likelyChoice(spec *Spec, c Column) IndexType {
 	switch {
-	case c.Rows < losslessRows || c.elementBytes() == 1:
+	case c.Rows <= losslessRows || c.elementBytes() == 1:
 		return IndexIVFFlat
 	case c.Dimension%8 != 0 || spec.OldestReader.Before(IndexIVFRQ.since(spec.Mutation)):
 		return IndexIVFSQ

@@ -43,6 +43,7 @@ func (s *site) words() template.FuncMap {
 		"requestID": requestID,
 		"metrics":   job.Metrics,
 		"measured":  func(m job.Measurement, j api.Job) []text.Line { return text.Measured(m, text.Target(j)) },
+		"options":   text.Options,
 		"search":    text.Search,
 		"millis":    text.Millis,
 		"event":     event,

@@ -101,6 +101,15 @@ func remedy(m job.Measurement, target float64) (job.QueryOptions, bool) {
 	return slices.MinFunc(enough, func(a, b job.QueryOptions) int { return cmp.Compare(a.QueryMillis, b.QueryMillis) }), true
 }
 
+// Options are the rows of the table of query options. The first is the query without any, to compare with.
+func Options(m job.Measurement) []job.QueryOptions {
+	plain := func(o job.QueryOptions) bool { return o.Nprobes == 0 && o.RefineFactor == 0 && o.Ef == 0 }
+	if m.Recall == nil || len(m.Options) == 0 || slices.ContainsFunc(m.Options, plain) {
+		return m.Options
+	}
+	return append([]job.QueryOptions{{Recall: *m.Recall, QueryMillis: m.QueryMillis}}, m.Options...)
+}
+
 // Search is a query with options, as LanceDB's Python client takes it.
 func Search(o job.QueryOptions) string {
 	text := "search(vector)"
