@@ -36,6 +36,9 @@ var masks = []struct {
 	{regexp.MustCompile(`(?i)(` + secretKeyPattern + `["'\\]*\s*(?:=>|[=:])\s*)(?:\\"[^"]*"?|"(?:[^"\\]|\\.)*"?|'[^']*'?|[^\s,;&]+)`), "${1}" + mask},
 }
 
+// wordToken finds parameters of full-text indexes, whose tokens are words.
+var wordToken = regexp.MustCompile(`^(?:tokenizer=[\w/.]+|token_length=\d+)$`)
+
 // invocationSecret also finds keys of the same shape.
 var invocationSecret = regexp.MustCompile(`\b[0-9A-Fa-f]{32}\b`)
 
@@ -45,7 +48,12 @@ var invocationSecret = regexp.MustCompile(`\b[0-9A-Fa-f]{32}\b`)
 func SanitizeMessage(s string) string {
 	s = strings.ToValidUTF8(cut(s, sanitizeInput), "\uFFFD")
 	for _, m := range masks {
-		s = m.pattern.ReplaceAllString(s, m.left)
+		s = m.pattern.ReplaceAllStringFunc(s, func(found string) string {
+			if wordToken.MatchString(found) {
+				return found
+			}
+			return m.pattern.ReplaceAllString(found, m.left)
+		})
 	}
 	s = invocationSecret.ReplaceAllString(s, mask)
 	s = strings.Map(func(r rune) rune {

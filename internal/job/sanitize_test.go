@@ -128,3 +128,10 @@ func TestCatalogsStoreNoSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestParametersAreNoSecrets(t *testing.T) {
+	const kept = "base_tokenizer=lindera/ipadic max_token_length=40 token="
+	if got := job.SanitizeMessage(kept + "abc"); got != kept+"***" {
+		t.Errorf("got %q", got)
+	}
+}
