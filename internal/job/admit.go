@@ -245,7 +245,7 @@ func checkDefinition(_ int32, _ Settings, spec Spec) *Refusal {
 	if r := checkText("the properties", spec.PropertiesJSON, MaxProperties); r != nil {
 		return r
 	}
-	if (len(d.Params) > 0) != (spec.PropertiesJSON != "") {
+	if !spec.Extended && (d.Extended || (len(d.basic().Params) > 0) != (spec.PropertiesJSON != "")) {
 		return invalid("properties go with the index types that have parameters, and only with them")
 	}
 	return nil

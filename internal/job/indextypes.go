@@ -1,8 +1,6 @@
 package job
 
 import (
-	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -27,6 +25,12 @@ const (
 	IndexNGram       IndexType = "NGRAM"
 	IndexZoneMap     IndexType = "ZONEMAP"
 	IndexBloomFilter IndexType = "BLOOMFILTER"
+
+	IndexIVFHNSWRQ IndexType = "IVF_HNSW_RQ"
+	IndexFM        IndexType = "FM"
+	IndexMinHash   IndexType = "MINHASHLSH"
+	IndexJSON      IndexType = "JSON"
+	IndexRTree     IndexType = "RTREE"
 )
 
 // IndexTypeDef is all there is to know of one type of index.
@@ -46,71 +50,15 @@ type IndexTypeDef struct {
 	// Details is the name of the message in a manifest that identifies the type. It is empty if the name alone does
 	// not.
 	Details string
+	// Extended types make a job extended, and so do MoreColumns; see Spec.Extended.
+	Extended    bool
+	MoreColumns []ColumnKind
 }
 
-// ColumnKind is a family of column types.
-type ColumnKind struct {
-	Name  string
-	types *regexp.Regexp // as schema contracts spell them
-}
-
-// Param is one parameter of a type of index. A request gives it as a property.
-type Param struct {
-	Name     string
-	Help     string
-	Words    []string // its values, where it is no number
-	Min, Max int64    // of a number
-	Setting  string   // holds Max, where it can be changed
-	Divides  bool     // the column's dimension
-	Default  string   // the value, or how derive finds it
-	derive   func(c Column, most int64) int64
-}
-
+// Further columns that several types take.
 var (
-	vectors    = ColumnKind{"vectors of float16 or float32", regexp.MustCompile(`^fixed_size_list of float(16|32)$`)}
-	booleans   = ColumnKind{"booleans", regexp.MustCompile(`^bool$`)}
-	integers   = ColumnKind{"integers", regexp.MustCompile(`^u?int(8|16|32|64)$`)}
-	floats     = ColumnKind{"floats", regexp.MustCompile(`^float(16|32|64)$`)}
-	decimals   = ColumnKind{"decimals", regexp.MustCompile(`^decimal<(128|256)>\(\d{1,2},-?\d{1,2}\)$`)}
-	texts      = ColumnKind{"strings", regexp.MustCompile(`^(large_)?utf8$`)}
-	dates      = ColumnKind{"dates", regexp.MustCompile(`^date<(day|ms)>$`)}
-	timestamps = ColumnKind{"timestamps", regexp.MustCompile(`^timestamp<(s|ms|us|ns),tz="[^"\\[:cntrl:]]*">$`)}
-	wideFloats = ColumnKind{"float32 and float64", regexp.MustCompile(`^float(32|64)$`)}
-	lists      = ColumnKind{"lists of strings, numbers, dates or booleans", regexp.MustCompile(`^list<((large_)?utf8|u?int(8|16|32|64)|float(16|32|64)|date<(day|ms)>|bool)>$`)}
-)
-
-// pqCodes is how many codes a product quantizer of 8 bits learns. It needs a row for each.
-const pqCodes = 256
-
-// leastEffort is the least ef_construction and the largest m: Lance wants the first one to be no smaller.
-const leastEffort = 100
-
-// Parameters that several types of vector indexes have.
-var (
-	metric        = Param{Name: "metric", Help: "how two vectors are compared", Words: []string{"l2", "cosine", "dot"}, Default: "l2"}
-	codeBits      = Param{Name: "num_bits", Help: "bits of each sub-vector's code", Min: 8, Max: 8, Default: "8"}
-	numSubVectors = Param{
-		Name: "num_sub_vectors", Help: "pieces that a vector is cut into; more are more exact and larger",
-		Min: 1, Setting: "admission.max_num_sub_vectors", Divides: true, Default: "dimension / 16, or the nearest divisor", derive: subVectorsFor,
-	}
-	neighbours = Param{Name: "m", Help: "neighbours of each vector in the graph; more are more exact and larger", Min: 4, Max: leastEffort, Default: "20"}
-	effort     = Param{Name: "ef_construction", Help: "how many candidates are compared to find them; more are more exact and slower", Min: leastEffort, Max: 4096, Default: "150"}
-)
-
-// partitionsOf is the number of groups, each of about so many rows.
-func partitionsOf(rows int64) Param {
-	return Param{
-		Name: "num_partitions", Help: "groups of similar vectors; a search reads some of them",
-		Min: 1, Setting: "admission.max_num_partitions", Default: fmt.Sprintf("rows / %d, at most 4096", rows),
-		derive: func(c Column, most int64) int64 { return partitionsFor(c, rows, most) },
-	}
-}
-
-// Rows of a partition, as Lance chooses them. The graph of an HNSW index is over all rows of one.
-const (
-	plainPartition = 4096
-	codePartition  = 8192
-	graphPartition = 1 << 20
+	floatVectors = []ColumnKind{doubleVectors, multivectors}
+	anyVectors   = []ColumnKind{doubleVectors, multivectors, bitVectors}
 )
 
 // indexTypes is the one table of index types. Validation, help texts and docs/index-types.md come from it. To add a
@@ -119,102 +67,95 @@ const (
 // LABEL_LIST takes.
 var indexTypes = []IndexTypeDef{
 	{
-		Name: IndexIVFPQ, Since: Lance(0, 33), Help: "finds similar vectors", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
-		Params: []Param{metric, codeBits, partitionsOf(codePartition), numSubVectors},
+		Name: IndexIVFPQ, Since: Lance(0, 33), Help: "finds similar vectors", MinRows: pqCodes,
+		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors,
+		Params: trained(metric, codeBits, partitionsOf(codePartition), numSubVectors),
 	},
 	{
 		Name: IndexBTree, Since: Lance(0, 39), Help: "filters by value or range", MinRows: 1, Details: "BTreeIndexDetails",
-		Columns: []ColumnKind{integers, floats, decimals, texts, dates, timestamps},
+		Columns:     []ColumnKind{integers, floats, decimals, texts, dates, timestamps},
+		MoreColumns: []ColumnKind{booleans, times, durations, binaries, fixedBinary},
+		Params:      []Param{optionalNumber("zone_size", "rows of a page", 1, 1<<24, "4096")},
 	},
 	{
 		Name: IndexBitmap, Since: Lance(0, 19), Help: "filters by value, where there are few different ones", MinRows: 1, Details: "BitmapIndexDetails",
-		Columns: []ColumnKind{booleans, integers, texts, dates},
+		Columns:     []ColumnKind{booleans, integers, texts, dates},
+		MoreColumns: []ColumnKind{floats, decimals, timestamps, times, durations, binaries, fixedBinary},
 	},
 	{
 		Name: IndexInverted, Since: Lance(0, 39), Aliases: []string{"FTS"}, Help: "searches for words", MinRows: 1, Details: "InvertedIndexDetails",
-		Columns: []ColumnKind{texts}, Announced: true,
-		Params: []Param{
-			{Name: "ascii_folding", Help: "take é for e", Words: yesNo, Default: "true"},
-			{Name: "base_tokenizer", Help: "where a word ends", Words: []string{"simple", "whitespace", "raw"}, Default: "simple"},
-			{Name: "language", Help: "of stems and stop words", Words: languages, Default: "English"},
-			{Name: "lower_case", Help: "take A for a", Words: yesNo, Default: "true"},
-			{Name: "max_token_length", Help: "leave out longer words", Min: 1, Max: 65536, Default: "40"},
-			{Name: "remove_stop_words", Help: "leave out words such as the", Words: yesNo, Default: "true"},
-			{Name: "stem", Help: "take running for run", Words: yesNo, Default: "true"},
-			{Name: "with_position", Help: "allow searches for phrases; the index grows", Words: yesNo, Default: "false"},
-		},
+		Columns: []ColumnKind{texts}, MoreColumns: []ColumnKind{textLists, documents}, Announced: true, Params: textParams,
 	},
 	{
-		Name: IndexIVFFlat, Since: Lance(0, 33), Help: "finds similar vectors exactly, in some partitions; as large as the column", Columns: []ColumnKind{vectors}, MinRows: 1,
-		Announced: true, Params: []Param{metric, partitionsOf(plainPartition)},
+		Name: IndexIVFFlat, Since: Lance(0, 33), Help: "finds similar vectors exactly, in some partitions; as large as the column", MinRows: 1,
+		Columns: []ColumnKind{vectors}, MoreColumns: anyVectors, Announced: true,
+		Params: trained(metric, partitionsOf(plainPartition)),
 	},
 	{
-		Name: IndexIVFSQ, Since: Lance(0, 33), Help: "finds similar vectors; a quarter of the column", Columns: []ColumnKind{vectors}, MinRows: 1,
-		Announced: true, Params: []Param{metric, partitionsOf(codePartition)},
+		Name: IndexIVFSQ, Since: Lance(0, 33), Help: "finds similar vectors; a quarter of the column", MinRows: 1,
+		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
+		Params: trained(metric, partitionsOf(codePartition)),
 	},
 	{
-		Name: IndexIVFRQ, Since: Lance(8, 0), Help: "finds similar vectors of many dimensions; small, and quick to build", Columns: []ColumnKind{vectors}, MinRows: 1, Multiple: 8,
-		Announced: true, Params: []Param{metric, {Name: "num_bits", Help: "bits for each dimension; more are more exact and larger", Min: 1, Max: 9, Default: "5"}, partitionsOf(plainPartition)},
+		Name: IndexIVFRQ, Since: Lance(8, 0), Help: "finds similar vectors of many dimensions; small, and quick to build", MinRows: 1, Multiple: 8,
+		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
+		Params: trained(metric, dimensionBits, partitionsOf(plainPartition)),
 	},
 	{
-		Name: IndexIVFHNSWFlat, Since: Lance(0, 39), Help: "finds similar vectors quickly by a graph; larger than the column", Columns: []ColumnKind{vectors}, MinRows: 1,
-		Announced: true, Params: []Param{effort, neighbours, metric, partitionsOf(graphPartition)},
+		Name: IndexIVFHNSWFlat, Since: Lance(0, 39), Help: "finds similar vectors quickly by a graph; larger than the column", MinRows: 1,
+		Columns: []ColumnKind{vectors}, MoreColumns: anyVectors, Announced: true,
+		Params: trained(effort, neighbours, metric, partitionsOf(graphPartition), graphLevels),
 	},
 	{
-		Name: IndexIVFHNSWPQ, Since: Lance(0, 39), Help: "the same, and small", Columns: []ColumnKind{vectors}, MinRows: pqCodes,
-		Announced: true, Params: []Param{effort, neighbours, metric, codeBits, partitionsOf(graphPartition), numSubVectors},
+		Name: IndexIVFHNSWPQ, Since: Lance(0, 39), Help: "the same, and small", MinRows: pqCodes,
+		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
+		Params: trained(effort, neighbours, metric, codeBits, partitionsOf(graphPartition), numSubVectors, graphLevels),
 	},
 	{
-		Name: IndexIVFHNSWSQ, Since: Lance(0, 39), Help: "the same, more exact and larger", Columns: []ColumnKind{vectors}, MinRows: 1,
-		Announced: true, Params: []Param{effort, neighbours, metric, partitionsOf(graphPartition)},
+		Name: IndexIVFHNSWSQ, Since: Lance(0, 39), Help: "the same, more exact and larger", MinRows: 1,
+		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
+		Params: trained(effort, neighbours, metric, partitionsOf(graphPartition), graphLevels),
 	},
 	{
-		Name: IndexLabelList, Since: Lance(4, 0), Help: "filters by what a list holds", MinRows: 1, Details: "LabelListIndexDetails", Columns: []ColumnKind{lists}, Announced: true,
+		Name: IndexLabelList, Since: Lance(4, 0), Help: "filters by what a list holds", MinRows: 1, Details: "LabelListIndexDetails",
+		Columns: []ColumnKind{lists}, MoreColumns: []ColumnKind{otherLists}, Announced: true,
 	},
 	{
 		Name: IndexNGram, Since: Lance(14, 0), Help: "searches for parts of words", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
 	},
 	{
 		Name: IndexZoneMap, Since: Lance(15, 0), Help: "skips parts of the table by range; tiny, for columns that are nearly sorted", MinRows: 1, Details: "ZoneMapIndexDetails",
-		Columns: []ColumnKind{booleans, integers, floats, decimals, texts, dates, timestamps}, Announced: true,
+		Columns:     []ColumnKind{booleans, integers, floats, decimals, texts, dates, timestamps},
+		MoreColumns: []ColumnKind{times, durations, binaries, fixedBinary}, Announced: true,
+		Params: []Param{optionalNumber("rows_per_zone", "rows of a zone", 1, 1<<31-1, "8192")},
 	},
 	{
 		Name: IndexBloomFilter, Since: Lance(1, 0), Aliases: []string{"BLOOM_FILTER"}, Help: "skips parts of the table by value; small", MinRows: 1, Details: "BloomFilterIndexDetails",
-		Columns: []ColumnKind{integers, wideFloats, texts, dates, timestamps}, Announced: true,
+		Columns: []ColumnKind{integers, wideFloats, texts, dates, timestamps}, MoreColumns: []ColumnKind{times, binaries}, Announced: true,
+		Params: bloomParams,
 	},
-}
-
-var (
-	yesNo     = []string{"true", "false"}
-	languages = []string{
-		"Arabic", "Danish", "Dutch", "English", "Finnish", "French", "German", "Greek", "Hungarian", "Italian", "Norwegian",
-		"Portuguese", "Romanian", "Russian", "Spanish", "Swedish", "Tamil", "Turkish",
-	}
-)
-
-// partitionsFor returns at most 4096 partitions, as Lance does. More would slow down training.
-func partitionsFor(c Column, rows, most int64) int64 {
-	if c.Rows == RowsUnknown {
-		return 0
-	}
-	return max(1, min(c.Rows/rows, 4096, most))
-}
-
-// subVectorsFor is LanceDB's default: 16 dimensions to a sub-vector, else 8, which suit the processor. For other
-// dimensions LanceDB takes one sub-vector; the widest of up to 16 finds five times as many neighbours.
-func subVectorsFor(c Column, most int64) int64 {
-	dimension := int64(c.Dimension)
-	for _, width := range []int64{16, 8, 15, 14, 13, 12, 11, 10, 9, 7, 6, 5, 4, 3, 2, 1} {
-		if dimension%width == 0 && dimension/width <= most {
-			return dimension / width
-		}
-	}
-	for n := most; n > 1; n-- {
-		if dimension%n == 0 {
-			return n
-		}
-	}
-	return 1
+	{
+		Name: IndexIVFHNSWRQ, Since: Lance(15, 0), Help: "finds similar vectors quickly by a graph over the codes of IVF_RQ", MinRows: 1, Multiple: 8,
+		Columns: []ColumnKind{vectors, doubleVectors, multivectors}, Announced: true, Extended: true,
+		Params: trained(effort, neighbours, metric, dimensionBits, partitionsOf(graphPartition), graphLevels),
+	},
+	{
+		Name: IndexFM, Since: Lance(8, 0), Help: "searches for any substring, however short; larger than the column", MinRows: 1, Details: "FMIndexDetails",
+		Columns: []ColumnKind{texts}, Announced: true, Extended: true,
+	},
+	{
+		Name: IndexMinHash, Since: Lance(15, 0), Aliases: []string{"MINHASH_LSH"}, Help: "finds near-duplicates of a text", MinRows: 1, Details: "MinHashLshIndexDetails",
+		Columns: []ColumnKind{texts}, Announced: true, Extended: true, Params: minHashParams,
+	},
+	{
+		Name: IndexJSON, Since: Lance(11, 0), Help: "filters by the value of one key", MinRows: 1, Details: "JsonIndexDetails",
+		Columns: []ColumnKind{documents}, Announced: true, Extended: true, Params: []Param{jsonPath},
+	},
+	{
+		Name: IndexRTree, Since: Lance(2, 0), Help: "filters by place", MinRows: 1, Details: "RTreeIndexDetails",
+		Columns: []ColumnKind{geometries}, Announced: true, Extended: true,
+		Params: []Param{optionalNumber("page_size", "entries of a page", 2, 1<<24, "4096")},
+	},
 }
 
 // IndexTypes returns the table of index types.
@@ -227,13 +168,17 @@ func ParseIndexType(s string) (IndexType, bool) {
 }
 
 func findIndexType(s string) (IndexTypeDef, bool) {
-	named := func(name string) bool { return lower(name) == lower(s) }
 	for _, d := range indexTypes {
-		if named(string(d.Name)) || slices.ContainsFunc(d.Aliases, named) {
+		if d.named(s) {
 			return d, true
 		}
 	}
 	return IndexTypeDef{}, false
+}
+
+func (d IndexTypeDef) named(s string) bool {
+	same := func(name string) bool { return len(name) == len(s) && lower(name) == lower(s) }
+	return same(string(d.Name)) || slices.ContainsFunc(d.Aliases, same)
 }
 
 // Valid reports whether t is one of the index types, in its own spelling.

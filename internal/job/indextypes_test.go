@@ -3,6 +3,7 @@ package job_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ func TestIndexTypesPage(t *testing.T) {
 	const file = "../../docs/index-types.md"
 	var b strings.Builder
 	b.WriteString("# Index types\n\nThis page is made from the table that the master checks requests against, `internal/job/indextypes.go`.\n\n" +
-		"| type | good for | columns | rows at least | who builds it |\n|---|---|---|---|---|\n")
+		"| type | good for | columns | rows at least | oldest Lance | who builds it |\n|---|---|---|---|---|---|\n")
 	for _, d := range job.IndexTypes() {
 		name, builders, columns := string(d.Name), "every backend", []string{}
 		for _, alias := range d.Aliases {
@@ -28,19 +29,26 @@ func TestIndexTypesPage(t *testing.T) {
 		for _, kind := range d.Columns {
 			columns = append(columns, kind.Name)
 		}
+		for _, kind := range d.MoreColumns {
+			columns = append(columns, kind.Name+"†")
+		}
+		if d.Extended {
+			name += "†"
+		}
 		if d.Multiple > 0 {
 			columns = append(columns, fmt.Sprintf("with a multiple of %d dimensions", d.Multiple))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, builders)
+		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, d.Since.Number(), builders)
 	}
-	b.WriteString("\nIf you name no type, you get the first one that takes the column. Types that every backend builds go first.\n")
-	for _, d := range job.IndexTypes() {
-		if len(d.Params) > 0 {
-			fmt.Fprintf(&b, "\n## Properties of %s\n\n| property | is | values | default |\n|---|---|---|---|\n", d.Name)
-		}
-		for _, p := range d.Params {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", p.Name, p.Help, valuesOf(p), p.Default)
-		}
+	b.WriteString(pageNotes)
+	for _, f := range job.Features() {
+		fmt.Fprintf(&b, "| %s %s | %s |\n", strings.Trim(strings.ReplaceAll(fmt.Sprint(f.Types), " ", " or "), "[]"), f, f.Since.Number())
+	}
+	writeProperties(&b)
+	b.WriteString(pageEnd)
+	unsupported := readPylance(t).Unsupported
+	for _, name := range slices.Sorted(maps.Keys(unsupported)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", name, unsupported[name])
 	}
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
@@ -52,19 +60,99 @@ func TestIndexTypesPage(t *testing.T) {
 	}
 }
 
-func valuesOf(p job.Param) string {
-	switch most := fmt.Sprint(p.Max); {
-	case p.Words != nil:
-		return strings.Join(p.Words, ", ")
-	case p.Min == p.Max:
-		return most
-	case p.Divides:
-		return fmt.Sprintf("%d to `%s`, a divisor of the dimension", p.Min, p.Setting)
-	case p.Setting != "":
-		return fmt.Sprintf("%d to `%s`", p.Min, p.Setting)
-	default:
-		return fmt.Sprintf("%d to %s", p.Min, most)
+const pageNotes = `
+† needs feature level 2 and a worker of this release. Other backends never get such a job.
+
+If you name no type, the worker [chooses one](recall.md). Other backends get the first one that takes the column.
+
+"Oldest Lance" is the oldest that searches, writes and optimizes a table with such an index. The build is refused for a
+table that [an older application uses](safety.md). Some columns and properties need a newer one:
+
+| index | oldest Lance |
+|---|---|
+`
+
+const pageEnd = `
+## Tokenizers
+
+| base_tokenizer | splits | for |
+|---|---|---|
+| simple | at spaces and punctuation | languages with spaces between words |
+| whitespace | at spaces | words with punctuation in them |
+| raw | nothing | whole values |
+| icu | by Unicode's rules and dictionaries | Chinese, Japanese, Thai and mixed text |
+| icu/split | the same, and at all punctuation | such text with paths or identifiers in it |
+| ngram | into all runs of some characters | parts of words |
+| code | into identifiers | source code |
+| auto | as the worker chooses, also in a rebuild | text that has changed; it may turn remove_stop_words off |
+
+If you name none, a rebuild keeps the old one, and for a new index the worker reads a sample of the column. It takes
+simple, unless over 2 % of the texts have words without spaces between them. Then it takes icu, and keeps stop words. If
+the table's oldest reader is older than Lance 8 and most texts are such, it takes ngram with 1 to 2 characters. The job's
+result says so, and it warns of any tokenizer under which words of the sample would not be found.
+
+## What pylance 15 has and lancemaster does not take
+
+| | why |
+|---|---|
+`
+
+// writeProperties lists each property once for the types that have it in the same form.
+func writeProperties(b *strings.Builder) {
+	for _, vector := range []bool{true, false} {
+		var rows []string
+		types := map[string][]string{}
+		count := 0
+		for _, d := range job.IndexTypes() {
+			if d.Name.Takes("metric") != vector {
+				continue
+			}
+			count++
+			for _, p := range d.Params {
+				row := fmt.Sprintf("| `%s`%s | %%s | %s | %s | %s |\n", p.Name, map[bool]string{true: "†"}[p.Optional], p.Help, valuesOf(p), p.Default)
+				if types[row] = append(types[row], string(d.Name)); len(types[row]) == 1 {
+					rows = append(rows, row)
+				}
+			}
+		}
+		title := "other"
+		if vector {
+			title = "vector"
+			slices.Sort(rows)
+		}
+		fmt.Fprintf(b, "\n## Properties of %s indexes\n\nGive them as `--set NAME=VALUE`.\n\n| property | of | is | values | default |\n|---|---|---|---|---|\n", title)
+		for _, row := range rows {
+			of := strings.Join(types[row], ", ")
+			if len(types[row]) == count {
+				of = "all"
+			}
+			b.WriteString(strings.Replace(row, "%s", of, 1))
+		}
 	}
+}
+
+func valuesOf(p job.Param) (text string) {
+	switch most := fmt.Sprint(p.Max); {
+	case p.Form != "":
+		text = p.Form
+	case p.Words != nil:
+		text = strings.Join(p.Words, ", ")
+	case p.Min == p.Max:
+		text = most
+	case p.Divides:
+		text = fmt.Sprintf("%d to `%s`, a divisor of the dimension", p.Min, p.Setting)
+	case p.Setting != "":
+		text = fmt.Sprintf("%d to `%s`", p.Min, p.Setting)
+	default:
+		text = fmt.Sprintf("%d to %s", p.Min, most)
+	}
+	for _, word := range p.MoreWords {
+		text += ", " + word + "†"
+	}
+	if p.MoreMax > 0 {
+		text += fmt.Sprintf(", or %d to %d†", p.MoreMin, p.MoreMax)
+	}
+	return text
 }
 
 func TestParseIndexType(t *testing.T) {
@@ -104,7 +192,7 @@ func FuzzChooseIndex(f *testing.F) {
 			return
 		}
 		i := slices.IndexFunc(job.IndexTypes(), func(d job.IndexTypeDef) bool { return d.Name == got })
-		if i < 0 || len(text) > job.MaxProperties || (text != "") != (len(job.IndexTypes()[i].Params) > 0) {
+		if i < 0 || len(text) > job.MaxProperties || text == "" && given != nil {
 			t.Fatalf("%q: %q", got, text)
 		}
 		if text == "" {
@@ -114,7 +202,10 @@ func FuzzChooseIndex(f *testing.F) {
 		if err := json.Unmarshal([]byte(text), &stored); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if stored["index_type"] != string(got) || len(stored) != len(job.IndexTypes()[i].Params)+1 {
+		lacks := func(p job.Param) bool {
+			return !p.Optional && stored[p.Name] == "" && (p.Name != "num_partitions" || stored["target_partition_size"] == "")
+		}
+		if stored["index_type"] != string(got) || slices.ContainsFunc(job.IndexTypes()[i].Params, lacks) {
 			t.Errorf("%s of %s", text, got)
 		}
 		delete(stored, "index_type")

@@ -40,6 +40,13 @@ func LevelOf(v any) int32 { return levelOf(reflect.ValueOf(v)) }
 
 func levelOf(v reflect.Value) int32 {
 	need := int32(1)
+	if !v.IsValid() {
+		return need
+	}
+	if t := v.Type(); t == reflect.TypeFor[IndexType]() || t == reflect.TypeFor[RuleIndex]() {
+		own, _ := v.Interface().(interface{ level() int32 }) // their level depends on their value
+		need = own.level()
+	}
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -26,7 +27,17 @@ func KnownColumnType(spelling string) bool {
 }
 
 func (d IndexTypeDef) takes(c Column) bool {
-	return slices.ContainsFunc(d.Columns, func(k ColumnKind) bool { return k.types.MatchString(c.Type) })
+	_, ok := d.kindOf(c)
+	return ok
+}
+
+func (d IndexTypeDef) kindOf(c Column) (ColumnKind, bool) {
+	for _, k := range slices.Concat(d.Columns, d.MoreColumns) {
+		if k.has(c) {
+			return k, true
+		}
+	}
+	return ColumnKind{}, false
 }
 
 func (d IndexTypeDef) hasRows(c Column) bool { return c.Rows == RowsUnknown || c.Rows >= d.MinRows }
@@ -57,8 +68,15 @@ func ChooseIndex(
 	case d.Announced && !workers:
 		return "", "", refuse(CodeInvalid, fmt.Sprintf("only workers build %s indexes, and none is registered", d.Name),
 			instead(c, false, "start one with: lancemaster worker"))
+	case !workers && !d.basic().takes(c):
+		return "", "", refuse(CodeColumn, fmt.Sprintf("only workers build %s on column %q, which is %s, and none is registered", d.Name, printable(c.Name), c.typeText()),
+			instead(c, false, "start one with: lancemaster worker"))
 	}
 	properties, refusal := d.properties(given, c, s)
+	if refusal == nil && !workers && d.extends(given, c, s) {
+		return "", "", refuse(CodeInvalid, fmt.Sprintf("only workers build %s with these properties, and none is registered", d.Name),
+			"start one with: lancemaster worker")
+	}
 	return d.Name, properties, refusal
 }
 
@@ -70,14 +88,14 @@ func chooseType(asked string, c Column) (IndexTypeDef, *Refusal) {
 		}
 		return d, nil
 	}
-	var found *IndexTypeDef
-	for _, d := range indexTypes {
-		if d.takes(c) && (found == nil || found.Announced && !d.Announced) {
-			found = &d
+	for _, fits := range []func(IndexTypeDef) bool{
+		func(d IndexTypeDef) bool { return d.basic().takes(c) && !d.Announced },
+		func(d IndexTypeDef) bool { return d.basic().takes(c) },
+		func(d IndexTypeDef) bool { return d.takes(c) },
+	} {
+		if i := slices.IndexFunc(indexTypes, fits); i >= 0 {
+			return indexTypes[i], nil
 		}
-	}
-	if found != nil {
-		return *found, nil
 	}
 	return IndexTypeDef{}, refuse(CodeColumn, fmt.Sprintf("no index can be built on column %q, which is %s", printable(c.Name), c.typeText()),
 		"choose another column")
@@ -92,7 +110,7 @@ func instead(c Column, workers bool, way string) string {
 	for _, d := range indexTypes {
 		switch {
 		case !d.takes(c) || !d.hasRows(c):
-		case !d.Announced:
+		case !d.Announced && d.basic().takes(c):
 			names = append(names, string(d.Name))
 		case workers:
 			ofWorkers = append(ofWorkers, string(d.Name))
@@ -108,42 +126,64 @@ func instead(c Column, workers bool, way string) string {
 }
 
 // properties returns the one stored form of an index's properties: JSON with sorted keys and string values. It includes
-// the index type and every default. A type without parameters has none.
+// the index type and the default of each parameter that is not optional. It is empty if it would hold the type alone.
 func (d IndexTypeDef) properties(given map[string]string, c Column, s Settings) (string, *Refusal) {
-	if len(d.Params) == 0 {
-		if len(given) > 0 {
-			return "", refuse(CodeInvalid, fmt.Sprintf("%s takes no properties", d.Name), "leave them out")
+	values, refusal := d.given(given, c, s)
+	if refusal != nil {
+		return "", refusal
+	}
+	kind, _ := d.kindOf(c)
+	implied := impliedBy(values, kind, c, s)
+	for _, p := range d.Params {
+		if _, ok := values[p.Name]; ok || p.Optional {
+			continue
 		}
+		value, ok := implied[p.Name]
+		if !ok {
+			if value, refusal = p.standard(c, s); refusal != nil {
+				return "", refusal
+			}
+		}
+		if value != "" {
+			values[p.Name] = value
+		}
+	}
+	if len(values) == 0 {
 		return "", nil
 	}
-	values := map[string]string{TypeProperty: string(d.Name)}
+	if refusal := contradiction(values, kind, c); refusal != nil {
+		return "", refusal
+	}
+	values[TypeProperty] = string(d.Name)
+	text, _ := json.Marshal(values) // strings always encode
+	if len(text) > MaxProperties {
+		return "", invalid("the properties have more than %d bytes", MaxProperties)
+	}
+	return string(text), nil
+}
+
+// given reads the properties of a request, and returns them in their canonical spelling.
+func (d IndexTypeDef) given(given map[string]string, c Column, s Settings) (map[string]string, *Refusal) {
+	if len(d.Params) == 0 && len(given) > 0 {
+		return nil, refuse(CodeInvalid, fmt.Sprintf("%s takes no properties", d.Name), "leave them out")
+	}
+	values := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		i := slices.IndexFunc(d.Params, func(p Param) bool { return p.Name == lower(key) })
 		if i < 0 {
-			return "", refuse(CodeInvalid, fmt.Sprintf("%s has no property %q", d.Name, printable(key)), "its properties are "+d.paramNames())
+			return nil, refuse(CodeInvalid, fmt.Sprintf("%s has no property %q", d.Name, printable(key)), "its properties are "+d.paramNames())
 		}
 		p := d.Params[i]
 		if _, twice := values[p.Name]; twice {
-			return "", invalid("property %q is given more than once", p.Name)
+			return nil, invalid("property %q is given more than once", p.Name)
 		}
 		value, refusal := p.read(given[key], c, s)
 		if refusal != nil {
-			return "", refusal
+			return nil, refusal
 		}
 		values[p.Name] = value
 	}
-	for _, p := range d.Params {
-		if _, ok := values[p.Name]; ok {
-			continue
-		}
-		value, refusal := p.standard(c, s)
-		if refusal != nil {
-			return "", refusal
-		}
-		values[p.Name] = value
-	}
-	text, _ := json.Marshal(values) // strings always encode
-	return string(text), nil
+	return values, nil
 }
 
 // accepts reports whether KEY=VALUE is right on some column.
@@ -153,11 +193,11 @@ func (d IndexTypeDef) accepts(pair string) bool {
 		if p.Name != lower(key) {
 			return false
 		}
-		if p.Words != nil {
-			return slices.ContainsFunc(p.Words, func(word string) bool { return lower(word) == lower(value) })
+		if _, ok := p.word(value); ok || p.Words != nil || p.parse != nil {
+			return ok
 		}
 		n, err := strconv.ParseInt(value, 10, 64)
-		return err == nil && n >= p.Min
+		return err == nil && n >= cmp.Or(p.MoreMin, p.Min)
 	})
 }
 
@@ -169,23 +209,45 @@ func (d IndexTypeDef) paramNames() string {
 	return strings.Join(names, ", ")
 }
 
+// word returns the canonical spelling of a value that is not read as a number.
+func (p Param) word(value string) (string, bool) {
+	if p.parse != nil {
+		return p.parse(value)
+	}
+	for _, word := range slices.Concat(p.Words, p.MoreWords) {
+		if lower(word) == lower(value) {
+			return word, true
+		}
+	}
+	return "", false
+}
+
+// advice says what to give in the place of a bad value.
+func (p Param) advice() string {
+	switch {
+	case p.Words != nil:
+		return "choose one of " + strings.Join(slices.Concat(p.Words, p.MoreWords), ", ")
+	case p.parse != nil:
+		return "give " + p.Form
+	}
+	return fmt.Sprintf("give a number of at least %d", cmp.Or(p.MoreMin, p.Min))
+}
+
 // read returns the canonical spelling of a value that a request gives.
 func (p Param) read(value string, c Column, s Settings) (string, *Refusal) {
-	if p.Words != nil {
-		for _, word := range p.Words {
-			if lower(word) == lower(value) {
-				return word, nil
-			}
-		}
-		return "", refuse(CodeInvalid, fmt.Sprintf("the property %s cannot be %q", p.Name, printable(value)), "choose one of "+strings.Join(p.Words, ", "))
+	if word, ok := p.word(value); ok {
+		return word, nil
+	}
+	if p.Words != nil || p.parse != nil {
+		return "", refuse(CodeInvalid, fmt.Sprintf("the property %s cannot be %q", p.Name, printable(value)), p.advice())
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
-	most := p.most(s)
-	if err != nil || strings.Trim(value, "0123456789") != "" || n < p.Min || n > most {
-		if p.Min == most {
-			return "", invalid("the property %s must be %d", p.Name, most)
+	least, most := cmp.Or(p.MoreMin, p.Min), cmp.Or(p.MoreMax, p.most(s))
+	if err != nil || strings.Trim(value, "0123456789") != "" || n < least || n > most {
+		if least == most {
+			return "", invalid("the property %s must be %s", p.Name, strings.Join(append([]string{strconv.FormatInt(most, 10)}, p.MoreWords...), " or "))
 		}
-		return "", invalid("the property %s must be a number from %d to %d", p.Name, p.Min, most)
+		return "", invalid("the property %s must be a number from %d to %d", p.Name, least, most)
 	}
 	if p.Divides && int64(c.Dimension)%n != 0 {
 		return "", refuse(CodeColumn, fmt.Sprintf("%s %d does not divide dimension %d of column %q", p.Name, n, c.Dimension, printable(c.Name)),

@@ -25,7 +25,9 @@ func (s *Spec) Inherited() (names []string) {
 	names = []string{TypeProperty}
 	d, _ := findIndexType(string(s.IndexType))
 	for _, p := range d.Params {
-		names = append(names, p.Name)
+		if !p.Optional {
+			names = append(names, p.Name)
+		}
 	}
 	named := s.Properties()
 	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
@@ -38,7 +40,7 @@ const WorkerProtocol = 2
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
 func (s *Spec) NeedsProtocol() bool {
 	rewrites := s.Mutation == MutationOptimize || s.Mutation == MutationCompact
-	return s.Goal.Binding() || s.needsChoice() || s.NeedsOldTextFormat() ||
+	return s.Extended || s.Goal.Binding() || s.needsChoice() || s.NeedsOldTextFormat() ||
 		s.KeepSince != 0 || rewrites && s.OldestReader.Before(IndexIVFRQ.since(s.Mutation)) ||
 		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
 }

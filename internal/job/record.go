@@ -108,6 +108,8 @@ type Spec struct {
 	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64. The
 	// result takes their place.
 	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
+
+	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build"`
 }
 
 // Origin says why maintenance ordered a job.

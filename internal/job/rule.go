@@ -317,14 +317,10 @@ func whatTheyTake(types []IndexTypeDef, pair string) string {
 	var names []string
 	for _, d := range types {
 		for _, p := range d.Params {
-			switch {
-			case !strings.HasPrefix(lower(pair), p.Name+"="):
-				names = append(names, p.Name)
-			case p.Words != nil:
-				return "choose one of " + strings.Join(p.Words, ", ")
-			default:
-				return fmt.Sprintf("give a number of at least %d", p.Min)
+			if strings.HasPrefix(lower(pair), p.Name+"=") {
+				return p.advice()
 			}
+			names = append(names, p.Name)
 		}
 	}
 	slices.Sort(names)

@@ -13,6 +13,9 @@ import (
 // ContractVersion is the one version of schema contracts.
 const ContractVersion = 1
 
+// Multivector is the type of a list of vectors in a contract.
+const Multivector = "multivector"
+
 // Contract is a schema contract: what a backend holds a column against before it builds on it. docs/schema-contract.md
 // describes it. Its bytes are compared and journaled, so the order of its keys is fixed.
 type Contract struct {
@@ -26,7 +29,7 @@ type ContractField struct {
 	Name     string `json:"nn"` // the path in lower case
 	Type     string `json:"nt"`
 	Nullable *bool  `json:"nul"`
-	// Of a vector alone.
+	// Of vectors and multivectors alone.
 	Dimension       int32  `json:"fsd,omitempty"`
 	Element         string `json:"vet,omitempty"`
 	ElementNullable *bool  `json:"ven,omitempty"`
@@ -54,7 +57,7 @@ func (f ContractField) Column(path string, rows int64) job.Column {
 func SchemaContract(c Column) (Contract, error) {
 	t := c.Type()
 	switch {
-	case t.Kind == StructKind:
+	case t.Kind == StructKind && !c.Geometry:
 		return Contract{}, &Error{Code: ColumnUnsupported, Reason: fmt.Sprintf(
 			"column %s is a struct; name one of its fields, as in %s", quote(c.Path), quote(c.Path+".name"))}
 	case c.spelling() == "", !utf8.ValidString(c.Path), !utf8.ValidString(c.LogicalType):
@@ -62,7 +65,10 @@ func SchemaContract(c Column) (Contract, error) {
 			"column %s has type %s, on which no index can be built here; name a column of another type", quote(c.Path), quote(c.LogicalType))}
 	}
 	field := ContractField{ID: new(c.ID), Name: newLower()(c.Path), Type: c.spelling(), Nullable: new(c.Nullable)}
-	if t.Kind == VectorKind {
+	if field.Type == Multivector {
+		t = ParseLogicalType(c.Items)
+	}
+	if t.Kind == VectorKind && !c.Geometry {
 		// The manifest does not tell whether elements may be null.
 		field.Dimension, field.Element, field.ElementNullable = t.Dimension, t.Element, new(true)
 	}

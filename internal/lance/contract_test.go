@@ -86,7 +86,7 @@ func TestSchemaContractRefuses(t *testing.T) {
 		says  string
 	}{
 		{top(1, "meta", "struct"), "name one of its fields"},
-		{top(1, "blob", "binary"), "name a column"},
+		{top(1, "pairs", "map"), "name a column"},
 		{top(1, "tags", "list"), "name a column"}, // of something unknown
 		{top(1, "a\xff", "int8"), "name a column"},
 		{top(1, "ts", "timestamp:us:\xff"), "name a column"},

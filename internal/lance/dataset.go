@@ -51,6 +51,7 @@ type Field struct {
 	Name        string
 	LogicalType string // Lance's spelling; see ParseLogicalType
 	Nullable    bool
+	Geometry    bool // it has an extension type of GeoArrow
 }
 
 // TopLevel reports whether the field is a column of its own and not part of
@@ -93,10 +94,14 @@ func (c Column) list() bool { return c.LogicalType == "list" || c.LogicalType ==
 // spelling is the name of the column's type in a contract, or nothing.
 func (c Column) spelling() string {
 	items := ParseLogicalType(c.Items)
-	if !c.list() {
-		return c.Type().Spelling()
-	}
-	if items.Kind == VectorKind || items.Spelling() == "" {
+	switch own := c.Type(); {
+	case c.Geometry && own.Kind != StringKind && own.Kind != LargeStringKind:
+		return "geometry"
+	case !c.list():
+		return own.Spelling()
+	case items.Kind == VectorKind && c.LogicalType == "list":
+		return Multivector
+	case items.Kind == VectorKind || items.Spelling() == "":
 		return ""
 	}
 	return "list<" + items.Spelling() + ">"

@@ -55,11 +55,36 @@ func parameters(x Index, details []byte) (set []string) {
 		for field, name := range map[int32]string{3: "with_position", 5: "lower_case", 6: "stem", 7: "remove_stop_words", 8: "ascii_folding"} {
 			set = append(set, fmt.Sprintf("%s=%t", name, f.number(field) != 0))
 		}
+		set = append(set, tokenizerOptions(&o, f)...)
+	case x.Type == job.IndexJSON && f.text(1) != "":
+		set = append(set, "path="+clip(f.text(1)))
+	case x.Type == job.IndexMinHash:
+		number("num_hashes", f.number(1))
+		number("num_bands", f.number(2))
+		number("shingle_size", f.number(3))
+		if name := o.fields(f.last(4)).text(1); name != "" {
+			set = append(set, "base_tokenizer="+clip(name))
+		}
 	}
 	if o.err != nil {
 		return nil
 	}
 	slices.Sort(set)
+	return set
+}
+
+// tokenizerOptions reads those that only the tokenizer of a full-text index heeds.
+func tokenizerOptions(o *outliner, f fields) (set []string) {
+	switch f.text(1) {
+	case "ngram":
+		set = append(set, fmt.Sprint("min_ngram_length=", f.number(9)), fmt.Sprint("max_ngram_length=", f.number(10)),
+			fmt.Sprint("prefix_only=", f.number(11) != 0))
+	case "code":
+		code := o.fields(f.last(13))
+		for field, name := range map[int32]string{1: "split_identifiers", 2: "split_on_numerics", 3: "preserve_original", 4: "index_operators"} {
+			set = append(set, fmt.Sprintf("%s=%t", name, code.number(field) != 0))
+		}
+	}
 	return set
 }
 

@@ -25,6 +25,12 @@ const (
 	TimestampKind
 	VectorKind // a list of fixed size of bools or numbers
 	StructKind
+	BinaryKind
+	LargeBinaryKind
+	FixedBinaryKind
+	TimeKind
+	DurationKind
+	JSONKind
 )
 
 // DataType is a parsed logical type. Which fields count depends on Kind.
@@ -33,9 +39,9 @@ type DataType struct {
 	Bits      int    // IntKind, UintKind, FloatKind, DecimalKind, DateKind
 	Precision int    // DecimalKind
 	Scale     int    // DecimalKind; may be negative
-	Unit      string // DateKind: day, ms; TimestampKind: s, ms, us, ns
+	Unit      string // DateKind: day, ms; TimestampKind, TimeKind, DurationKind: s, ms, us, ns
 	Zone      string // TimestampKind; "" without one
-	Dimension int32  // VectorKind; 1 or more
+	Dimension int32  // VectorKind, and the bytes of FixedBinaryKind; 1 or more
 	Element   string // VectorKind; the contract's spelling, as float32
 }
 
@@ -57,6 +63,17 @@ var scalars = map[string]DataType{
 	"large_string": {Kind: LargeStringKind},
 	"date32:day":   {Kind: DateKind, Bits: 32, Unit: "day"},
 	"date64:ms":    {Kind: DateKind, Bits: 64, Unit: "ms"},
+	"binary":       {Kind: BinaryKind},
+	"large_binary": {Kind: LargeBinaryKind},
+	"time32:s":     {Kind: TimeKind, Unit: "s"},
+	"time32:ms":    {Kind: TimeKind, Unit: "ms"},
+	"time64:us":    {Kind: TimeKind, Unit: "us"},
+	"time64:ns":    {Kind: TimeKind, Unit: "ns"},
+	"duration:s":   {Kind: DurationKind, Unit: "s"},
+	"duration:ms":  {Kind: DurationKind, Unit: "ms"},
+	"duration:us":  {Kind: DurationKind, Unit: "us"},
+	"duration:ns":  {Kind: DurationKind, Unit: "ns"},
+	"json":         {Kind: JSONKind},
 	"struct":       {Kind: StructKind},
 }
 
@@ -74,6 +91,10 @@ func ParseLogicalType(s string) DataType {
 		return parseTimestamp(rest)
 	case "fixed_size_list":
 		return parseVector(rest)
+	case "fixed_size_binary":
+		if size, ok := number(rest); ok && size > 0 {
+			return DataType{Kind: FixedBinaryKind, Dimension: size}
+		}
 	}
 	return DataType{}
 }
@@ -126,6 +147,13 @@ func parseVector(s string) DataType {
 	return DataType{Kind: VectorKind, Dimension: dimension, Element: element.Spelling()}
 }
 
+// namesGeometry reports whether an entry of a field's metadata gives it an extension type of GeoArrow.
+func namesGeometry(entry value) bool {
+	var o outliner
+	pair := o.fields(entry)
+	return pair.text(1) == "ARROW:extension:name" && strings.HasPrefix(pair.text(2), "geoarrow.")
+}
+
 // number reads a decimal i32 in its one canonical spelling.
 func number(s string) (int32, bool) {
 	n, err := strconv.ParseInt(s, 10, 32)
@@ -156,6 +184,18 @@ func (t DataType) Spelling() string {
 		return "timestamp<" + t.Unit + `,tz="` + t.Zone + `">`
 	case VectorKind:
 		return "fixed_size_list"
+	case BinaryKind:
+		return "binary"
+	case LargeBinaryKind:
+		return "large_binary"
+	case FixedBinaryKind:
+		return fmt.Sprintf("fixed_size_binary<%d>", t.Dimension)
+	case TimeKind:
+		return "time<" + t.Unit + ">"
+	case DurationKind:
+		return "duration<" + t.Unit + ">"
+	case JSONKind:
+		return "json"
 	case StructKind, UnsupportedKind:
 	}
 	return ""

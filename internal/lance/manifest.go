@@ -389,6 +389,8 @@ func (d *decoder) field(v value) error {
 		case 6:
 			f.Nullable, err = v.bool()
 			return inPart("nullable", err)
+		case 10:
+			f.Geometry = f.Geometry || namesGeometry(v)
 		}
 		return nil
 	})

@@ -22,27 +22,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// properties are the parameters of theirs that we know by another name, or the same.
-var properties = map[string]string{
-	"metric_type": "metric", "distance_type": "metric", "num_partitions": "num_partitions", "num_sub_vectors": "num_sub_vectors", "num_bits": "num_bits",
-	"m": "m", "ef_construction": "ef_construction",
-	"base_tokenizer": "base_tokenizer", "language": "language", "with_position": "with_position", "max_token_length": "max_token_length",
-	"lower_case": "lower_case", "stem": "stem", "remove_stop_words": "remove_stop_words", "ascii_folding": "ascii_folding",
-}
-
-// defaults are the parameters of theirs that cannot be chosen here, with the values that their clients send if nobody has
-// chosen one.
-var defaults = map[string]string{
-	"sample_rate": "256", "max_iterations": "50", "lance_tokenizer": "null", "custom_stop_words": "null", "min_ngram_length": "3", "max_ngram_length": "3",
-	"prefix_only": "false", "block_size": "128", "split_identifiers": "false", "split_on_numerics": "false", "preserve_original": "false",
-	"index_operators": "false",
-}
-
 // createIndex starts a job and answers at once.
 func (c *call) createIndex(body []byte) (any, error) {
 	var given map[string]json.RawMessage
 	if err := json.Unmarshal(body, &given); err != nil {
 		return nil, invalid("the request is no JSON: %v", err)
+	}
+	if err := unwrapPlugin(given); err != nil {
+		return nil, err
 	}
 	var kind string
 	if raw, ok := given["index_type"]; ok && json.Unmarshal(raw, &kind) == nil {
@@ -112,38 +99,6 @@ func (c *call) submit(s job.Submission) (api.Submitted, error) {
 
 func (c *call) look(id job.ID) (api.Job, error) {
 	return ask[api.Job](c, http.MethodGet, fmt.Sprintf("/jobs/%d", id), nil, nil)
-}
-
-// choose takes over what a request says of the index.
-func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
-	for name, raw := range given {
-		text := strings.Trim(string(raw), `"`)
-		switch name {
-		case "index_type":
-		case "column":
-			err = errors.Join(err, json.Unmarshal(raw, &s.Column))
-		case "name":
-			err = errors.Join(err, json.Unmarshal(raw, &s.IndexName))
-		case "replace":
-			if text == "false" {
-				s.Mutation = job.MutationCreate
-			}
-		case "identity", "context": // of the Namespace protocol
-		default:
-			ours, known := properties[name]
-			switch {
-			case text == "null", defaults[name] == text, slices.Contains(targetFields, name): // see checkFields
-			case !known:
-				return invalid("%.64s cannot be chosen here; leave it out", name)
-			default:
-				s.Properties[ours] = text
-			}
-		}
-	}
-	if err != nil {
-		return invalid("the request cannot be read: %v", err)
-	}
-	return nil
 }
 
 func created(id job.ID) any {

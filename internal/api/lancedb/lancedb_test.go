@@ -147,7 +147,7 @@ func TestIndexes(t *testing.T) {
 	c.want("/v1/table/indexed/create_index", `{"column":"id","index_type":"BTREE","name":"id_btree","replace":false}`, 409, `"code":7`)
 	c.want("/v1/table/indexed/create_index/?exist_ok=true", `{"column":"id","index_type":"BITMAP","name":"id_btree","replace":false}`, 200, `{}`)
 	c.want("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_TURBO"}`, 400, "IVF_TURBO are not built here")
-	c.want("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","sample_rate":9}`, 400, "sample_rate cannot be chosen")
+	c.want("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","accelerator":"cuda"}`, 400, "accelerator cannot be chosen")
 	c.want("/v1/table/typed/create_index/", `{"column":`, 400, "no JSON")
 	c.want("/v1/table/indexed/index/none/drop/", `{}`, 404, "has no such index")
 	c.want("/v1/table/typed/create_index", `{"column":"id","branch":"dev"}`, 400, "branch cannot be chosen")

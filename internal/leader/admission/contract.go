@@ -3,6 +3,7 @@ package admission
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/cases"
@@ -15,7 +16,7 @@ import (
 // maxContract bounds a schema contract, in bytes.
 const maxContract = 4096
 
-const vectorType = "fixed_size_list"
+var vectorTypes = []string{"fixed_size_list", lance.Multivector}
 
 // parseContract reads a schema contract strictly: what this contract does not
 // define is refused, because a backend would compare against it.
@@ -46,7 +47,7 @@ func parseContract(text string) (lance.Contract, error) {
 	if f.ID == nil || *f.ID < 0 || f.Nullable == nil || f.Name == "" || len(f.Name) > job.MaxName {
 		return refuse("fid (0 or more), nn and nul are required")
 	}
-	vector := f.Type == vectorType
+	vector := slices.Contains(vectorTypes, f.Type)
 	if !vector && !job.KnownColumnType(f.Type) {
 		if spelling := lance.ParseLogicalType(f.Type).Spelling(); spelling != "" {
 			next = fmt.Sprintf("write %s: that is how a contract spells what the manifest calls %s", spelling, f.Type)
@@ -56,7 +57,7 @@ func parseContract(text string) (lance.Contract, error) {
 		return refuse("nt %q is no type of a contract", f.Type)
 	}
 	if vector != (f.Dimension > 0) || vector != (f.Element != "") || vector != (f.ElementNullable != nil) {
-		return refuse("fsd, vet and ven go with nt fixed_size_list, all three, and with no other type")
+		return refuse("fsd, vet and ven go with nt fixed_size_list or multivector, all three, and with no other type")
 	}
 	if vector && !*f.ElementNullable {
 		return refuse("ven must be true: a manifest keeps no element nullability")

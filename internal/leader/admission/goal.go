@@ -44,6 +44,8 @@ func defineType(p *plan, column job.Column) *job.Refusal {
 	if refusal != nil {
 		return refusal
 	}
-	p.spec.IndexType, p.spec.Column, p.spec.PropertiesJSON = kind, column.Name, properties
+	if refusal := p.spec.Define(kind, properties, p.sub.Properties, column, p.settings, p.level); refusal != nil {
+		return refusal
+	}
 	return job.CheckGoalFits(p.spec)
 }

@@ -42,6 +42,9 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		return refusal
 	}
 	p.spec.OldestReader = reader
+	if refusal := job.CheckFeatures(&p.spec, p.snapshot); refusal != nil {
+		return refusal
+	}
 	if p.level < 2 && !p.spec.NeedsProtocol() { // jobs that depend on it are refused until the level has risen
 		p.spec.OldestReader = 0
 	}

@@ -286,7 +286,7 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 		"257 sub-vectors":         {subVectors("257"), job.CodeInvalid, "num_sub_vectors"},
 		"unknown property":        {property("nprobes", "1"), job.CodeInvalid, "nprobes"},
 		"property twice":          {property("Num_Partitions", "2"), job.CodeInvalid, "more than once"},
-		"properties of BTREE":     {typed(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), job.CodeInvalid, "takes no properties"},
+		"properties of BTREE":     {typed(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), job.CodeInvalid, "its properties are zone_size"},
 		"unknown type":            {column("hnsw", "vec"), job.CodeInvalid, "IVF_PQ"},
 		"userinfo":                {at("s3://user:hunter2@b/x"), job.CodeInvalid, ""},
 		"query":                   {at("s3://b/x?version=1"), job.CodeInvalid, "query"},

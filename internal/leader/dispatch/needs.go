@@ -35,7 +35,7 @@ func needsOf(rec *job.Record) needs {
 	}
 	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
 	n.goal = spec.Goal.Binding()
-	n.worker = n.worker || n.goal
+	n.worker = n.worker || n.goal || spec.Extended
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
 	}

@@ -10,7 +10,8 @@ from datetime import timedelta
 import lance
 import lancedb
 import pyarrow as pa
-from lancedb.index import FTS, Bitmap, BTree, HnswSq, IvfFlat, IvfPq, IvfRq, IvfSq, LabelList
+from lance.query import MatchQuery
+from lancedb.index import FTS, Bitmap, BTree, Fm, HnswSq, IvfFlat, IvfPq, IvfRq, IvfSq, LabelList, ScalarPlugin
 
 ROWS = 300
 VECTOR = 8
@@ -41,6 +42,7 @@ ONE = {  # a value of each type
     "structs": (pa.list_(pa.struct({"x": pa.int64()})), [{"x": 1}]),
     "map": (pa.map_(pa.string(), pa.int64()), [("a", 1)]),
     "meta": (pa.struct({"Source": pa.string(), "in": pa.struct({"y": pa.int64()})}), {"Source": "a", "in": {"y": 1}}),
+    "chinese": (pa.string(), "我们在北京大学学习数据库"),
     "Sp ace": (pa.int64(), 1),
     "ü-x": (pa.int64(), 1),
 }
@@ -52,6 +54,8 @@ def make(uri: str) -> None:
     columns["category"] = pa.array(["a", "b", "c"] * (ROWS // 3)).dictionary_encode()
     values = pa.array([float(i * i % 97) for i in range(ROWS * VECTOR)], pa.float32())
     columns["vec"] = pa.FixedSizeListArray.from_arrays(values, VECTOR)
+    for name, kind in {"doubles": pa.float64(), "bits": pa.uint8()}.items():
+        columns[name] = pa.FixedSizeListArray.from_arrays(values.cast(kind), VECTOR)
     lance.write_dataset(pa.table(columns), uri, data_storage_version="2.2")
 
 
@@ -82,11 +86,19 @@ def all_types(db: lancedb.DBConnection, uri: str) -> None:
         ("vec", IvfSq(), "sq", "IVF_SQ"),
         ("vec", IvfRq(), "rq", "IVF_RQ"),
         ("vec", HnswSq(m=12), "hnsw", "IVF_HNSW_SQ"),
+        ("doubles", IvfPq(num_bits=4, sample_rate=64, max_iterations=5, target_partition_size=150), None, "IVF_PQ"),
+        ("bits", IvfFlat(distance_type="hamming"), None, "IVF_FLAT"),
+        ("chinese", FTS(), None, "INVERTED"),
+        ("large_string", FTS(base_tokenizer="ngram", ngram_min_length=1), None, "INVERTED"),
+        ("string", Fm(), "fm", "FM"),
+        ("binary", ScalarPlugin("bloomfilter", {"probability": 0.01}), None, "BLOOMFILTER"),
+        ("time64", Bitmap(), None, "BITMAP"),
     ]
     for column, config, name, kind in kinds:
         table.create_index(column, config=config, name=name, wait_timeout=WAIT)
         check(uri, name or f"{column}_idx", column, kind)
     assert table.index_stats("vec_idx").distance_type == "cosine"
+    assert lance.dataset(uri).to_table(["int8"], full_text_query=MatchQuery("北京", "chinese")).num_rows == ROWS
     assert table.index_stats("none") is None
     listed = {i.name: i.index_type for i in table.list_indices()}
     assert len(listed) == len(kinds), listed

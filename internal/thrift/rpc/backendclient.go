@@ -214,7 +214,7 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	}
 	spec := &inv.Record.Spec
 	if spec.OldestReader != 0 {
-		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes()
+		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes(inv.Record.Snapshot)
 	}
 	if spec.KeepSince != 0 {
 		d.KeepSinceMs = new(int64(spec.KeepSince))

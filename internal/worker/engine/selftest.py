@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import tempfile
@@ -10,6 +11,7 @@ from typing import Any
 import lance
 import pyarrow as pa
 from lance.commit import CommitConflictError
+from lance.query import MinHashQuery
 
 from engine.commit import Guard
 from engine.indexes.build import build
@@ -33,6 +35,10 @@ QUERIES: dict[str, Query] = {
     "NGRAM": ("word", {"filter": "contains(word, 'word299')"}),
     "ZONEMAP": EQUAL,
     "BLOOMFILTER": EQUAL,
+    "FM": ("word", {"filter": "contains(word, 'word299')"}),
+    "MINHASHLSH": ("word", {"nearest": MinHashQuery("word299", "word"), "limit": 1}),
+    "JSON": ("document", {"filter": "json_get_int(document, 'number') = 299"}),
+    "RTREE": ("place", {"filter": "st_intersects(place, st_geomfromtext('POINT(299 0)'))"}),
 }
 
 
@@ -53,6 +59,9 @@ def job_on_new_table(uri: str, column: str, index_type: str) -> Job:
     vectors = pa.array([[i % 17, i % 13, i % 7, i, 0, 0, 0, 0] for i in range(300)], pa.list_(pa.float32(), 8))
     words = [f"word{i}" for i in range(300)]
     table = pa.table({"number": range(300), "word": words, "words": [[word] for word in words], "vector": vectors})
+    documents = pa.array([json.dumps({"number": i}) for i in range(300)], pa.json_())
+    place = pa.field("place", pa.string(), metadata={"ARROW:extension:name": "geoarrow.wkt"})
+    table = table.append_column("document", documents).append_column(place, [[f"POINT({i} 0)" for i in range(300)]])
     request: Request = {
         "mutation_type": "CREATE",
         "invocation_id": uri,
@@ -61,6 +70,7 @@ def job_on_new_table(uri: str, column: str, index_type: str) -> Job:
         "index_name": "tried",
         "column_name": column,
         "index_type": index_type,
+        "properties_json": json.dumps({"path": "number"} if index_type == "JSON" else {}),
     }
     return Job(request, Supervisor())
 
@@ -71,7 +81,9 @@ def works(uri: str, index_type: str) -> bool:
     try:
         create(job_on_new_table(uri, column, index_type))
         scanner = lance.dataset(uri).scanner(**query)
-        if scanner.to_table().num_rows != 1 or not re.search(r"tried|\bMatchQuery", scanner.explain_plan()):
+        if scanner.to_table().num_rows != 1 or not re.search(
+            r"tried|\bMatchQuery|MinHashSearch", scanner.explain_plan()
+        ):
             raise Failure(Outcome.FAILED, f"pylance {lance.__version__}: a query does not use {index_type}")
     except BaseException as error:  # a panic in Lance is no Exception
         if index_type in NEEDED:

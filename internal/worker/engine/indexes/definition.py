@@ -13,6 +13,7 @@ from lance.file import LanceFileSession
 from lance.indices import IndexConfig
 
 from engine import damage
+from engine.indexes.kinds import STREAMING
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
@@ -42,16 +43,30 @@ CODES = ("num_bits", "num_sub_vectors")
 SCALAR_FILES = {
     "BTREE": ("page_lookup.lance", {"batch_size": "zone_size"}),
     "ZONEMAP": ("zonemap.lance", {"rows_per_zone": "rows_per_zone"}),
+    "RTREE": ("page_data.lance", {"page_size": "page_size"}),
     "BLOOMFILTER": (
         "bloomfilter.lance",
         {"bloomfilter_item": "number_of_items", "bloomfilter_probability": "probability"},
     ),
 }
-DEFAULT_ZONE = 4096  # rows in a page of a BTREE
+DEFAULT_PAGES = ({"zone_size": 4096}, {"page_size": 4096})  # of a BTREE and an RTREE
+# Others keep them in the manifest.
+SCALAR_DETAILS = {"JSON": ("path",), "MINHASHLSH": ("num_hashes", "num_bands", "shingle_size", "tokenizer")}
 # Stored with a full-text index, but no parameters of it: the first follows from the column, the others steer a build.
 NO_PARAMETERS = ("lance_tokenizer", "skip_merge", "memory_limit", "num_workers")
 CODE_TOKENIZER = ("split_identifiers", "split_on_numerics", "preserve_original", "index_operators")
+NGRAM_TOKENIZER = ("min_ngram_length", "max_ngram_length", "prefix_only")
+WORD_FILTERS = ("stem", "remove_stop_words")
+NO_WORDS = ("ngram", "code", "auto")  # tokenizers that have their own defaults for those
+TEXT_FORMAT_3 = {"base_tokenizer": "code", "block_size": 256, "document_granularity": "list_element"}
 PQ_BITS = 8
+
+
+# Lance builds an uncommitted JSON index, but pylance's list of such types lacks it. The self-test shows if this works.
+_listed = LanceDataset._is_segment_native_scalar_index_type
+LanceDataset._is_segment_native_scalar_index_type = staticmethod(  # type: ignore[method-assign]
+    lambda index_type: _listed(index_type) or getattr(index_type, "index_type", "") == "json"
+)
 
 
 @dataclass
@@ -76,8 +91,13 @@ class Definition:
             unfit += GRAPH
         if new_type.rpartition("_")[2] != self.type.rpartition("_")[2]:
             unfit += CODES
-        if "base_tokenizer" in named:
-            unfit += CODE_TOKENIZER
+        tokenizers = {self.parameters.get("base_tokenizer"), named.get("base_tokenizer")} - {None}
+        if len(tokenizers) > 1:
+            unfit += CODE_TOKENIZER + NGRAM_TOKENIZER + (WORD_FILTERS if tokenizers.intersection(NO_WORDS) else ())
+        if named.get("base_tokenizer") == "ngram":
+            unfit.append("with_position")
+        if any(named.get(key) == value for key, value in TEXT_FORMAT_3.items()):
+            unfit.append("format_version")
         return {key: value for key, value in self.parameters.items() if key not in unfit}
 
 
@@ -135,10 +155,13 @@ def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescrip
     table = job.table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
     if old.type == "INVERTED":
         old.parameters = text_parameters(index.details or {}) | {"format_version": max(segment.index_version, 1)}
-        if old.parameters.pop("document_granularity", "row") != "row":
-            old.obstacle = "its documents are not rows"
+        if old.parameters.get("document_granularity") == "row":
+            del old.parameters["document_granularity"]
+    old.parameters |= {key: index.details[key] for key in SCALAR_DETAILS.get(old.type, ())}
     with unless_damaged(job, old.name):
         old.parameters |= stored(job, f"{table}/_indices/{segment.uuid}", old.type)
+        if old.type == "JSON" and "num_pages" not in ds.stats.index_stats(old.name)["indices"][0]:
+            old.obstacle = "pylance cannot build a JSON index for a separate commit unless it is a BTREE"
     if old.type == "INVERTED" and "base_tokenizer" not in old.parameters:
         old.obstacle = "its tokenizer cannot be read"
 
@@ -207,11 +230,16 @@ def partitioning(old: Definition | None, new_type: str, rows: int, usual: int, m
 
 def configured(index_type: str, parameters: Parameters) -> bool:
     """Say whether there are parameters that pylance takes only in an IndexConfig."""
-    return index_type in SCALAR_FILES and parameters not in ({}, {"zone_size": DEFAULT_ZONE})
+    return (index_type in SCALAR_FILES or index_type in SCALAR_DETAILS) and parameters not in ({}, *DEFAULT_PAGES)
 
 
 def arguments(index_type: str, parameters: Parameters) -> Parameters:
     """Return what create_index_uncommitted takes."""
+    if index_type == "JSON":
+        parameters = parameters | {"target_index_type": "btree"}
+    if index_type == "MINHASHLSH" and "base_tokenizer" in parameters:
+        parameters = dict(parameters)
+        parameters["tokenizer"] = parameters.get("tokenizer", {}) | {"base_tokenizer": parameters.pop("base_tokenizer")}
     if configured(index_type, parameters):
         return {"index_type": IndexConfig(index_type.lower(), parameters)}
     return {"index_type": index_type, **parameters}
@@ -219,18 +247,19 @@ def arguments(index_type: str, parameters: Parameters) -> Parameters:
 
 def divisible(index_type: str, parameters: Parameters) -> bool:
     """Say whether a build in parts keeps these parameters."""
-    return not configured(index_type, parameters) and parameters.get("num_bits", PQ_BITS) == PQ_BITS
+    plain = not configured(index_type, parameters) and not any(key in STREAMING for key in parameters)
+    return plain and parameters.get("num_bits", PQ_BITS) == PQ_BITS
 
 
 def verify(job: Job, segment: Index, index_type: str, wanted: Parameters) -> None:
     """Compare a new scalar index with its parameters. Its writer may have had another Lance."""
-    if is_vector(index_type) or not wanted:
+    if is_vector(index_type) or index_type in SCALAR_DETAILS or not wanted:
         return
     built = stored(job, f"{job.table.uri}/_indices/{segment.uuid}", index_type) | {
         "format_version": segment.index_version
     }
     for key, value in wanted.items():
-        if built.get(key) != value:
+        if built.get(key) != value and key != "document_granularity":  # that is in the manifest alone
             raise Failure(
                 Outcome.REFUSED,
                 f"{job.index} is not committed: it should have {key}={value}, and pylance built it with "

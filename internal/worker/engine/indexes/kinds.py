@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -22,35 +23,44 @@ class Kind:
     partition: int = 0  # rows in one, as Lance chooses it
 
 
-VECTORS: Properties = {"metric": str, "num_partitions": int}
-PQ: Properties = {"num_sub_vectors": int, "num_bits": int}
-GRAPH: Properties = {"m": int, "ef_construction": int}
+def each(read: Callable[[str], object], names: str) -> Properties:
+    return dict.fromkeys(names.split(), read)
+
+
+STREAMING = each(int, "streaming_sample_rate streaming_coreset_rate streaming_refine_passes")
+VECTORS = each(str, "metric") | each(int, "num_partitions target_partition_size sample_rate max_iterations") | STREAMING
+PQ = each(int, "num_sub_vectors num_bits")
+RQ = each(int, "num_bits")
+GRAPH = each(int, "m ef_construction max_level")
+TEXT = (
+    each(str, "base_tokenizer language document_granularity")
+    | each(int, "max_token_length min_ngram_length max_ngram_length block_size")
+    | each(flag, "with_position lower_case stem remove_stop_words ascii_folding prefix_only")
+    | each(flag, "split_identifiers split_on_numerics preserve_original index_operators")
+    | each(json.loads, "custom_stop_words")
+)
+# Where pylance has another name for a property than LanceDB and we have.
+ARGUMENTS = {"max_iterations": "max_iters"}
 
 KINDS = {
     "IVF_PQ": Kind(256, (350, 1), VECTORS | PQ, 8192),
-    "BTREE": Kind(),
+    "BTREE": Kind(properties=each(int, "zone_size")),
     "BITMAP": Kind(),
-    "INVERTED": Kind(
-        properties={
-            "with_position": flag,
-            "base_tokenizer": str,
-            "language": str,
-            "max_token_length": int,
-            "lower_case": flag,
-            "stem": flag,
-            "remove_stop_words": flag,
-            "ascii_folding": flag,
-        }
-    ),
+    "INVERTED": Kind(properties=TEXT),
     "IVF_FLAT": Kind(1, (350, 3), VECTORS, 4096),
     "IVF_SQ": Kind(1, (350, 2), VECTORS, 8192),
-    "IVF_RQ": Kind(1, (350, 2), VECTORS | {"num_bits": int}, 4096),
+    "IVF_RQ": Kind(1, (350, 2), VECTORS | RQ, 4096),
     "IVF_HNSW_FLAT": Kind(1, (350, 4), VECTORS | GRAPH, 1 << 20),
     "IVF_HNSW_PQ": Kind(256, (350, 4), VECTORS | PQ | GRAPH, 1 << 20),
     "IVF_HNSW_SQ": Kind(1, (350, 4), VECTORS | GRAPH, 1 << 20),
     "LABEL_LIST": Kind(),
     "NGRAM": Kind(),
-    "ZONEMAP": Kind(),
-    "BLOOMFILTER": Kind(),
+    "ZONEMAP": Kind(properties=each(int, "rows_per_zone")),
+    "BLOOMFILTER": Kind(properties=each(int, "number_of_items") | each(float, "probability")),
+    "IVF_HNSW_RQ": Kind(1, (350, 4), VECTORS | RQ | GRAPH, 1 << 20),
+    "FM": Kind(),
+    "MINHASHLSH": Kind(properties=each(int, "num_hashes num_bands shingle_size") | each(str, "base_tokenizer")),
+    "JSON": Kind(properties=each(str, "path")),
+    "RTREE": Kind(properties=each(int, "page_size")),
 }
 NEEDED = ("IVF_PQ", "BTREE", "BITMAP", "INVERTED")  # without them a worker does not start

@@ -5,13 +5,17 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import definition
+from engine.indexes import definition, tokenizers
 from engine.indexes.definition import Definition, Parameters
-from engine.indexes.kinds import KINDS
+from engine.indexes.kinds import ARGUMENTS, KINDS
 from engine.job import Job
 from engine.outcome import Failure, Outcome
+from engine.quality import columns
+
+HALF_BYTE = 4  # bits of the codes of which two share a byte
 
 
 def column_of(job: Job, ds: LanceDataset) -> Any:  # the stub of LanceField lacks to_arrow
@@ -29,18 +33,52 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
         if key.lower() == "index_type":
             continue
         try:
-            found[key.lower()] = kind.properties[key.lower()](str(text))
+            found[ARGUMENTS.get(key.lower(), key.lower())] = kind.properties[key.lower()](str(text))
         except (KeyError, ValueError) as error:
             raise Failure(Outcome.REFUSED, f"{name} does not take the property {key}={text}") from error
+    if kind.partition and "target_partition_size" in found and "num_partitions" not in found:
+        wanted = round(rows / found["target_partition_size"])
+        found["num_partitions"] = max(1, min(wanted, job.request.get("max_num_partitions", 4096)))
     if old:
         found = old.inherited(name, found) | found
-    if name == "INVERTED" and "text_format_version" in job.request:
-        found["format_version"] = job.request["text_format_version"]
+    if name == "INVERTED":
+        found = with_tokenizer(job, ds, found)
+    if name == "JSON" and "path" not in found:
+        raise Failure(Outcome.REFUSED, "a JSON index needs the key whose values it holds; give it as --set path=KEY")
+    if name == "RTREE" and not is_geometry(column_of(job, ds).to_arrow()):
+        raise Failure(Outcome.UNSUPPORTED, f"column {job.request['column_name']!r} has no GeoArrow extension type")
     if kind.partition and "num_partitions" not in found:
         found |= definition.partitioning(old, name, rows, kind.partition, job.request.get("max_num_partitions", 4096))
-    if "num_sub_vectors" in kind.properties:
-        dimension = getattr(column_of(job, ds).to_arrow().type, "list_size", 1)
-        most = min(-(-dimension // 16), job.request.get("max_num_sub_vectors", 256))
-        # About 16 values in each.
-        found.setdefault("num_sub_vectors", max(n for n in range(1, most + 1) if dimension % n == 0))
+    if "num_sub_vectors" in kind.properties and "num_sub_vectors" not in found:
+        found["num_sub_vectors"] = sub_vectors(job, ds, step=2 if found.get("num_bits") == HALF_BYTE else 1)
+    return found
+
+
+def is_geometry(column: pa.Field) -> bool:
+    """The extension is part of the type only where a GeoArrow package has registered it."""
+    extension = (column.metadata or {}).get(b"ARROW:extension:name", b"").decode()
+    return str(getattr(column.type, "extension_name", extension)).startswith("geoarrow.")
+
+
+def sub_vectors(job: Job, ds: LanceDataset, step: int) -> int:
+    """Cut a vector into pieces of about 16 values, whose number is a multiple of step."""
+    vector = column_of(job, ds).to_arrow().type
+    vector = getattr(vector, "storage_type", vector)
+    dimension = getattr(vector.value_type if pa.types.is_list(vector) else vector, "list_size", 1)
+    most = min(-(-dimension // 16), job.request.get("max_num_sub_vectors", 256))
+    return max((n for n in range(step, most + 1, step) if dimension % n == 0), default=step)
+
+
+def with_tokenizer(job: Job, ds: LanceDataset, found: Parameters) -> Parameters:
+    """Complete the parameters of a full-text index. Without a tokenizer, it gets one that fits a sample of the text."""
+    if "text_format_version" in job.request:
+        found["format_version"] = job.request["text_format_version"]
+    if found.get("base_tokenizer", tokenizers.AUTO) != tokenizers.AUTO:
+        return found
+    texts: list[str] = []
+    if tokenizers.is_text(column_of(job, ds).to_arrow()):
+        values = columns.sample(ds, columns.path(ds, job.request["column_name"]), tokenizers.SAMPLE)["value"]
+        texts = [value if isinstance(value, str) else " ".join(filter(None, value)) for value in values.to_pylist()]
+    found, why = tokenizers.choose(texts, found, job.request.get("oldest_reader"))
+    job.warnings += filter(None, [why])
     return found

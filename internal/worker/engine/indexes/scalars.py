@@ -23,10 +23,8 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     """Return the type of index, and hints for the user."""
     field, name = column_of(job, ds).to_arrow(), job.request["column_name"]
     kind = field.type
-    if pa.types.is_list(kind) or pa.types.is_large_list(kind):
-        return "LABEL_LIST", []
-    if isinstance(kind, pa.BaseExtensionType) or pa.types.is_nested(kind):
-        return job.request["index_type"], []
+    if job.request["index_type"] not in ("BTREE", "BITMAP"):
+        return job.request["index_type"], []  # the column leaves no choice
     values = columns.sample(ds, columns.path(ds, name), SAMPLE)["value"]
     hints = []
     if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):

@@ -14,6 +14,7 @@ import uuid
 from typing import Any
 
 import lance
+import pyarrow as pa
 import ray
 from lance import Index, LanceDataset
 from lance.file import LanceFileSession
@@ -21,11 +22,14 @@ from lance.indices import IndicesBuilder
 
 from engine.indexes import definition
 from engine.indexes.definition import Parameters
+from engine.indexes.parameters import column_of
 from engine.job import Job
 from engine.safety import disk
 
 # Lance cannot join parts of these, since each learns numbers of its own.
-WHOLE = ("IVF_SQ", "IVF_RQ", "IVF_HNSW_SQ")
+WHOLE = ("IVF_SQ", "IVF_RQ", "IVF_HNSW_SQ", "IVF_HNSW_RQ")
+# No test covers a build of these in parts.
+UNTRIED = ("FM", "RTREE", "MINHASHLSH")
 # Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
 OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
@@ -51,12 +55,12 @@ def build(job: Job, ds: LanceDataset, column: str, name: str, settings: Paramete
     if not definition.divisible(name, settings):
         return None
     if (
-        name in WHOLE
+        name in WHOLE + UNTRIED
         or len(fragments) == 1
         or ds.count_rows() < max(ROWS, settings.get("sample_rate", SAMPLES) * partitions)
     ):
         return None
-    if partitions and "." in column:  # Lance trains on no nested column
+    if partitions and not trainable(job, ds):
         return None
     connect()
     tasks = min(len(fragments), int(ray.cluster_resources().get("CPU", 1)))
@@ -69,6 +73,12 @@ def build(job: Job, ds: LanceDataset, column: str, name: str, settings: Paramete
         settings = settings | trained(ds, column, settings)
     settings = settings | {"column": column, "index_type": name, "name": job.index, "replace": True}
     return in_parts(job, ds, [fragments[i::tasks] for i in range(tasks)], settings)
+
+
+def trainable(job: Job, ds: LanceDataset) -> bool:
+    """Say whether Lance trains a model for all parts on the column: on no nested one, and on few types."""
+    element = getattr(column_of(job, ds).to_arrow().type, "value_type", None)
+    return "." not in job.request["column_name"] and element in (pa.float16(), pa.float32())
 
 
 def identity() -> tuple[int, int, int]:

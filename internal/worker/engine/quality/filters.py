@@ -12,6 +12,7 @@ import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
+from engine import faults
 from engine.indexes.definition import type_of
 from engine.outcome import brief
 from engine.protocol import Measurement
@@ -94,15 +95,21 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
         return untested("it covers no rows")
     if kind in text.SEARCHES:
         return text.SEARCHES[kind](ds, index)
-    if kind not in predicates.FILTERS:
-        return untested(f"there are no test queries for the type {kind}")
-    column, size = columns.quoted(index.field_names[0]), max(ROWS, ds.count_rows() // SHARE)
+    operands = predicates.operands(kind, columns.quoted(index.field_names[0]), index.details or {})
+    if not operands:
+        return untested(f"no filter is known that uses this {kind} index")
+    (column, sampled), size = operands, max(ROWS, ds.count_rows() // SHARE)
     indexed = columns.part(indexed, size)
     if sum(fragment.physical_rows for fragment in ds.get_fragments()) <= 2 * size:
         part = Part(ds, index, ds.get_fragments())  # the time of a query includes the unindexed rows
     else:
         part = Part(ds, index, indexed)
-    values = columns.sample(ds, column, SAMPLE, indexed)["value"].combine_chunks()
+    try:
+        values = columns.sample(ds, sampled, SAMPLE, indexed)["value"].combine_chunks()
+    except (OSError, ValueError) as error:
+        if faults.about_storage(error) or not columns.blames_index(error):
+            raise
+        return untested(f"{sampled} cannot be evaluated: {brief(error)}")
     filters = predicates.FILTERS[kind](column, values) if len(values) else []
     if kind in predicates.KNOW_NULLS:
         filters.append(f"{column} IS NULL")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -59,6 +60,8 @@ def moment(value: pa.Scalar) -> str | None:
 
 def literals(values: pa.Array) -> list[str]:
     """Spell the different values, in their order."""
+    if isinstance(values, pa.ExtensionArray):
+        values = values.storage
     if pa.types.is_dictionary(values.type):
         values = values.dictionary_decode()
     keys = values.cast(pa.float32()) if pa.types.is_float16(values.type) else values
@@ -105,6 +108,25 @@ def substrings(column: str, values: pa.Array) -> list[str]:
     return list(dict.fromkeys(f"contains({column}, {string(text[at : at + PIECE])})" for text, at in starts))
 
 
+def places(column: str, values: pa.Array) -> list[str]:
+    """The values are geometries as well-known text. Each meets at least itself."""
+    shapes = [shape for shape in values.to_pylist() if len(shape) <= LONGEST and "EMPTY" not in shape]
+    return [f"st_intersects({column}, st_geomfromtext({string(shape)}))" for shape in spaced(shapes, 2 * EACH)]
+
+
+def operands(kind: str, column: str, details: dict[str, Any]) -> tuple[str, str] | None:
+    """Return what filters compare, and what to sample for it. Return None if Lance uses the index for no filter."""
+    if kind == "RTREE":
+        return column, f"st_astext({column})"
+    if kind != "JSON":
+        return (column, column) if kind in FILTERS else None
+    getter, path = GETTERS.get(details.get("target_data_type", "")), details.get("path", "")
+    if not getter or re.search(r"[$.\[]", path):
+        return None
+    return (f"{getter}({column}, {string(path)})",) * 2
+
+
+GETTERS = {"int64": "json_get_int", "float64": "json_get_float", "utf8": "json_get_string"}
 FILTERS: dict[str, Callable[[str, pa.Array], list[str]]] = {
     "BTREE": ranges,
     "BITMAP": equalities,
@@ -113,5 +135,7 @@ FILTERS: dict[str, Callable[[str, pa.Array], list[str]]] = {
     "LABEL_LIST": labels,
     "NGRAM": substrings,
     "FM": substrings,
+    "JSON": equalities,
+    "RTREE": places,
 }
 KNOW_NULLS = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER")

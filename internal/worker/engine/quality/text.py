@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import statistics
 from collections import Counter
@@ -30,9 +31,6 @@ SHOWN = 60  # characters of a query in a message
 
 
 def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
-    column = index.field_names[0]
-    if not (rows := sampled(ds, index)):
-        return untested("the column has no plain text to search for")
     try:
         settings = ds.stats.index_stats(index.name)["indices"][0]["params"]  # the manifest lacks custom stop words
     except BaseException as error:  # a panic in Lance is no Exception
@@ -40,12 +38,14 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
             return untested(brief(error))
         return failed("opening it", error)
     tokenizer = Tokenizer(settings)
+    if settings.get("lance_tokenizer") == "json":
+        return compare(ds, index, *in_documents(ds, index, tokenizer))
+    if not (rows := sampled(ds, index)):
+        return untested("the column has no plain text to search for")
     tokens = {row: {token for text in texts for token in tokenizer(text)} for row, texts in rows.items()}
     found = compare(ds, index, tokens, searches(rows, tokens, tokenizer))
     if warning := tokenizers.misfit(tokenizer, [text for texts in rows.values() for text in texts]):
         found.setdefault("warnings", []).append(warning)
-    if "query_ms" in found:
-        found["scan_ms"] = scan_time(ds, column)
     return found
 
 
@@ -84,6 +84,23 @@ def searches(rows: dict[int, list[str]], tokens: dict[int, set[str]], tokenizer:
     return picked
 
 
+def in_documents(
+    ds: LanceDataset, index: IndexDescription, tokenizer: Tokenizer
+) -> tuple[dict[int, set[str]], dict[str, set[str]]]:
+    """Return the tokens and the searches of a JSON column. They are those of one key that holds only strings."""
+    table = columns.sample(ds, columns.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
+    parsed = zip(table["id"].to_pylist(), map(json.loads, table["value"].to_pylist()), strict=True)
+    documents = {row: document for row, document in parsed if isinstance(document, dict)}
+    keys = Counter(key for document in documents.values() for key in document if key.isidentifier())
+    for key, _ in keys.most_common():
+        rows = {row: [document.get(key, "")] for row, document in documents.items()}
+        if all(isinstance(text, str) for (text,) in rows.values()):
+            tokens = {row: set(tokenizer(text)) for row, (text,) in rows.items()}
+            found = searches(rows, tokens, tokenizer).items()
+            return tokens, {f"{key},str,{word}": wanted for word, wanted in found if word.isalnum()}
+    return {}, {}
+
+
 def compare(
     ds: LanceDataset, index: IndexDescription, tokens: dict[int, set[str]], queries: dict[str, set[str]]
 ) -> Measurement:
@@ -110,7 +127,7 @@ def compare(
         if found != expected:
             wrong = f"{what} finds {len(found & expected)} of the {len(expected)} sampled rows that have the word"
             return {"queries": count, "wrong": f"{wrong}, and {len(found - expected)} that lack it"}
-    return {"queries": len(queries), "query_ms": statistics.median(times)}
+    return {"queries": len(queries), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index)}
 
 
 def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
@@ -133,12 +150,12 @@ def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
             return {"queries": len(times), "wrong": f"{what} does not find the row that has this text"}
     if not times:
         return untested("the sampled texts are too short")
-    return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index.field_names[0])}
+    return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index)}
 
 
-def scan_time(ds: LanceDataset, column: str) -> float:
+def scan_time(ds: LanceDataset, index: IndexDescription) -> float:
     """Time what a search without an index takes at least: to read the texts."""
-    batches = ds.scanner({"value": columns.quoted(column)}, limit=SCANNED).to_batches
+    batches = ds.scanner({"value": columns.quoted(index.field_names[0])}, limit=SCANNED).to_batches
     rows, took = columns.timed(lambda: sum(batch.num_rows for batch in batches()))
     return float(took * ds.count_rows() / rows)
 
