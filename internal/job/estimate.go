@@ -35,6 +35,9 @@ func EstimateBuild(spec *Spec, c Column) *Estimate {
 	vector := kind.Takes(metric.Name)
 	if vector && spec.Goal.Choose {
 		kind, properties = likelyChoice(spec, c), nil
+		if most := float64(spec.Goal.MaxSize) / float64(max(c.Rows, 1)); most > 0 && vectorCost(kind, nil, c).bytes > most {
+			kind, properties = IndexIVFPQ, map[string]string{"num_sub_vectors": strconv.Itoa(max(int(0.8*most), 1))}
+		}
 	}
 	row, least, fixed := scalarCost(kind, c), 170<<20, float64(startSeconds)
 	if vector {

@@ -64,7 +64,7 @@ def brief(error: BaseException) -> str:
 
 def size(count: float) -> str:
     for unit in ("bytes", "kB", "MB", "GB"):
-        if count < KILO:
+        if round(count) < KILO:  # or three digits would be written as 1e+03
             return f"{count:.3g} {unit}"
         count /= KILO
     return f"{count:,.0f} TB"
