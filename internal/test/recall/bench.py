@@ -20,6 +20,7 @@ from typing import Any
 import lancedb
 import numpy as np
 import pyarrow as pa
+from lancedb.index import IvfPq
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
 from processes import master
@@ -90,7 +91,7 @@ def beside_default(run: Command, folder: Path, data: Set, rows: Vectors, queries
     theirs = write(folder, f"{data.name}-default", rows)
     write(folder, data.name, rows)
     start = time.perf_counter()
-    theirs.create_index(metric=data.metric)
+    theirs.create_index("vector", config=IvfPq(distance_type=data.metric))
     default_seconds = time.perf_counter() - start
     found, seconds = create(run, folder / f"{data.name}.lance", "--metric", data.metric)
     ours = lancedb.connect(folder).open_table(data.name)

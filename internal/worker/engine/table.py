@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import queue
 import re
+import shutil
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -85,6 +87,15 @@ class Table:
         if isinstance(answer, BaseException):
             raise answer
         return answer
+
+    def discard(self, folder: str) -> None:
+        """Remove a folder that no commit has named. What stays goes with a later cleanup."""
+        with contextlib.suppress(OSError, ValueError):
+            if path := disk.local(self.uri):
+                shutil.rmtree(path / folder)
+            else:
+                for file in self.files.under(folder):
+                    self.files.delete(file)
 
     @functools.cached_property
     def files(self) -> Files:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from dataclasses import dataclass
 
 import pyarrow as pa
@@ -79,16 +78,6 @@ def check_files(job: Job, segment: Index) -> None:
     paths = [file.path for file in segment.files or []]
     if missing := [path for path in paths if not job.table.files.contains(f"_indices/{segment.uuid}/{path}")]:
         raise Failure(Outcome.FAILED, f"a cleanup removed files of the new index: {', '.join(missing)}", retry=True)
-
-
-def discard(job: Job, segment: Index) -> None:
-    """Remove the files of a segment that no commit has named. What stays goes with a later cleanup."""
-    folder = f"_indices/{segment.uuid}"
-    with contextlib.suppress(OSError, ValueError):
-        for path in job.table.files.under(folder):
-            job.table.files.delete(path)
-        if table := disk.local(job.table.uri):
-            (table / folder).rmdir()
 
 
 def memory(ds: LanceDataset, name: str, column: str, rows: int) -> int:

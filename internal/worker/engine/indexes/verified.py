@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from lance import Index, LanceDataset
 
 from engine.indexes import definition, scalars
-from engine.indexes.build import Recipe, build, check_files, discard, requested
+from engine.indexes.build import Recipe, build, check_files, requested
 from engine.indexes.choice import Chooser
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
@@ -41,7 +41,7 @@ class Verifier:
         for recipe in itertools.islice(self.recipes(), BUILDS):
             with contextlib.ExitStack() as unless_passed:
                 segment = build(self.job, self.ds, recipe)
-                unless_passed.callback(discard, self.job, segment)
+                unless_passed.callback(self.job.table.discard, f"_indices/{segment.uuid}")
                 check_files(self.job, segment)
                 found = self.measure(recipe, segment)
                 self.job.measurements = [found]
@@ -70,8 +70,7 @@ class Verifier:
             yield from Chooser(self.job, space, self.exam.queries(space)).recipes(self.target, floor)
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
-        with self.exam.timed():
-            ds, index = preview.with_segment(self.ds, segment, recipe.type)
+        with self.exam.timed(), preview.with_segment(self.job.table, self.ds, segment, recipe.type) as (ds, index):
             found = self.exam.measure(ds, index)
             warnings = [*self.job.warnings, *found.get("warnings", [])]
             aim = self.target or DEFAULT_TARGET
@@ -96,8 +95,9 @@ class Verifier:
         if metric not in self._old:
             self._old[metric] = {}
             if index.num_rows_indexed and vectors.space_of(self.job.request, self.ds, index).metric == metric:
-                with self.exam.timed(), definition.unless_damaged(self.job, index.name):
-                    found = self.exam.measure(*preview.optimized(self.ds, index))
+                optimized = preview.optimized(self.job.table, self.ds, index)
+                with self.exam.timed(), definition.unless_damaged(self.job, index.name), optimized as whole:
+                    found = self.exam.measure(*whole)
                     self._old[metric] = {} if "wrong" in found else found
         return self._old[metric]
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import inspect
 import statistics
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -27,6 +28,7 @@ SAMPLE = 256  # rows from which the filters take their values
 # each query of it may be another.
 ROWS, SHARE = 1_000_000, 100
 BATCH = 65_536
+CAN_IGNORE = "ignored_scalar_indices" in inspect.signature(LanceDataset.scanner).parameters  # from pylance 15 on
 SHOWN = 120  # characters of a filter in a message
 MIXER, HALF = pa.scalar(0x9E3779B97F4A7C15, pa.uint64()), pa.scalar(32, pa.uint64())
 
@@ -52,7 +54,8 @@ class Part:
 
     def __init__(self, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> None:
         self.ds, self.index, self.fragments = ds, index, fragments
-        self.others = [other.name for other in ds.describe_indices() if other.name != index.name]
+        others = [other.name for other in ds.describe_indices() if other.name != index.name]
+        self.alone: dict[str, Any] = {"ignored_scalar_indices": others} if CAN_IGNORE else {}
 
     def scanner(self, where: str, indexed: bool = True) -> LanceScanner:
         return self.ds.scanner(
@@ -62,7 +65,7 @@ class Part:
             fragments=self.fragments,
             batch_size=BATCH,
             use_scalar_index=indexed,
-            ignored_scalar_indices=self.others,
+            **self.alone,
         )
 
     def found(self, where: str, indexed: bool = True) -> Rows:

@@ -1,8 +1,10 @@
-"""Shows a table as it will be, without writing to it: a shallow clone in memory, which reads the table's files."""
+"""Shows a table as it will be, without a commit to it: a private shallow clone, which reads the table's files."""
 
 from __future__ import annotations
 
+import contextlib
 import uuid
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -12,35 +14,50 @@ from lance import Index, LanceDataset, LanceOperation, Transaction
 from engine.commit import stub
 from engine.indexes.definition import type_of
 from engine.quality.vectors import cache_size
+from engine.table import Table
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
+    Preview = tuple[LanceDataset, IndexDescription]
 
-def with_segment(ds: LanceDataset, segment: Index, index_type: str) -> tuple[LanceDataset, IndexDescription]:
+# An older pylance writes a clone through the store of its source, whatever the clone's address says.
+CLONES_ACROSS_STORES = int(lance.__version__.split(".")[0]) >= 15  # noqa: PLR2004
+
+
+@contextlib.contextmanager
+def with_segment(table: Table, ds: LanceDataset, segment: Index, index_type: str) -> Iterator[Preview]:
     """Preview the commit of a new index."""
-    clone = cloned(ds, cache_size(index_type, sum(file.size_bytes for file in segment.files or [])))
-    (table,) = clone.base_paths().keys() - ds.base_paths().keys()
-    old = [stub(s.uuid, d.name) for d in clone.describe_indices() if d.name == segment.name for s in d.segments]
-    operation = LanceOperation.CreateIndex([replace(segment, base_id=table)], old)
-    return described(LanceDataset.commit(clone, Transaction(clone.version, operation)), segment.name)
+    with cloned(table, ds, cache_size(index_type, sum(file.size_bytes for file in segment.files or []))) as clone:
+        (source,) = clone.base_paths().keys() - ds.base_paths().keys()
+        old = [stub(s.uuid, d.name) for d in clone.describe_indices() if d.name == segment.name for s in d.segments]
+        operation = LanceOperation.CreateIndex([replace(segment, base_id=source)], old)
+        yield described(LanceDataset.commit(clone, Transaction(clone.version, operation)), segment.name)
 
 
-def optimized(ds: LanceDataset, index: IndexDescription) -> tuple[LanceDataset, IndexDescription]:
-    """Preview an index with all rows. Unindexed ones are searched exactly, which flatters it until its next optimize."""
-    clone = cloned(ds, cache_size(type_of(index), index.total_size_bytes or 0))
-    if index.num_rows_indexed < ds.count_rows():
-        clone.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=0)
-    return described(clone, index.name)
+@contextlib.contextmanager
+def optimized(table: Table, ds: LanceDataset, index: IndexDescription) -> Iterator[Preview]:
+    """Preview an index with all rows. Unindexed ones are searched exactly, which flatters it until an optimize."""
+    with cloned(table, ds, cache_size(type_of(index), index.total_size_bytes or 0)) as clone:
+        if index.num_rows_indexed < ds.count_rows():
+            clone.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=0)
+        yield described(clone, index.name)
 
 
-def cloned(ds: LanceDataset, cache: int) -> LanceDataset:
-    session = lance.Session(index_cache_size_bytes=cache)
-    clone = ds.shallow_clone(f"memory://{uuid.uuid4()}", ds.version, storage_options={}, session=session)
-    # The clone has the table's settings, and its commits must not set off a cleanup.
-    clone.delete_config_keys([key for key in clone.config() if key.startswith("lance.auto_cleanup.")])
-    return clone
+@contextlib.contextmanager
+def cloned(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
+    """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers."""
+    name, session = uuid.uuid4(), lance.Session(index_cache_size_bytes=cache)
+    with contextlib.ExitStack() as stack:
+        if CLONES_ACROSS_STORES:
+            clone = ds.shallow_clone(f"memory://{name}", ds.version, storage_options={}, session=session)
+        else:
+            stack.callback(table.discard, f"_indices/{name}")
+            clone = ds.shallow_clone(f"{table.uri}/_indices/{name}", ds.version, session=session)
+        if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
+            clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
+        yield clone
 
 
-def described(ds: LanceDataset, name: str) -> tuple[LanceDataset, IndexDescription]:
+def described(ds: LanceDataset, name: str) -> Preview:
     return ds, next(index for index in ds.describe_indices() if index.name == name)
