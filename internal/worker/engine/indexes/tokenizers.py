@@ -16,7 +16,7 @@ UNSPACED = re.compile(
 )
 OPENING, WORDS = 400, 20  # the characters and the words of a text that stand for it
 NOTABLE = 0.02  # share of the texts
-SAMPLE = 1000  # texts
+SAMPLE, LONGEST = 1000, 10_000  # texts from which a tokenizer is chosen, and characters of each
 AUTO = "auto"  # in place of a tokenizer's name
 ICU_SINCE = 8  # the first major version of Lance that has it
 # Most Chinese words have two characters, and some have one.
@@ -84,7 +84,7 @@ def misfit(tokenizer: Tokenizer, texts: list[str]) -> str | None:
 
 def choose(texts: list[str], settings: dict[str, Any], reader: str | None) -> tuple[dict[str, Any], str]:
     """Add a tokenizer that the oldest reader has to the settings. Say why, unless it is the usual one."""
-    texts, simple = [text for text in texts if text.strip()], Tokenizer({})
+    texts, simple = [text[:LONGEST] for text in texts if text.strip()], Tokenizer({})
     missed = sum(misses(simple, text) for text in texts)
     why = f"{missed} of {len(texts)} sampled texts have no spaces between their words"
     if missed > NOTABLE * len(texts) and (not reader or int(reader.split(".")[0]) >= ICU_SINCE):

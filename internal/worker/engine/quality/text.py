@@ -7,10 +7,9 @@ import re
 import statistics
 from collections import Counter
 from collections.abc import Callable
-from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from lance import LanceDataset
+from lance import LanceDataset, LanceScanner
 from lance.query import DocumentGranularity, FullTextOperator, MatchQuery, MinHashQuery
 
 from engine.indexes import tokenizers
@@ -23,6 +22,11 @@ from engine.quality.columns import untested
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
+Texts = dict[int, list[str]]  # by row id
+
+BY_ROW = FullTextOperator.AND, DocumentGranularity.ROW
+BY_ELEMENT = FullTextOperator.OR, DocumentGranularity.LIST_ELEMENT
+DRIFT = 0.2  # share of the searches
 SAMPLE, SAMPLE_BYTES = 200, 1 << 20
 QUERIES, TIMED = 24, 5
 SCANNED = 20_000  # rows from which the time of a scan is extrapolated
@@ -38,19 +42,15 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
             return untested(brief(error))
         return failed("opening it", error)
     tokenizer = Tokenizer(settings)
-    if settings.get("lance_tokenizer") == "json":
-        return compare(ds, index, *in_documents(ds, index, tokenizer))
-    if not (rows := sampled(ds, index)):
-        return untested("the column has no plain text to search for")
-    tokens = {row: {token for text in texts for token in tokenizer(text)} for row, texts in rows.items()}
-    found = compare(ds, index, tokens, searches(rows, tokens, tokenizer))
+    rows, key = in_documents(ds, index) if settings.get("lance_tokenizer") == "json" else (sampled(ds, index), "")
+    found = compare(Sample(ds, index, rows, tokenizer, key))
     if warning := tokenizers.misfit(tokenizer, [text for texts in rows.values() for text in texts]):
         found.setdefault("warnings", []).append(warning)
     return found
 
 
-def sampled(ds: LanceDataset, index: IndexDescription) -> dict[int, list[str]]:
-    """Return the texts of some indexed rows, by row id."""
+def sampled(ds: LanceDataset, index: IndexDescription) -> Texts:
+    """Return the texts of some indexed rows."""
     column = columns.quoted(index.field_names[0])
     try:
         if not tokenizers.is_text(ds.scanner({"value": column}).projected_schema.field(0)):
@@ -71,23 +71,8 @@ def by_element(index: IndexDescription) -> bool:
     return (index.details or {}).get("document_granularity", "row") != "row"
 
 
-def searches(rows: dict[int, list[str]], tokens: dict[int, set[str]], tokenizer: Tokenizer) -> dict[str, set[str]]:
-    """Pick the rarest word of some rows, since it tells them from the others. Return each with its tokens."""
-    frequency = Counter(token for some in tokens.values() for token in some)
-    picked = {}
-    for row in predicates.spaced([row for row in rows if tokens[row]], QUERIES):
-        candidates = {word: set(tokenizer(word)) for text in rows[row] for word in tokenizer.candidates(text)}
-        usable = {word: some for word, some in candidates.items() if some and some <= tokens[row]}
-        if usable:
-            word = min(usable, key=lambda word: (len(usable[word]), min(frequency[token] for token in usable[word])))
-            picked[word] = usable[word]
-    return picked
-
-
-def in_documents(
-    ds: LanceDataset, index: IndexDescription, tokenizer: Tokenizer
-) -> tuple[dict[int, set[str]], dict[str, set[str]]]:
-    """Return the tokens and the searches of a JSON column. They are those of one key that holds only strings."""
+def in_documents(ds: LanceDataset, index: IndexDescription) -> tuple[Texts, str]:
+    """Return sampled texts of a JSON column, and their key. It is one that holds only strings."""
     table = columns.sample(ds, columns.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
     parsed = zip(table["id"].to_pylist(), map(json.loads, table["value"].to_pylist()), strict=True)
     documents = {row: document for row, document in parsed if isinstance(document, dict)}
@@ -95,39 +80,79 @@ def in_documents(
     for key, _ in keys.most_common():
         rows = {row: [document.get(key, "")] for row, document in documents.items()}
         if all(isinstance(text, str) for (text,) in rows.values()):
-            tokens = {row: set(tokenizer(text)) for row, (text,) in rows.items()}
-            found = searches(rows, tokens, tokenizer).items()
-            return tokens, {f"{key},str,{word}": wanted for word, wanted in found if word.isalnum()}
-    return {}, {}
+            return rows, key
+    return {}, ""
 
 
-def compare(
-    ds: LanceDataset, index: IndexDescription, tokens: dict[int, set[str]], queries: dict[str, set[str]]
-) -> Measurement:
-    if not queries:
+class Sample:
+    """Rows of an index with their tokens, and searches among them."""
+
+    def __init__(self, ds: LanceDataset, index: IndexDescription, rows: Texts, tokenizer: Tokenizer, key: str = ""):
+        self.ds, self.index, self.rows, self.tokenizer, self.key = ds, index, rows, tokenizer, key
+        self.tokens = {row: {token for text in texts for token in tokenizer(text)} for row, texts in rows.items()}
+        self.frequency = Counter(token for tokens in self.tokens.values() for token in tokens)
+
+    def words(self, row: int) -> list[str]:
+        """Return words that must find a row, the rarest first."""
+        found = {word: set(self.tokenizer(word)) for text in self.rows[row] for word in self.tokenizer.candidates(text)}
+        usable = [word for word, tokens in found.items() if tokens and tokens <= self.tokens[row]]
+        usable = [word for word in usable if word.isalnum() or not self.key]
+        return sorted(usable, key=lambda word: min(self.frequency[token] for token in found[word]))
+
+    def queries(self) -> list[str]:
+        """Pick a common word, and the rarest one of some rows, which tells them from the others."""
+        rows = predicates.spaced([row for row, tokens in self.tokens.items() if tokens], QUERIES)
+        ranked = list(filter(None, map(self.words, rows)))
+        return list(dict.fromkeys([words[0] for words in ranked] + [words[-1] for words in ranked[:1]]))
+
+    def expected(self, word: str) -> set[int]:
+        wanted, either = set(self.tokenizer(word)), by_element(self.index)
+        return {row for row, has in self.tokens.items() if (wanted & has if either else wanted <= has)}
+
+    def scanner(self, word: str, **options: Any) -> LanceScanner:
+        # All tokens of a word may be in a row, and yet in different elements of its list.
+        operator, documents = BY_ELEMENT if by_element(self.index) else BY_ROW
+        text = f"{self.key},str,{word}" if self.key else word
+        query = MatchQuery(text, self.index.field_names[0], operator=operator, document_granularity=documents)
+        return self.ds.scanner(["_score"], full_text_query=query, with_row_id=True, **options)
+
+    def found(self, word: str) -> set[int]:
+        among = f"_rowid IN ({', '.join(map(str, self.rows))})"
+        return set(self.scanner(word, filter=among, prefilter=True, fast_search=True).to_table()["_rowid"].to_pylist())
+
+    def lost(self, row: int) -> bool:
+        """Say whether a row has several words, and none of them finds it."""
+        words = self.words(row)[:TIMED]
+        return len(words) > 1 and not any(row in self.found(word) for word in words)
+
+
+def compare(sample: Sample) -> Measurement:
+    """Versions of Lance differ in a few stop words and foldings, so an older index may disagree on a few words."""
+    if not (queries := sample.queries()):
         return untested("the sampled texts have no words")
-    granularity = DocumentGranularity.LIST_ELEMENT if by_element(index) else DocumentGranularity.ROW
-    # All tokens of a word may be in a row, and yet in different elements of its list.
-    operator = FullTextOperator.OR if by_element(index) else FullTextOperator.AND
-    among, times = f"_rowid IN ({', '.join(map(str, tokens))})", []
-    for count, (word, wanted) in enumerate(queries.items(), 1):
-        query = MatchQuery(word, index.field_names[0], operator=operator, document_granularity=granularity)
-        search = partial(ds.scanner, ["_score"], full_text_query=query, with_row_id=True)
-        expected = {row for row, has in tokens.items() if (wanted & has if by_element(index) else wanted <= has)}
-        what = f"a search for {word[:SHOWN]!r}"
-        try:
-            scanner = search(filter=among, prefilter=True, fast_search=True)
-            if count == 1 and " MatchQuery:" not in f" {scanner.explain_plan()}":
-                return {"queries": count, "wrong": f"{what} does not use the index"}
-            found = set(scanner.to_table()["_rowid"].to_pylist())
-            if count <= TIMED:
-                times.append(columns.timed(search(limit=10).to_table)[1])
-        except BaseException as error:  # a panic in Lance is no Exception
-            return failed(what, error)
-        if found != expected:
-            wrong = f"{what} finds {len(found & expected)} of the {len(expected)} sampled rows that have the word"
-            return {"queries": count, "wrong": f"{wrong}, and {len(found - expected)} that lack it"}
-    return {"queries": len(queries), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index)}
+    differences, what = [], f"a search for {queries[0][:SHOWN]!r}"
+    try:
+        if not re.search(r"\bMatchQuery:", sample.scanner(queries[0]).explain_plan()):
+            return {"queries": 1, "wrong": f"{what} does not use the index"}
+        for word in queries:
+            what, expected = f"a search for {word[:SHOWN]!r}", sample.expected(word)
+            if (found := sample.found(word)) == expected:
+                continue
+            differences.append(
+                f"{what} finds {len(found & expected)} of the {len(expected)} sampled rows that have the word, "
+                f"and {len(found - expected)} that lack it"
+            )
+            if len(differences) > DRIFT * len(queries) or any(map(sample.lost, sorted(expected - found)[:TIMED])):
+                return {"queries": len(queries), "wrong": differences[-1]}
+        times = [columns.timed(sample.scanner(word, limit=10).to_table)[1] for word in queries[:TIMED]]
+    except BaseException as error:  # a panic in Lance is no Exception
+        return failed(what, error)
+    return {
+        "queries": len(queries),
+        "query_ms": statistics.median(times),
+        "scan_ms": scan_time(sample.ds, sample.index),
+        "warnings": [f"{first}; another Lance may have split it differently" for first in differences[:1]],
+    }
 
 
 def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:

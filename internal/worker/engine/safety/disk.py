@@ -15,6 +15,7 @@ GB = 1000**3
 
 # The size of an index as a share of its column, by the last word of its type. The other types are small.
 SHARES = {"FLAT": 1, "SQ": 1 / 4, "RQ": 1 / 24, "PQ": 1 / 48, "BTREE": 1, "NGRAM": 1, "INVERTED": 1 / 2}
+SHARES |= {"FM": 1, "RTREE": 2}
 PLACES = 16  # where a column is sampled, since a new one is empty in the old rows
 GRAPH = 150  # bytes for each row of an HNSW index
 

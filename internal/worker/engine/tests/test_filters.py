@@ -77,6 +77,15 @@ def files(path):
     return next(Path(path, "_indices").iterdir())
 
 
+def plant(tmp_path):
+    """Give one table the index of the other."""
+    ds, other = lance.dataset(tmp_path / "table"), lance.dataset(tmp_path / "other")
+    (planted,) = other.read_transaction(other.version).operation.new_indices
+    shutil.copytree(files(tmp_path / "other"), tmp_path / "table" / "_indices" / planted.uuid)
+    old = ds.read_transaction(ds.version).operation.new_indices
+    lance.LanceDataset.commit(ds, lance.LanceOperation.CreateIndex([planted], old), read_version=ds.version)
+
+
 @pytest.mark.parametrize(("kind", "name", "options"), GOOD)
 def test_a_good_index_passes(tmp_path, kind, name, options):
     values = pa.concat_arrays([COLUMNS[name], pa.nulls(20, COLUMNS[name].type)])
@@ -100,11 +109,7 @@ BAD = [
 def test_an_index_of_other_rows_is_wrong(tmp_path, kind, name):
     indexed(tmp_path / "table", COLUMNS[name], kind)
     indexed(tmp_path / "other", COLUMNS[name][::-1], kind)
-    ds, other = lance.dataset(tmp_path / "table"), lance.dataset(tmp_path / "other")
-    (planted,) = other.read_transaction(other.version).operation.new_indices
-    shutil.copytree(files(tmp_path / "other"), tmp_path / "table" / "_indices" / planted.uuid)
-    old = ds.read_transaction(ds.version).operation.new_indices
-    lance.LanceDataset.commit(ds, lance.LanceOperation.CreateIndex([planted], old), read_version=ds.version)
+    plant(tmp_path)
     assert " find" in measure(tmp_path / "table")["wrong"]
 
 
@@ -114,6 +119,15 @@ def test_an_index_with_truncated_files_is_wrong(tmp_path, kind, name):
     for file in files(tmp_path).iterdir():
         file.write_bytes(file.read_bytes()[: file.stat().st_size // 2])
     assert "fails" in measure(tmp_path)["wrong"]
+
+
+@pytest.mark.parametrize(("stored", "wrong"), [(None, True), ("The runner, wasn't running", False)])
+def test_lost_rows_are_wrong_and_a_few_other_words_are_not(tmp_path, stored, wrong):
+    indexed(tmp_path / "table", COLUMNS["prose"], "INVERTED")
+    indexed(tmp_path / "other", pa.array(PROSE[:-20] + [stored] * 20), "INVERTED")
+    plant(tmp_path)
+    found = measure(tmp_path / "table")
+    assert ("wrong" in found, bool(found.get("warnings"))) == (wrong, not wrong), found
 
 
 def test_missing_data_is_not_the_fault_of_the_index(tmp_path):
