@@ -106,20 +106,22 @@ class Application:
     def hits(self, query: str) -> list[int]:
         return found(self.open().search(query, query_type="fts"))
 
-    def recall(self, ids: list[int], dimension: int) -> float:
-        """Return the share of the 10 true neighbours that searches find."""
+    def recall(self, ids: list[int], dimension: int) -> dict[str, float]:
+        """Return the share of the 10 true neighbours that searches find, without options and with refinement."""
         table = self.open()
         data = table.to_arrow()
         points = data["vector"].combine_chunks().flatten().to_numpy().reshape(-1, dimension)
         points = points / np.linalg.norm(points, axis=1, keepdims=True)
-        right = 0
+        right = {"plain": 0, "refined": 0}
         for query in vectors(ids, dimension):
             truth = data["id"].to_numpy()[np.argsort(points @ query)[-10:]]
-            near = found(table.search(query).distance_type("cosine").refine_factor(5), len(truth))
-            if len(set(near)) != len(truth):
-                raise ValueError(f"a search for {len(truth)} rows found {near}")
-            right += len(set(near) & set(truth))
-        return right / (10 * len(ids))
+            for how in right:
+                search = table.search(query).distance_type("cosine")
+                near = found(search.refine_factor(5) if how == "refined" else search, len(truth))
+                if len(set(near)) != len(truth):
+                    raise ValueError(f"a search for {len(truth)} rows found {near}")
+                right[how] += len(set(near) & set(truth))
+        return {how: count / (10 * len(ids)) for how, count in right.items()}
 
 
 def main() -> None:

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 from random import Random, uniform
 from typing import Any
@@ -21,6 +22,7 @@ from scenarios import CURRENT, MAINTAINED, Scenario, Version
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_BOUND = 2
 RECALL_SLACK = 0.1
+TARGET, TARGET_SLACK = 0.95, 0.04  # of an index that the worker chooses; the slack is for 200 neighbours
 
 
 @dataclass
@@ -39,6 +41,7 @@ class History:
         self.next_id = self.revision = 0
         self.references: list[dict[str, str]] = []
         self.peak = 0.0
+        self.recall = ""
         self.own_rewrites = 0  # bytes that the application's optimize added here and not to the twin, until they expire
 
     def run(self, epochs: int) -> str:
@@ -62,7 +65,7 @@ class History:
             self.check_work(before)
             self.own_optimize()
             self.compare()
-        return f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention; {self.work()}"
+        return f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention; {self.recall}{self.work()}"
 
     def create(self) -> None:
         self.app("create", self.twin, **self.new_rows(self.scenario.rows))
@@ -70,12 +73,14 @@ class History:
             self.app("index", self.twin, column=column, **options)
         shutil.copytree(self.twin, self.kept)
         self.parameters = parameters(self.twin)
-        asked = dict(index.split(":") for index in self.scenario.asked)
+        asked = dict(index.partition(":")[::2] for index in self.scenario.asked)
         for column in sorted(asked.keys() - self.scenario.indexes.keys()):
-            options = {} if column == "text" else {"index_type": asked[column].upper()}
+            options = {"index_type": asked[column].upper()} if asked[column] and column != "text" else {}
             self.app("index", self.twin, column=column, **options)
         self.indexed = {*asked, *self.scenario.indexes}
-        self.master("keep", self.name, "--lag=10s", *(f"--index={index}" for index in self.scenario.asked))
+        self.chosen = asked.get("vector") == ""
+        rule = [f"--index={index}" for index in self.scenario.asked] + ["--metric=cosine"] * self.chosen
+        self.master("keep", self.name, "--lag=10s", *rule)
         wait(self.unbuilt)
         # An index that the rule built can be larger than the application's, which is no cost of maintenance.
         self.head_start = max(stored(self.kept) - stored(self.twin), 0) if self.indexed - self.parameters.keys() else 0
@@ -142,7 +147,8 @@ class History:
             if task.get("wrong") and self.version >= MAINTAINED:
                 raise Failed(f"the table needs attention: {task}")
             held = task.get("stuck") or (space_excuses and "unmaintained size" in task.get("waits", ""))
-            if task["mutation"] != "CLEANUP" and not held:
+            later = task["mutation"] == "CHECK" and datetime.fromisoformat(task["at"]).timestamp() > time.time() + 60
+            if task["mutation"] != "CLEANUP" and not held and not later:
                 return str(task)
         return self.unfinished()
 
@@ -193,13 +199,19 @@ class History:
         if "text" in self.indexed:
             self.compare_hits()
         if recall and "vector" in self.indexed:
-            ids = [*self.dice.sample(range(self.next_id), 10), *range(self.next_id - 10, self.next_id)]
-            twin, kept = self.both("recall", ids=ids, dimension=self.scenario.dimension)
-            if kept < twin - RECALL_SLACK:
-                raise Failed(f"recall is {kept:.2f}, and {twin:.2f} on the twin")
+            self.compare_recall()
         now = parameters(self.kept)
         if now.keys() != self.indexed or any(now[column] != was for column, was in self.parameters.items()):
             raise Failed(f"the indexes were {self.parameters}, and are {now}")
+
+    def compare_recall(self) -> None:
+        ids = [*self.dice.sample(range(self.next_id), 10), *range(self.next_id - 10, self.next_id)]
+        twin, kept = self.both("recall", ids=ids, dimension=self.scenario.dimension)
+        if kept["refined"] < twin["refined"] - RECALL_SLACK or (self.chosen and kept["plain"] < TARGET - TARGET_SLACK):
+            raise Failed(f"recall is {kept}, and {twin} on the twin")
+        newest = [m for index in self.show().get("quality", []) for m in index.get("history", [])[-1:]]
+        reported = "".join(f" (reported {m['recall']:.2f}, {m['type']})" for m in newest if "recall" in m)
+        self.recall = f"recall {kept['plain']:.2f}{reported}, the twin's {twin['plain']:.2f}; "
 
     def same(self, method: str, **arguments: Any) -> None:
         twin, kept = self.both(method, **arguments)

@@ -19,7 +19,7 @@ class Scenario:
     dimension: int  # 0: no vectors
     writes: list[tuple[str, int]]  # methods of the application and numbers of rows, drawn at random
     indexes: dict[str, dict[str, Any]] = field(default_factory=dict)  # that the application builds, by column
-    asked: list[str] = field(default_factory=list)  # indexes in the rule
+    asked: list[str] = field(default_factory=list)  # indexes in the rule; without a type, the worker chooses
     events: list[str] = field(default_factory=list)  # each happens once in an epoch
 
 
@@ -36,6 +36,13 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             [("append", 1)],
             indexes={"vector": {"index_type": vector, "num_sub_vectors": 24}},
             asked=[f"vector:{vector.lower()}"] * maintained,
+        ),
+        Scenario(
+            "chosen",
+            dice.choice([dice.randrange(2000, 10_000), dice.randrange(12_000, 16_000)]),  # exact, or quantized
+            256,
+            [("append", 1), ("append", 1), *upserts, ("delete", 10)],
+            asked=["vector"],
         ),
         Scenario(
             "narrow",
@@ -65,4 +72,4 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             events=["clone", "tag"] * maintained + ["branch"] * current,
         ),
     ]
-    return [s for s in tables if maintained or s.name != "tuned"]  # older versions cannot optimize HNSW
+    return [s for s in tables if maintained or s.name not in ("tuned", "chosen")]  # they need newer versions

@@ -1,0 +1,37 @@
+"""A table whose vectors drift or stay alike: drift.py add|recall PATH TOPIC [ROWS]."""
+
+import random
+import sys
+
+import lance
+import pyarrow as pa
+
+DIMENSION, DIRECTIONS, QUERIES, K = 32, 8, 100, 10
+
+
+def vectors(topic: int, count: int) -> list[list[float]]:
+    """Return new points of a topic. Each topic lies in its own few directions, and further out than the one before."""
+    fixed = random.Random(topic)
+    basis = [[fixed.gauss() * (1 + topic) for _ in range(DIRECTIONS)] for _ in range(DIMENSION)]
+    points = ([random.gauss() for _ in range(DIRECTIONS)] for _ in range(count))
+    return [[sum(a * b for a, b in zip(row, point, strict=True)) for row in basis] for point in points]
+
+
+def add(path: str, topic: str, rows: str) -> None:
+    column = pa.array(vectors(int(topic), int(rows)), pa.list_(pa.float32(), DIMENSION))
+    lance.write_dataset(pa.table({"vec": column}), path, mode="append")
+
+
+def recall(path: str, topic: str) -> None:
+    """Print the recall of queries that are not in the table."""
+    ds = lance.dataset(path)
+
+    def near(query: list[float], use_index: bool) -> set[int]:
+        nearest = {"column": "vec", "q": query, "k": K, "use_index": use_index}
+        return set(ds.to_table(columns=["_distance"], nearest=nearest, with_row_id=True)["_rowid"].to_pylist())
+
+    print(sum(len(near(q, True) & near(q, False)) for q in vectors(int(topic), QUERIES)) / (K * QUERIES))
+
+
+if __name__ == "__main__":
+    {"add": add, "recall": recall}[sys.argv[1]](*sys.argv[2:])
