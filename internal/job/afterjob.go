@@ -108,10 +108,8 @@ func (s *TableStatus) ensure(name, column string) *IndexStatus {
 func (s *TableStatus) checked(r *Record) {
 	measured := r.Result.Measurements
 	if r.Creator == ActorSystem {
-		if r.CreatedAt >= s.CheckedAt { // else it ran beside the last one, and adds to it
-			s.CheckedBytes = 0
-		}
-		s.CheckedAt, s.CheckedBytes = r.Result.At, s.CheckedBytes+r.Result.Figures.Get(FigureBytesRead)
+		read := min(max(r.Result.Figures.Get(FigureBytesRead), 0), 1000*CheckBudget) // so that no wait is endless
+		s.ReadsPaidAt = max(s.ReadsPaidAt, r.Result.At) + Millis(read/(CheckBudget/day.Milliseconds()))
 		if len(measured) == 0 { // or it would be ordered again and again
 			measured = []Measurement{{Index: r.Target.IndexName}}
 		}

@@ -13,6 +13,8 @@ const (
 	maxCharges       = 32
 	// LongestBackoff bounds the wait after failures.
 	LongestBackoff = 24 * time.Hour
+	// CheckBudget is how many bytes the checks of one table may read in a day, on average.
+	CheckBudget = 100_000_000_000
 )
 
 // TableStatus is what maintenance knows of a table beyond its manifest. It changes when a job ends (After), and when the
@@ -29,9 +31,8 @@ type TableStatus struct {
 	CleanedBefore Millis `cbor:"7,keyasint,omitzero" json:"-"`
 	// GoneAt is since when the table is missing, or under no rule. The status outlasts that, as it may be created again.
 	GoneAt Millis `cbor:"8,keyasint,omitzero" json:"-"`
-	// CheckedAt is when the last checks of maintenance ended, and CheckedBytes what they read.
-	CheckedAt    Millis `cbor:"9,keyasint,omitzero" json:"-"`
-	CheckedBytes int64  `cbor:"10,keyasint,omitzero" json:"-"`
+	// ReadsPaidAt is when CheckBudget has made up for what the checks of maintenance have read.
+	ReadsPaidAt Millis `cbor:"9,keyasint,omitzero" json:"-"`
 }
 
 // IndexStatus is that of one index. It is kept while the index exists, or a rule asks for one on its column.

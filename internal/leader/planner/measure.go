@@ -20,8 +20,8 @@ const (
 	checkAgain = 24 * time.Hour
 	// confirmAfter is the pause before slow queries are timed again, so that the worker may have another load.
 	confirmAfter = time.Hour
-	// CheckBudget is how many bytes the checks of one table may read in a day, on average.
-	CheckBudget = 100e9
+	// readsAhead is how much of its budget of reads a table may use in advance.
+	readsAhead = time.Hour
 )
 
 // measures reports whether there are workers that keep goals and do checks.
@@ -42,8 +42,8 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 			continue
 		}
 		if c := p.checkOf(*st); c.Reason != "" {
-			c.notBefore(p.status.CheckedAt.Time().Add(p.interval()), "the last check was less than "+job.FormatDuration(p.interval())+" ago")
-			c.notBefore(p.roomToCheck(), "the last check has used the table's budget of reads until then")
+			c.notBefore(p.last(job.MutationCheck).Add(p.interval()), "the last check was less than "+job.FormatDuration(p.interval())+" ago")
+			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), "checks have used the table's budget of reads until then")
 			if p.Rule.Allows(job.MutationOptimize) && float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
 				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), "new rows are indexed first")
 			}
@@ -87,13 +87,6 @@ func (p *planner) changedSince(st job.IndexStatus, rows, addedRows int64) int64 
 	}
 	added := max(st.AddedRows-addedRows, 0)
 	return max(added, indexed-rows, rows+added-p.report.Rows)
-}
-
-// roomToCheck returns when the budget has made up for what the last checks read.
-func (p *planner) roomToCheck() time.Time {
-	const longest = 10 * 365 // keeps the duration in range
-	days := float64(p.status.CheckedBytes) / CheckBudget
-	return p.status.CheckedAt.Time().Add(time.Duration(min(days, longest) * float64(24*time.Hour)))
 }
 
 func (p *planner) quality(index string) IndexQuality { return QualityOf(p.qualities, index) }

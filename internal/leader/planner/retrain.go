@@ -15,6 +15,9 @@ const (
 	slower, noticeMillis = 3, 5
 	// outgrown is by what factor a table must have grown, if the scan has slowed down along with the index.
 	outgrown = 4
+	// A flat index is as large as its column. If the worker chose it, it chooses again once the table is so many times
+	// larger, and has so many rows.
+	flatOutgrown, flatRows = 10, 100_000
 )
 
 // retraining says why a vector index is to be trained again, in a few words and in full; or nothing.
@@ -30,8 +33,16 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case known && p.slowSamples(st) > 1:
 		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
 			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
+	case known && q.Target != 0 && outgrewFlat(st.Quality):
+		return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and is as large as %d vectors now",
+			st.Quality.Baseline.Rows, q.Current.Rows)
 	}
 	return "", ""
+}
+
+func outgrewFlat(q job.Quality) bool {
+	first := q.Baseline
+	return q.Goal.Choose && first != nil && first.Type == string(job.IndexIVFFlat) && q.Newest().Rows >= max(flatOutgrown*first.Rows, flatRows)
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one

@@ -231,7 +231,7 @@ func TestChecksKeepToTheirBudget(t *testing.T) {
 			w.write("t", rows)
 			w.edit(func(d *lance.Dataset) { d.Fragments, d.Rows = d.Fragments[1:], rows })
 		}
-		if allowed := days * planner.CheckBudget / (rows * vectorBytes); float64(e.checks) > allowed+1 || float64(e.checks) < allowed-2 {
+		if allowed := days * float64(job.CheckBudget) / (rows * vectorBytes); float64(e.checks) > allowed+1 || float64(e.checks) < allowed-2 {
 			t.Errorf("%d checks, where the budget allows %.1f", e.checks, allowed)
 		}
 	})
@@ -269,23 +269,26 @@ func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
 	})
 }
 
+// It gets slow, unless optimize splits its partitions. Then it is only large.
 func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
-	play(t, func(w *world) {
-		measuring(w).times = func(m job.Measurement) (float64, float64) {
-			if m.Type == string(job.IndexIVFFlat) {
-				return float64(m.Rows) / 1000, float64(m.Rows) / 500
+	for reason, millisPerRow := range map[string]float64{"a query takes": 0.001, "was chosen for 1000 rows": 0} {
+		play(t, func(w *world) {
+			measuring(w).times = func(m job.Measurement) (float64, float64) {
+				if m.Type == string(job.IndexIVFFlat) {
+					return 1 + millisPerRow*float64(m.Rows), float64(m.Rows) / 500
+				}
+				return 5, float64(m.Rows) / 500
 			}
-			return 5, float64(m.Rows) / 500
-		}
-		w.keep(aiming(0, "vec"))
-		for range 100 {
-			w.write("t", 1000)
-			w.wait(6 * hour)
-		}
-		if builds := w.builds(); len(builds) != 2 || !builds[1].Goal.Choose || w.quality().Current.Type != string(job.IndexIVFRQ) {
-			t.Errorf("the builds were %+v", builds)
-		}
-	})
+			w.keep(aiming(0, "vec"))
+			for range 120 {
+				w.write("t", 1000)
+				w.wait(2 * hour)
+			}
+			if builds := w.builds(); len(builds) != 2 || !strings.Contains(builds[1].Origin.Reason, reason) || w.quality().Current.Type != string(job.IndexIVFRQ) {
+				t.Errorf("the builds were %+v", builds)
+			}
+		})
+	}
 }
 
 func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {

@@ -36,11 +36,13 @@ type TableHealth struct {
 }
 
 // Soonest is what will be done first, or nil.
-func (v TableHealth) Soonest() *planner.Chore {
-	if i := slices.IndexFunc(v.Next, func(c planner.Chore) bool { return !c.Stuck }); i >= 0 {
-		return &v.Next[i]
+func (v TableHealth) Soonest() (first *planner.Chore) {
+	for i, c := range v.Next {
+		if !c.Stuck && (first == nil || c.At < first.At) {
+			first = &v.Next[i]
+		}
 	}
-	return nil
+	return first
 }
 
 // Undone says what the rule asks for and is not done before a person changes something, or nothing.
