@@ -248,7 +248,7 @@ def arguments(index_type: str, parameters: Parameters) -> Parameters:
 def divisible(index_type: str, parameters: Parameters) -> bool:
     """Say whether a build in parts keeps these parameters."""
     plain = not configured(index_type, parameters) and not any(key in STREAMING for key in parameters)
-    return plain and parameters.get("num_bits", PQ_BITS) == PQ_BITS
+    return plain and (index_type == "IVF_RQ" or parameters.get("num_bits", PQ_BITS) == PQ_BITS)
 
 
 def verify(job: Job, segment: Index, index_type: str, wanted: Parameters) -> None:

@@ -19,6 +19,7 @@ import ray
 from lance import Index, LanceDataset
 from lance.file import LanceFileSession
 from lance.indices import IndicesBuilder
+from lance.lance import indices
 
 from engine.indexes import definition
 from engine.indexes.definition import Parameters
@@ -27,12 +28,13 @@ from engine.job import Job
 from engine.safety import disk
 
 # Lance cannot join parts of these, since each learns numbers of its own.
-WHOLE = ("IVF_SQ", "IVF_RQ", "IVF_HNSW_SQ", "IVF_HNSW_RQ")
+WHOLE = ("IVF_SQ", "IVF_HNSW_SQ", "IVF_HNSW_RQ")
 # No test covers a build of these in parts.
 UNTRIED = ("FM", "RTREE", "MINHASHLSH")
 # Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
 OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
+RQ_BITS = 5  # Lance's default
 SAMPLES = 256  # rows for each partition, which training wants
 ROWS = 100_000  # with fewer, one process is as fast, and there are too few to train a codebook for all parts
 
@@ -70,7 +72,7 @@ def build(job: Job, ds: LanceDataset, column: str, name: str, settings: Paramete
         return None  # the table's owner might be unable to use what Ray's tasks write
     if partitions:
         job.supervisor.progress("train")
-        settings = settings | trained(ds, column, settings)
+        settings = settings | trained(ds, column, name, settings)
     settings = settings | {"column": column, "index_type": name, "name": job.index, "replace": True}
     return in_parts(job, ds, [fragments[i::tasks] for i in range(tasks)], settings)
 
@@ -161,15 +163,18 @@ class Sweeper:
             os._exit(0)
 
 
-def trained(ds: LanceDataset, column: str, settings: Parameters) -> Parameters:
+def trained(ds: LanceDataset, column: str, name: str, settings: Parameters) -> Parameters:
     """Learn once what all parts share. Only so can they be joined."""
     builder = IndicesBuilder(ds, column)
     metric = settings.get("metric", "l2")
     effort = {key: settings[key] for key in ("sample_rate", "max_iters") if key in settings}
     ivf = builder.train_ivf(num_partitions=settings["num_partitions"], distance_type=metric, **effort)
-    shared = {"ivf_centroids": ivf.centroids}
+    shared: Parameters = {"ivf_centroids": ivf.centroids}
     if "num_sub_vectors" in settings:
         shared["pq_codebook"] = builder.train_pq(ivf, settings["num_sub_vectors"], **effort).codebook
+    if name == "IVF_RQ":
+        shared["num_bits"] = bits = settings.get("num_bits", RQ_BITS)
+        shared["rabitq_model"] = indices.build_rq_model(builder.dimension, bits)
     return shared
 
 

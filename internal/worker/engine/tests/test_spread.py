@@ -95,6 +95,7 @@ def test_parts_become_one_index(large, column, kind, query):
         ("IVF_FLAT", "l2"),
         ("IVF_HNSW_FLAT", "l2"),
         ("IVF_HNSW_PQ", "cosine"),
+        ("IVF_RQ", "cosine"),
         ("IVF_SQ", "l2"),
     ],
 )
@@ -110,6 +111,12 @@ def test_joined_vectors_find_their_neighbours(table, large, kind, metric):
 
     found = [near(row, refine_factor=5, nprobes=12) & near(row, use_index=False) for row in range(5, ROWS, ROWS // 20)]
     assert sum(map(len, found)) >= 0.85 * 10 * len(found)
+
+
+def test_a_chosen_index_is_built_in_parts_and_verified(large):
+    asked = request(large, column="vector", kind="IVF_PQ", choose=True, min_recall=0.8)
+    assert parts(asked) == 2
+    assert lance.dataset(large).describe_indices()[0].index_type == "IVF_RQ"
 
 
 KILLED = """
