@@ -30,7 +30,7 @@ NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a par
 ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
 ALL_FOUND, HEADROOM = 0.995, 0.01
 # Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
-CODES = (*(("IVF_RQ", bits) for bits in (1, 3, 4, 5, 6, 7)), ("IVF_SQ", 8), ("IVF_RQ", 8))
+CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ class Chooser:
     def recipes(self, target: float, floor: float = 0) -> Iterator[Recipe]:
         """Yield what is worth building, the best first. The floor is a second target, which needs no margin."""
         exact = Candidate("IVF_FLAT", WHOLE)
-        if (self.rows <= SMALL or target >= 1 or not self.queries) and self.readable(exact) and self.fits(exact):
+        if (self.rows <= SMALL or target >= 1 or not self.queries) and self.usable(exact) and self.fits(exact):
             return iter([self.recipe(exact)])
         return map(self.recipe, self.candidates(target, floor))
 
@@ -94,12 +94,11 @@ class Chooser:
 
     def allowed(self) -> list[Candidate]:
         """Return the candidates that the readers can use and that fit the size, without those that repeat another."""
-        candidates = list(ladder(self.rows))
-        if self.job.request.get("max_index_bytes"):  # product quantization is smaller, but slow to train
+        usable = list(filter(self.usable, ladder(self.rows)))
+        if self.job.request.get("max_index_bytes") and not any(c.type == "IVF_RQ" and self.fits(c) for c in usable):
             widths = [width for width in (2, 4, 8, 16, 32, 64) if self.space.dimension % width == 0]
-            small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]
-            candidates += [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:]
-        usable = list(filter(self.readable, candidates))
+            small = [Candidate("IVF_PQ", WIDE, 8 / width) for width in widths]  # no better, and slow to train
+            usable += filter(self.usable, [candidate for candidate in small if self.fits(candidate)][:1] or small[-1:])
         if usable and not any(map(self.fits, usable)):
             raise Failure(
                 Outcome.REJECTED,
@@ -111,7 +110,9 @@ class Chooser:
             distinct.setdefault((candidate.type, candidate.bits, self.partitions(candidate)), candidate)
         return list(distinct.values())
 
-    def readable(self, candidate: Candidate) -> bool:
+    def usable(self, candidate: Candidate) -> bool:
+        if candidate.type == "IVF_RQ" and self.space.dimension % 8:
+            return False
         return candidate.type not in self.job.request.get("unreadable_index_types", {})
 
     def fits(self, candidate: Candidate) -> bool:

@@ -15,7 +15,7 @@ from engine.indexes.definition import type_of
 from engine.outcome import brief
 from engine.protocol import Measurement, QueryOptions, Request
 from engine.quality import columns, truth
-from engine.quality.space import STREAMED, Space
+from engine.quality.space import Space
 from engine.quality.truth import K, Query
 
 if TYPE_CHECKING:
@@ -110,8 +110,9 @@ def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index. On a large table, reading the column is nearly all of it."""
     rows, part = space.ds.count_rows(), SCANNED // space.dimension
     if rows <= part:
-        return round(columns.timed(partial(space.scan, [query.vector], K))[1], 2)
-    scanner = space.ds.scanner({"vector": columns.quoted(space.column)}, limit=part, **STREAMED)
+        nearest = {"column": space.column, "q": query.vector, "k": K, "metric": space.metric, "use_index": False}
+        return round(columns.timed(space.ds.scanner(["_distance"], nearest=nearest).to_table)[1], 2)
+    scanner = space.ds.scanner({"vector": columns.quoted(space.column)}, limit=part)
     return round(columns.timed(lambda: sum(map(len, scanner.to_batches())))[1] * rows / part, 2)
 
 
@@ -137,4 +138,4 @@ def advice(options: Sequence[QueryOptions], target: float) -> str:
     line = "".join(f".{name}({value})" for name, value in best.items() if name not in ("recall", "query_ms"))
     if best["recall"] < target:
         return ""
-    return f"queries with {line} reach {best['recall']:.2f} in {best['query_ms']:.3g} ms"
+    return f"queries with {line} reach {best['recall']:.2f} in {best['query_ms']:.1f} ms"
