@@ -28,6 +28,7 @@ RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
 GLANCE = 30  # queries, after which a candidate that is far off is given up
 NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
 ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
+FILE_BYTES = 16_000
 ALL_FOUND, HEADROOM = 0.995, 0.01
 # Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
 CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
@@ -113,6 +114,8 @@ class Chooser:
     def usable(self, candidate: Candidate) -> bool:
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False
+        if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
+            return False
         return candidate.type not in self.job.request.get("unreadable_index_types", {})
 
     def fits(self, candidate: Candidate) -> bool:
@@ -124,7 +127,8 @@ class Chooser:
         bits = candidate.bits or getattr(kind, "value_type", kind).bit_width
         beside = GRAPH_BYTES if "HNSW" in candidate.type else ROW_BYTES if "RQ" in candidate.type else 8
         models = self.partitions(candidate) + (256 if "PQ" in candidate.type else 0)
-        return float(self.rows * (self.space.dimension * bits / 8 + beside) + models * self.space.dimension * 4)
+        dimension = self.space.dimension + (-self.space.dimension % 64 if "RQ" in candidate.type else 0)
+        return float(self.rows * (dimension * bits / 8 + beside) + models * dimension * 4 + FILE_BYTES)
 
     def partitions(self, candidate: Candidate) -> int:
         return max(1, min(round(self.rows / candidate.partition), self.job.request.get("max_num_partitions", 4096)))

@@ -21,7 +21,7 @@ def optimize(job: Job) -> Result:
     there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
-    names, unsafe = [job.index] if job.index else sorted(there), readers.unreadable(job.request, ds)
+    names, unsafe = [job.index] if job.index else sorted(there), spoiled(ds) | readers.unreadable(job.request, ds)
     skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
@@ -50,6 +50,13 @@ def optimize(job: Job) -> Result:
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
     return {"outcome": Outcome.DONE, "message": "; ".join(done + skipped)}
+
+
+def spoiled(ds: LanceDataset) -> dict[str, str]:
+    """Return the indexes that Lance's optimize ruins: it encodes their new rows so that they crowd out the others."""
+    why = "Lance's optimize ruins the recall of PQ with the metric dot; rebuild it with --recall 0.95, as another type"
+    quantized = [d for d in ds.describe_indices() if str(d.index_type).endswith("_PQ")]
+    return {d.name: why for d in quantized if (d.details or {}).get("metric_type") == "DOT"}
 
 
 def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:

@@ -138,6 +138,8 @@ def compare(part: Part, filters: list[str]) -> Measurement:
             other = "other " if rows.count == expected.count else ""
             wrong = f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,} {other}rows"
             return {"queries": len(times), "wrong": wrong}
+    if not times and not CAN_IGNORE and sum(d.fields == part.index.fields for d in part.ds.describe_indices()) > 1:
+        return untested("filters use another index of the column")
     if not times:
         return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
     _, scan = columns.timed(partial(part.found, filters[0], indexed=False))

@@ -124,13 +124,13 @@ def test_the_choice_is_one_that_the_readers_can_use(uri, tmp_path):
 
 def test_a_target_that_only_query_options_reach_leaves_the_table_alone(uri):
     before = contents(uri)
-    ended = chosen(uri, max_index_bytes=ROWS * 38)
+    ended = chosen(uri, max_index_bytes=ROWS * 40)
     found = measured(ended, Outcome.REJECTED)
     assert found["recall"] < 0.95 <= found["options"][-1]["recall"]
     assert f".refine_factor({found['options'][-1]['refine_factor']})" in ended["message"]
     assert contents(uri) == before
     lower = float(ended["message"].partition("--recall ")[2].partition(":")[0])
-    assert measured(chosen(uri, max_index_bytes=ROWS * 38, min_recall=lower))["bytes"] <= ROWS * 38
+    assert measured(chosen(uri, max_index_bytes=ROWS * 40, min_recall=lower))["bytes"] <= ROWS * 40
 
 
 def test_a_size_that_nothing_fits(uri):
@@ -169,6 +169,16 @@ def test_unindexed_rows_do_not_block_a_rebuild(uri):
     flattered = measured(checked(uri))["recall"]
     assert measured(named(uri, "IVF_RQ", "REPLACE", no_worse=True))["recall"] < flattered - 0.05
     assert len(list(Path(uri).glob("_indices/*"))) == 2
+
+
+def test_an_optimize_leaves_alone_what_it_would_ruin(uri):
+    measured(named(uri, "IVF_PQ", properties={"metric": "dot", "num_sub_vectors": 16, "max_iterations": 3}))
+    table(uri, embeddings(300, 2), mode="append")
+    before = measured(checked(uri))["recall"]
+    ended = run(request(uri, "OPTIMIZE", "", ""))
+    assert (ended["outcome"], "--recall" in ended["message"]) == (Outcome.REFUSED, True)
+    lance.dataset(uri).optimize.optimize_indices()
+    assert measured(checked(uri))["recall"] < before - 0.1, "Lance is fixed, and the guard can go"
 
 
 def other_rows(uri, tmp_path, build, job, ds, recipe):
