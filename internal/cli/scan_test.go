@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -92,6 +92,16 @@ func slowLake(t testing.TB, tables int, delay time.Duration) (folder string, req
 	if err != nil {
 		t.Fatal(err)
 	}
+	files := sync.OnceValue(func() (list []string) { // at the first request, so that a test can remove some
+		_ = fs.WalkDir(os.DirFS(folder), ".", func(name string, e fs.DirEntry, err error) error {
+			if err == nil && !e.IsDir() {
+				info, _ := e.Info()
+				list = append(list, fmt.Sprintf("%s</Key><Size>%d</Size>", name, info.Size()))
+			}
+			return err
+		})
+		return list
+	})
 	const page = 1000
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		await.Moment(delay)
@@ -104,13 +114,11 @@ func slowLake(t testing.TB, tables int, delay time.Duration) (folder string, req
 		case prefix != "":
 			table, sub, _ := strings.Cut(prefix, "/")
 			fmt.Fprint(w, "<ListBucketResult>")
-			_ = fs.WalkDir(os.DirFS(folder), path.Clean(sub), func(name string, e fs.DirEntry, err error) error {
-				if err == nil && !e.IsDir() {
-					info, _ := e.Info()
-					fmt.Fprintf(w, "<Contents><Key>%s/%s</Key><Size>%d</Size></Contents>", table, name, info.Size()) //nolint:gosec // no browser reads it
+			for _, f := range files() {
+				if strings.HasPrefix(f, sub) {
+					fmt.Fprintf(w, "<Contents><Key>%s/%s</Contents>", table, f) //nolint:gosec // no browser reads it
 				}
-				return err
-			})
+			}
 			fmt.Fprint(w, "</ListBucketResult>")
 		default:
 			from, _ := strconv.Atoi(query.Get("continuation-token")) // none: 0
