@@ -26,7 +26,7 @@ func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 }
 // LeavesChoice reports whether a request names no type, and no parameter but the metric. That one says what the
 // application's queries mean, and not how the index is built.
 func LeavesChoice(indexType string, properties map[string]string) bool {
-	for name := range properties {
+	for name := range properties { //order: any one decides
 		if lower(name) != metric.Name {
 			return false
 		}

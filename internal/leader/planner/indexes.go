@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -110,8 +111,7 @@ func (p *planner) define(m *missing) {
 		return
 	}
 	choose := func(x job.RuleIndex, rows int64) (job.IndexType, *job.Refusal) {
-		kind, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), contract.Fields[0].Column(column.Path, rows), p.Settings, true)
-		return kind, refusal
+		return p.kindOf(x, contract.Fields[0].Column(column.Path, rows))
 	}
 	if m.former != "" {
 		restore(m, was, func(x job.RuleIndex) (job.IndexType, *job.Refusal) { return choose(x, enoughRows) })
@@ -123,6 +123,22 @@ func (p *planner) define(m *missing) {
 	} else {
 		m.kind = kind
 	}
+}
+
+// kindOf returns the type that an index would get. Where the worker chooses, any that it can build for the readers will do.
+func (p *planner) kindOf(x job.RuleIndex, column job.Column) (job.IndexType, *job.Refusal) {
+	usual, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), column, p.Settings, true)
+	if p.Level < 2 || !job.LeavesChoice(string(x.Type), x.Properties()) {
+		return usual, refusal
+	}
+	choices := job.Choices("", x.Properties(), column, p.Settings)
+	if refusal != nil && len(choices) > 0 {
+		return "", &job.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
+	}
+	if i := slices.IndexFunc(choices, func(t job.IndexType) bool { return job.CheckReader(p.reader, job.MutationCreate, t) == nil }); i >= 0 {
+		return choices[i], nil
+	}
+	return usual, refusal
 }
 
 // prunable returns the indexes that the rule does not name, if it names any. Until those are there and cover something,

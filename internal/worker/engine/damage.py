@@ -20,7 +20,10 @@ from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
 from engine.table import Table
 
 # What Lance says of bytes that it cannot decode, and of files that it cannot read.
-UNDECODABLE = r"corrupt file|Parser error|failed to decode|Invalid format|invalid magic|out of range for slice"
+UNDECODABLE = (
+    r"corrupt file|Parser error|failed to decode|Invalid format|invalid magic|out of range for slice"
+    r"|file size is too small|for object of size 0 bytes"
+)
 SIGNS = rf"{UNDECODABLE}|Not found: |failed to fill whole buffer|invalid seek|416 Range Not Satisfiable"
 
 ENDINGS = {"lance": b"LANC", "idx": b"LANC", "arrow": b"ARROW1"}  # the last bytes of a file, by its extension

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import functools
 import queue
@@ -15,10 +16,11 @@ import lance
 from lance import LanceDataset
 from lance.file import LanceFileReader, LanceFileSession
 
-from engine.outcome import Failure, Outcome, brief
+from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
 from engine.safety import disk, store
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
+LARGEST = 1 << 40  # bytes of a file
 
 
 class Sessions:
@@ -133,7 +135,18 @@ class Files:
         return self._session.contains(self._prefix + path)
 
     def size(self, path: str) -> int:
-        return self._session.size(self._prefix + path)
+        if hasattr(self._session, "size"):
+            return self._session.size(self._prefix + path)
+        # Before pylance 15, only a read tells where a file ends.
+        return bisect.bisect_left(range(LARGEST), True, key=lambda offset: self._ends_before(path, offset))
+
+    def _ends_before(self, path: str, offset: int) -> bool:
+        try:
+            return not self.read(path, offset, 1)
+        except OSError as error:
+            if re.search(f"{DENIED}|{UNREACHABLE}|Not found", str(error)):
+                raise
+            return True
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         return self._session.read_range(self._prefix + path, offset, length)

@@ -9,6 +9,7 @@ import pyarrow as pa
 import pytest
 
 ROWS = 600
+PYLANCE = int(lance.__version__.split(".")[0])
 COMMIT = lance.LanceDataset.commit
 
 

@@ -16,6 +16,7 @@ from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
 from engine.quality import filters
+from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request
 
 N = 300
@@ -63,6 +64,8 @@ COLUMNS = VALUES | ORDERED | TEXTS | LISTS
 
 
 def indexed(path, values, kind, stable=False, **options):
+    if PYLANCE < 15 and (kind in ("FM", "MINHASHLSH", "NGRAM") or options.get("base_tokenizer") == "ngram"):
+        pytest.skip("this pylance lacks the index, or gives wrong rows with it")
     ds = lance.write_dataset(pa.table({"My column": values}), path, max_rows_per_file=100, enable_stable_row_ids=stable)
     ds.create_scalar_index("My column", kind, name="idx", **options)
     return ds
@@ -146,6 +149,7 @@ def test_a_column_without_values_raises_no_alarm(tmp_path, kind, values):
     assert found["queries"] or (found["warnings"] and not any(values))
 
 
+@pytest.mark.skipif(not filters.CAN_IGNORE, reason="this pylance chooses among the indexes itself")
 def test_the_named_index_is_tested_among_others(uri):
     ds = lance.dataset(uri)
     for name, kind in {"a": "BTREE", "idx": "BITMAP", "z": "ZONEMAP"}.items():

@@ -18,6 +18,7 @@ from engine.indexes import choice, verified
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth
 from engine.quality.space import Space
+from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request, run
 
 DIMENSION, ROWS, K = 32, 3000, 10
@@ -252,7 +253,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
 )
 def test_other_vectors(tmp_path, vectors, metric):
     uri = table(tmp_path / "t", vectors)
-    lossy = pa.types.is_list(vectors.type) and int(lance.__version__.split(".")[0]) < 15  # with any index
+    lossy = pa.types.is_list(vectors.type) and PYLANCE < 15  # with any index
     target = 0.5 if lossy else 0.95
     assert measured(chosen(uri, metric=metric, min_recall=target))["recall"] >= target
     assert measured(checked(uri))["recall"] >= target
