@@ -28,7 +28,7 @@ func TestNewFilesBelongToTheOwnerOfTheTable(t *testing.T) {
 	each(func(path string) error { return os.Chown(path, user, group) })
 	w, m := start(t, io.Discard)
 	workertest.WantStatus(t, w, dispatch(w, "create", uri), shared.TStatusCode_OK)
-	wantResult(t, m, "create", shared.TLanceIndexResultCode_NATIVE_OK, "committed", false)
+	wantResult(t, m, "create", shared.TLanceIndexResultCode_NATIVE_OK, "built Idx (BTREE) in ", false)
 	each(func(path string) error {
 		var file syscall.Stat_t
 		err := syscall.Stat(path, &file)

@@ -150,12 +150,12 @@ func TestJobs(t *testing.T) {
 	uri := table(t)
 	w, m := start(t, io.Discard)
 	info := workertest.Beat(t, w, m.Info).BackendInfo
-	if len(info.IndexTypes) < 14 || len(info.Mutations) != 6 || info.GetSlots() < 1 || info.GetShortSlots() < 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
+	if len(info.IndexTypes) < 14 || len(info.Mutations) != len(job.Kinds()) || info.GetSlots() < 1 || info.GetShortSlots() < 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
 		t.Errorf("the worker says of itself %v", info)
 	}
 
 	workertest.WantStatus(t, w, dispatch(w, "create", uri), shared.TStatusCode_OK)
-	created := wantResult(t, m, "create", shared.TLanceIndexResultCode_NATIVE_OK, "committed", false)
+	created := wantResult(t, m, "create", shared.TLanceIndexResultCode_NATIVE_OK, "built Idx (BTREE) in ", false)
 	if created.GetTerminationProof() != shared.TLanceIndexTerminationProof_CHILD_REAPED || created.GetCommittedVersion() != 2 ||
 		created.GetOutcome() != "done" || created.Figures[job.FigureRows] != 1000 {
 		t.Errorf("reported %v", created)
@@ -189,7 +189,7 @@ func TestJobs(t *testing.T) {
 		return len(jobs) == 0 || jobs[0].Stage != "waiting"
 	})
 	workertest.Stop(t, w)
-	wantResult(t, m, "last", shared.TLanceIndexResultCode_NATIVE_OK, "committed", false)
+	wantResult(t, m, "last", shared.TLanceIndexResultCode_NATIVE_OK, "built Idx (BTREE) in ", false)
 }
 
 // store is an object store that does not answer, so that a job hangs until it is stopped.

@@ -51,7 +51,7 @@ def ladder(rows: int) -> Iterator[Candidate]:
     yield Candidate("IVF_HNSW_SQ", WHOLE, 8)
     if rows < WHOLE:
         yield from coded(WIDER)
-    yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", NARROW), Candidate("IVF_FLAT", WIDE))
+    yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDE))
     yield from coded(WIDER, WHOLE)
     yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
 

@@ -28,7 +28,7 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     values = columns.sample(ds, columns.path(ds, name), SAMPLE)["value"]
     hints = []
     if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):
-        command = f"lancemaster index create TABLE {shlex.quote(name)} --type fts"
+        command = f"lancemaster index create TABLE {shlex.quote(name)} --type fts --name {shlex.quote(name + '_fts')}"
         hints.append(f"{name} holds long texts, and this index finds only whole values; to search for words: {command}")
     # Times and measures are filtered by range, and get new values every day.
     ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)

@@ -24,7 +24,7 @@ from engine.quality.vectors import DEFAULT_TARGET
 
 BUILDS = 3  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
-HEADROOM = 0.01  # of recommended query options, which are tried on fewer queries
+HEADROOM = 0.03  # of recommended query options, which are tried on fewer queries
 
 
 class Verifier:
@@ -126,6 +126,8 @@ class Verifier:
         way = "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
         way = way if self.chooses else "leave out the type and its parameters"
         line = vectors.advice(found["options"], self.target)
+        if line and definition.replaced(self.job, self.ds):  # a lower target might only make it worse
+            return f"{way}; with that index, {line}"
         lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
         return f"{way}, or ask for --recall {lower:g}: {line}" if line else way
 

@@ -14,12 +14,14 @@ from engine import figures
 from engine.indexes import definition
 from engine.job import Job
 from engine.protocol import Measurement, QueryOptions
-from engine.quality import filters, truth, vectors
+from engine.quality import columns, filters, truth, vectors
 from engine.quality.space import Space
 from engine.quality.truth import Query
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
+
+TEXT = "INVERTED"
 
 
 class Exam:
@@ -56,6 +58,11 @@ class Exam:
                 "rows": ds.count_rows(),
                 "bytes": figures.total(self.job.table, sizes),
             }
+            alike = [d for d in ds.describe_indices() if d.fields == index.fields and definition.type_of(d) == TEXT]
+            if found["type"] == TEXT and len(alike) > 1:
+                return found | columns.untested("the column has several full-text indexes, and a search uses only one")
+            if not any(fragment.count_rows() for fragment in columns.covered(ds, index)):
+                return found | columns.untested("it covers no rows")
             if not vectors.is_vector(index):
                 return found | filters.measure(ds, index)
             space = vectors.space_of(self.job.request, ds, index)

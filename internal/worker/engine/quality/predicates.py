@@ -92,11 +92,20 @@ def ranges(column: str, values: pa.Array) -> list[str]:
 
 
 def labels(column: str, values: pa.Array) -> list[str]:
-    known = literals(pc.list_flatten(values)[: LISTED * LISTED])
+    kind = values.type.value_type
+
+    def typed(items: pa.Array) -> list[str]:
+        """Lance would cast the column to the type of a plain number, and then not use the index."""
+        if not pa.types.is_integer(kind) and not pa.types.is_floating(kind):
+            return literals(items)
+        family = "Float" if pa.types.is_floating(kind) else "Int" if pa.types.is_signed_integer(kind) else "UInt"
+        return [f"arrow_cast({number}, '{family}{kind.bit_width}')" for number in literals(items)]
+
+    known = typed(pc.list_flatten(values)[: LISTED * LISTED])
     filters = [f"array_has_any({column}, [{label}])" for label in spaced(known, EACH)]
     if len(known) > EACH:
         filters.append(f"array_has_any({column}, [{', '.join(spaced(known[1::2], LISTED))}])")
-    rows = (literals(row.values[:2]) for row in values)
+    rows = (typed(row.values[:2]) for row in values)
     if together := next((pair for pair in rows if len(pair) > 1), None):
         filters.append(f"array_has_all({column}, [{', '.join(together)}])")
     return filters

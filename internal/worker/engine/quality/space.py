@@ -69,7 +69,10 @@ class Space:
 
     def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
         """Copy rows into memory. The list has the original id of each row of the copy."""
-        where = f"_rowid IN ({', '.join(map(str, sorted(set(rows))))})"
-        table = self.ds.to_table({"vector": columns.quoted(self.column)}, where, with_row_id=True)
+        ids, read = sorted(set(rows)), {"vector": columns.quoted(self.column), "id": "_rowid"}
+        if self.ds.data_storage_version == "0.1":  # it cannot be filtered by row id
+            table = self.ds._take_rows(ids, read)
+        else:
+            table = self.ds.to_table(read, f"_rowid IN ({', '.join(map(str, ids))})")
         copy = lance.write_dataset(table.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)
-        return Space(copy, "vector", self.metric, self.usual), table["_rowid"].to_pylist()
+        return Space(copy, "vector", self.metric, self.usual), table["id"].to_pylist()

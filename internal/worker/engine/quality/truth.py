@@ -70,7 +70,9 @@ def given(space: Space, encoded: str) -> list[Query]:
     if len(data) % layout.size:
         raise Failure(Outcome.STALE, f"the queries do not have the {space.dimension} dimensions of {space.column!r}")
     vectors: list[Vector] = [[list(row)] if space.multivector else list(row) for row in layout.iter_unpack(data)]
-    return [Query(vector) for vector in vectors if searchable(space, vector)]
+    if not (usable := [Query(vector) for vector in vectors if searchable(space, vector)]):
+        raise Failure(Outcome.REFUSED, "all queries are zero vectors, which have no cosine; give other ones")
+    return usable
 
 
 def scrambled(row: int) -> int:

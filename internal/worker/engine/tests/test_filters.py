@@ -43,6 +43,10 @@ ORDERED = {
     "duration": pa.array(range(N), pa.duration("ms")),
 }
 TEXTS = {"odd": pa.array(ODD), "prose": pa.array(PROSE), "chinese": pa.array(CHINESE * (N // 3))}
+LABELS = {
+    f"labels of {kind}": pa.array([[i % 100, 7] for i in range(N)], pa.list_(pa.int64())).cast(pa.list_(kind))
+    for kind in (pa.int8(), pa.int64(), pa.uint8(), pa.uint64(), pa.float16(), pa.float32(), pa.float64())
+}
 LISTS = {"words": pa.array([[text, None, "all of them"] for text in PROSE])}
 TOKENIZERS = [
     {},
@@ -58,9 +62,9 @@ GOOD = [
     *(("INVERTED", name, options) for options in TOKENIZERS for name in TEXTS | LISTS),
     ("INVERTED", "words", {"document_granularity": DocumentGranularity.LIST_ELEMENT}),
     ("MINHASHLSH", "prose", {}),
-    ("LABEL_LIST", "words", {}),
+    *(("LABEL_LIST", name, {}) for name in LISTS | LABELS),
 ]
-COLUMNS = VALUES | ORDERED | TEXTS | LISTS
+COLUMNS = VALUES | ORDERED | TEXTS | LISTS | LABELS
 
 
 def indexed(path, values, kind, stable=False, **options):

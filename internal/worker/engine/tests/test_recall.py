@@ -16,7 +16,7 @@ import pytest
 
 from engine.indexes import choice, verified
 from engine.outcome import Outcome
-from engine.quality import shortlist, truth
+from engine.quality import preview, shortlist, truth
 from engine.quality.space import Space
 from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request, run
@@ -178,6 +178,8 @@ def test_an_optimize_leaves_alone_what_it_would_ruin(uri):
     before = measured(checked(uri))["recall"]
     ended = run(request(uri, "OPTIMIZE", "", ""))
     assert (ended["outcome"], "--recall" in ended["message"]) == (Outcome.REFUSED, True)
+    worse = named(uri, "IVF_PQ", "REPLACE", {"num_sub_vectors": 4}, no_worse=True)
+    assert measured(worse, Outcome.REJECTED)["recall"] < before
     lance.dataset(uri).optimize.optimize_indices()
     assert measured(checked(uri))["recall"] < before - 0.1, "Lance is fixed, and the guard can go"
 
@@ -273,6 +275,30 @@ def test_a_clone_is_previewed_with_the_files_of_its_source(uri, tmp_path):
     table(clone, embeddings(500, 3), mode="append")
     assert measured(chosen(clone, "REPLACE", no_worse=True))["rows"] == ROWS + 500
     assert contents(uri) == before
+
+
+def test_the_oldest_file_format(tmp_path):
+    uri = table(tmp_path / "t", embeddings(ROWS), data_storage_version="legacy")
+    assert measured(chosen(uri))["recall"] >= 0.95
+    assert measured(checked(uri))["recall"] >= 0.95
+
+
+def test_a_clone_beside_the_table_leaves_nothing(uri, monkeypatch):
+    measured(named(uri, "IVF_SQ"))
+    table(uri, embeddings(500, 3), mode="append")
+    monkeypatch.setattr(preview, "CLONES_ACROSS_STORES", False)
+    measured(named(uri, "IVF_SQ", "REPLACE", no_worse=True))
+    assert len(list(Path(uri).glob("_indices/*"))) == 2
+
+
+def test_what_cannot_be_tested_is_not_called_wrong(tmp_path):
+    uri, words = str(tmp_path / "t"), [f"word{i} of lance" for i in range(ROWS)]
+    ds = lance.write_dataset(pa.table({"text": words, "vector": column(embeddings(ROWS))}), uri)
+    ds.create_index("vector", "IVF_SQ", train=False)
+    ds.create_scalar_index("text", "INVERTED", name="a", base_tokenizer="raw")
+    assert measured(named(uri, "INVERTED", column="text"))["queries"] > 0
+    found = checked(uri)["measurements"]
+    assert [(m["queries"], "wrong" in m, len(m["warnings"])) for m in found] == [(0, False, 1)] * 3
 
 
 def test_a_check_measures_each_index_and_writes_nothing(uri):
