@@ -121,7 +121,8 @@ func TestPages(t *testing.T) {
 	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "indexes": {"id"}, "back": {"/"}}, 200, "tables are kept")
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}}) // which the journal tells a real master
 	await.Until(t, 10*time.Second, "the tables are looked at", func() bool {
-		return b.master.Config.Upkeep.List("typed", 0, 1).Summary.Waiting > 0
+		l := b.master.Config.Upkeep.List("typed", 0, 1)
+		return len(l.Tables) > 0 && l.Tables[0].LookedAt != 0
 	})
 	b.see("/?search=typed", 200, "No work begins now", `href="/tables/lake/typed"`, "create index id_idx on id")
 	b.see("/?search=none", 200, "No table under a rule has “none” in its name")
