@@ -43,17 +43,17 @@ type QueryOptions struct {
 
 // Bounded returns the measurement within the bounds of the journal. A result is never lost for the sake of one.
 func (m Measurement) Bounded() Measurement {
-	m.Index, m.Column, m.Type, m.Wrong = SanitizeMessage(m.Index), SanitizeMessage(m.Column), SanitizeMessage(m.Type), SanitizeMessage(m.Wrong)
-	m.Set, m.Warnings = sanitized(m.Set, maxParameters), sanitized(m.Warnings, MaxWarnings)
+	m.Index, m.Column, m.Type, m.Wrong = boundName(m.Index), boundName(m.Column), boundName(m.Type), SanitizeMessage(m.Wrong)
+	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, SanitizeMessage)
 	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
 	return m
 }
 
 const maxParameters = 32
 
-func sanitized(texts []string, most int) (kept []string) {
+func firstOf(texts []string, most int, bound func(string) string) (kept []string) {
 	for _, text := range texts[:min(len(texts), most)] {
-		kept = append(kept, SanitizeMessage(text))
+		kept = append(kept, bound(text))
 	}
 	return kept
 }

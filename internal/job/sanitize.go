@@ -56,7 +56,19 @@ func SanitizeMessage(s string) string {
 		})
 	}
 	s = invocationSecret.ReplaceAllString(s, mask)
-	s = strings.Map(func(r rune) rune {
+	return cut(strings.TrimSpace(withoutControls(s)), MaxMessage)
+}
+
+// boundName is SanitizeMessage for a name, which must still equal what it names: nothing is masked or trimmed.
+func boundName(s string) string {
+	if checkName("", s) == nil {
+		return s
+	}
+	return cut(withoutControls(cut(s, MaxName)), MaxName)
+}
+
+func withoutControls(s string) string {
+	return strings.Map(func(r rune) rune {
 		// Line and paragraph separators and the marks that turn the direction of
 		// writing are controls in all but name.
 		if unicode.IsControl(r) || r == '\u2028' || r == '\u2029' || unicode.Is(unicode.Bidi_Control, r) {
@@ -64,7 +76,6 @@ func SanitizeMessage(s string) string {
 		}
 		return r
 	}, s)
-	return cut(strings.TrimSpace(s), MaxMessage)
 }
 
 // cut shortens s to at most limit bytes, between two runes.
