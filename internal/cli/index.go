@@ -61,7 +61,8 @@ a query without options. With them you get exactly what you name, and a warning 
 index that misses --recall or --max-size is not committed. --dry-run estimates time, memory and size.
 
 --replace rebuilds an existing index. It keeps the type and all parameters of the old one, unless you give others, or
---recall or --max-size for a vector index. Only the number of partitions follows the size of the table.
+--recall or --max-size for a vector index. Only the number of partitions follows the size of the table. An index with a
+recall target must meet it again, and one that the worker chose is chosen again for another --metric.
 
 ` + tableHelp + `.
 
@@ -220,6 +221,8 @@ func submitted(out *page, s api.Submitted) {
 			fmt.Fprintf(out, "It would delete %s.\n", text.Expiry(*s.Removes))
 		} else if s.Job.Spec.Mutation == job.MutationCleanup && s.Detail != "" {
 			fmt.Fprintf(out, "Nothing was counted: %s\n", clean(s.Detail))
+		} else if s.Detail != "" {
+			fmt.Fprintln(out, clean(s.Detail))
 		}
 		for _, x := range s.Advice {
 			fmt.Fprintf(out, "It would be refused now: %s: %s\n", x.Code, x.Message)

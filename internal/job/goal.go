@@ -17,6 +17,8 @@ type Goal struct {
 	MaxSize int64   `cbor:"3,keyasint,omitzero" json:"max_size,omitzero" doc:"bytes; a larger index is not committed"`
 	// NoWorse is set where nobody asked for the rebuild.
 	NoWorse bool `cbor:"4,keyasint,omitzero" json:"no_worse,omitzero" doc:"an index with a lower recall than the old one is not committed"`
+	// Inherited keeps the job from setting a target: one that came from a rule or the default must end with that.
+	Inherited bool `cbor:"5,keyasint,omitzero" json:"inherited,omitzero" doc:"the request names no recall, so the job has that of the index that it replaces"`
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
@@ -68,7 +70,7 @@ func CheckGoal(level int32, m Mutation, g Goal) *Refusal {
 		return nil
 	case !m.Builds():
 		return refuse(CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
-	case g.NoWorse && m != MutationReplace:
+	case (g.NoWorse || g.Inherited) && m != MutationReplace:
 		return invalid("only a REPLACE has an old index to compare with")
 	}
 	if refusal := g.CheckBounds(); refusal != nil {

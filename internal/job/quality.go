@@ -96,9 +96,12 @@ func (q Quality) afterBuild(r *Record) Quality {
 	}
 	// A plain rebuild, or one by maintenance, leaves what a person has asked for.
 	same := r.Spec.Mutation == MutationReplace && !q.redefinedBy(m)
-	if r.Creator == ActorSystem || same && !goal.Binding() {
+	switch {
+	case goal.Inherited:
+		next.Goal.Choose, next.Goal.MaxSize = goal.Choose || q.Goal.Choose, goal.MaxSize
+	case r.Creator == ActorSystem || same && !goal.Binding():
 		next.Goal.Choose = goal.Choose || same && q.Goal.Choose
-	} else {
+	default:
 		next.Goal = Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize}
 	}
 	if len(r.Result.Measurements) == 0 { // an older worker, or another backend
@@ -146,11 +149,12 @@ func sampleOf(r *Record, m Measurement) Sample {
 	return s
 }
 
-// redefinedBy reports whether a build has changed the type or a parameter. Those of the partitions follow the table.
+// redefinedBy reports whether a build has changed the type or a parameter. Those of the partitions follow the table, and
+// the metric follows the queries.
 func (q Quality) redefinedBy(m Measurement) bool {
 	was := RuleIndex{Set: strings.Fields(q.Set)}.Properties()
 	return q.Newest().OtherKind(m.Type, "") || slices.ContainsFunc(m.Set, func(pair string) bool {
 		name, value, _ := strings.Cut(pair, "=")
-		return was[name] != "" && was[name] != value && !strings.Contains(name, "partition")
+		return was[name] != "" && was[name] != value && name != metric.Name && !strings.Contains(name, "partition")
 	})
 }

@@ -1,7 +1,13 @@
 package admission
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
+
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // checkGoal makes the checks of a request's recall and size that need no table.
@@ -27,6 +33,39 @@ func (p *plan) asked() job.Goal { return job.Goal{Recall: p.sub.Recall, MaxSize:
 // leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.
 func (p *plan) leavesChoice() bool {
 	return p.level >= 2 && p.workers && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
+}
+
+// inheritGoal holds a person's rebuild to the goal of the old index, unless the request says how to build it or names a recall.
+func (s *Service) inheritGoal(p *plan, d *lance.Dataset, old lance.Index) error {
+	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem || p.sub.Recall != 0 {
+		return nil
+	}
+	care, err := s.state.Care(p.target.TableKey())
+	if err != nil {
+		return err
+	}
+	kept := planner.QualityOf(planner.Qualities(s.ruleOf(p), d, care.State()), old.Name).Goal
+	if kept.Recall != 0 && !p.leavesChoice() {
+		p.detail = fmt.Sprintf("%s has the recall target %g, which this build need not meet, as it names a type or parameters;"+
+			" to insist on it, add --recall %[2]g", old.Name, kept.Recall)
+	}
+	if !kept.Binding() || !p.leavesChoice() {
+		return nil
+	}
+	goal := &p.spec.Goal
+	goal.Inherited, goal.Recall, goal.MaxSize = true, kept.Recall, cmp.Or(goal.MaxSize, kept.MaxSize)
+	for _, metric := range p.sub.Properties { // the only one; what was chosen for another metric may not suit it
+		goal.Choose = goal.Choose || kept.Choose && !strings.EqualFold(metric, string(old.Metric))
+	}
+	if kept.Recall != 0 && !goal.Choose {
+		p.detail = fmt.Sprintf("%s keeps its type and its recall target; to let the worker choose the type, add --recall %g", old.Name, kept.Recall)
+	}
+	return nil
+}
+
+func (s *Service) ruleOf(p *plan) (rule *job.Rule) {
+	s.state.Read(func(l *job.Live) { rule = job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), p.target.Locator)) })
+	return rule
 }
 
 // defineType fills in the type and the properties. With a choice they are a guess.

@@ -16,8 +16,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	if p.spec.Mutation.Kind().ReadOnly || p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
-	var rule *job.Rule
-	s.state.Read(func(l *job.Live) { rule = job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), p.target.Locator)) })
+	rule := s.ruleOf(p)
 	var writers []job.Writer
 	if d != nil {
 		history, err := s.tables.History(ctx, p.target)

@@ -25,6 +25,9 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 	}
 	// A target may change the type of a vector index. The type of another one says which queries it answers.
 	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || contract.Fields[0].Dimension > 0)
+	if err := s.inheritGoal(p, d, old); err != nil {
+		return err
+	}
 	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))
 	named := map[string]bool{job.TypeProperty: p.sub.IndexType != ""}
 	for name := range p.sub.Properties {

@@ -171,7 +171,7 @@ func (s *Service) submit(ctx context.Context, sub job.Submission, hash job.Hash)
 	if answer.Existing {
 		kind = job.SubmissionExisting
 	}
-	return job.SubmissionOutcome{Kind: kind, Job: answer.Job}, nil
+	return job.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail}, nil
 }
 
 // known answers a repeated request id without looking at anything else. So a retry is answered even if the gate has
@@ -206,6 +206,7 @@ type plan struct {
 	snapshot   job.Snapshot
 	column     job.Column      // of a build
 	choices    []job.IndexType // that a worker can build if it has the choice
+	detail     string          // what the caller may not expect
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop
@@ -244,7 +245,7 @@ func (p *plan) admit(hash job.Hash, now time.Time) job.Admit {
 
 func (p *plan) dryRun(refusals []*job.Refusal, now time.Time) job.SubmissionOutcome {
 	at := job.Millis(now.UnixMilli())
-	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Job: &job.Record{
+	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Detail: p.detail, Job: &job.Record{
 		Creator: p.sub.Actor, RequestID: p.sub.RequestID, CreatedAt: at, UpdatedAt: at,
 		Target: p.target, Spec: p.spec, Snapshot: p.snapshot,
 		State: job.StatePending, Refresh: job.Refresh{State: job.RefreshNotRequired},

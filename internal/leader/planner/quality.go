@@ -23,6 +23,9 @@ type IndexQuality struct {
 	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
 	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, or clearly below what it had"`
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
+
+	// Goal is what a rebuild has to achieve: the target, a person's size bound, and whether the worker may choose.
+	Goal job.Goal `json:"-"`
 }
 
 // Recall returns the current one, if it is known.
@@ -64,6 +67,7 @@ func Qualities(rule *job.Rule, d *lance.Dataset, status *job.TableStatus) (list 
 		}
 		if holdsVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
+			q.Goal = job.Goal{Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize}
 		}
 		if describes(st.Quality.OwnQueries, d, st.Name) {
 			q.OwnQueries = st.Quality.OwnQueries

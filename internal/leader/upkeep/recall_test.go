@@ -269,6 +269,44 @@ func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
 	})
 }
 
+func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
+	dot := map[string]string{"metric": "dot"}
+	for name, c := range map[string]struct {
+		first, again job.Submission
+		rule         float64
+		want         job.Goal
+	}{
+		"plain":            {first: job.Submission{Recall: 0.97}, want: job.Goal{Recall: 0.97}},
+		"by default":       {want: job.Goal{Recall: 0.95}},
+		"of the rule":      {rule: 0.96, want: job.Goal{Recall: 0.96}},
+		"the same metric":  {again: job.Submission{Properties: map[string]string{"metric": "L2"}}, want: job.Goal{Recall: 0.95}},
+		"another metric":   {job.Submission{Recall: 0.97, MaxSize: 9}, job.Submission{Properties: dot}, 0, job.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+		"of a named type":  {job.Submission{Recall: 0.97, IndexType: "ivf_sq"}, job.Submission{Properties: dot}, 0, job.Goal{Recall: 0.97}},
+		"only a new bound": {job.Submission{Recall: 0.97}, job.Submission{MaxSize: 9}, 0, job.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+	} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			c.first.Column, c.again.Column, c.again.Mutation, c.want.Inherited = "vec", "vec", job.MutationReplace, true
+			if w.ask(c.first); c.rule != 0 {
+				w.keep(aiming(c.rule, "vec"))
+			}
+			w.ask(c.again)
+			i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == job.MutationReplace })
+			if got, q := w.done[i].Spec.Goal, w.quality(); got != c.want || q.Target != c.want.Recall || q.Current.Job < w.done[i].ID {
+				t.Errorf("%s: the goal was %+v, and the quality is %+v", name, got, q)
+			}
+			if w.keep(aiming(0, "vec")); c.rule != 0 && w.quality().Target != job.DefaultRecall {
+				t.Errorf("the target of a rule has outlasted it: %+v", w.quality())
+			}
+			named := job.Submission{Actor: "ann", Table: "lake/t", Mutation: job.MutationReplace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
+			if out, err := w.submit(t.Context(), named); err != nil || out.Job.Spec.Goal.Binding() || !strings.Contains(out.Detail, "need not meet") {
+				t.Errorf("%s: with a type got %+v, %v", name, out, err)
+			}
+		})
+	}
+}
+
 // It gets slow, unless optimize splits its partitions. Then it is only large.
 func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
 	for reason, millisPerRow := range map[string]float64{"a query takes": 0.001, "was chosen for 1000 rows": 0} {
