@@ -76,11 +76,11 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 	if in.Column != "" {
 		column, err := d.Column(in.Column)
 		if err != nil {
-			return Table{}, admission.DatasetRefusal(err)
+			return Table{}, in.refusal(err)
 		}
 		contract, err := lance.SchemaContract(column)
 		if err != nil {
-			return Table{}, admission.DatasetRefusal(err)
+			return Table{}, in.refusal(err)
 		}
 		out.Column, out.SchemaContract = column.Path, contract.JSON()
 	}
@@ -97,6 +97,14 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		}
 	})
 	return out, nil
+}
+
+func (in *Inspect) refusal(err error) error {
+	err = admission.DatasetRefusal(err)
+	if refusal, ok := job.AsRefusal(err); ok {
+		refusal.Next = job.ForTable(refusal.Next, in.Table, in.Catalog)
+	}
+	return err
 }
 
 // unreadable gives one answer for everything but a table on the master's own disk. Only callers who may have the master

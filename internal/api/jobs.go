@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // What to do next after a lost answer.
@@ -61,7 +63,24 @@ func (s *Server) view(rec *job.Record) Job {
 			}
 		}
 	}
+	if rec.Spec.Mutation == job.MutationCheck && rec.Result != nil {
+		j.Targets = s.targets(rec)
+	}
 	return j
+}
+
+func (s *Server) targets(rec *job.Record) map[string]float64 {
+	care, _ := s.cfg.State.Care(rec.Target.TableKey()) // the job is shown without them
+	var rule *job.Rule
+	s.cfg.State.Read(func(l *job.Live) { rule = job.RuleFor(l.Rules(), job.TableName(l.Catalogs(), rec.Target.Locator)) })
+	status, targets := care.State().Clone(), map[string]float64{}
+	for _, m := range rec.Result.Measurements {
+		st := cmp.Or(status.Index(m.Index), &job.IndexStatus{Name: m.Index, Column: m.Column})
+		if target := planner.Target(rule, *st); target != 0 && m.Recall != nil {
+			targets[m.Index] = target
+		}
+	}
+	return targets
 }
 
 func (s *Server) submit(ctx context.Context, in *struct{ Body job.Submission }) (Submitted, error) {

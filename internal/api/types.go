@@ -18,6 +18,8 @@ type Job struct {
 	NextRefreshAt job.Millis `json:"next_refresh_at,omitzero" doc:"when a failed refresh is tried again"`
 	// Progress is what the worker of a RUNNING job says.
 	Progress *job.Progress `json:"progress,omitempty"`
+
+	Targets map[string]float64 `json:"targets,omitzero" doc:"of a CHECK: the recall targets that the measured indexes have now"`
 }
 
 // Jobs is one page of jobs, the newest first.

@@ -103,7 +103,7 @@ func measurements(out *page, j api.Job) {
 	for _, m := range text.Measurements(j) {
 		fmt.Fprintf(out, "\n%s\n", clean(strings.TrimSuffix(m.Index+" on "+m.Column, " on ")))
 		c := newCard(out)
-		for _, line := range text.Measured(m, text.Target(j)) {
+		for _, line := range text.Measured(m, j) {
 			c.add(line.Name, line.Value)
 		}
 		c.end()
@@ -113,7 +113,7 @@ func measurements(out *page, j api.Job) {
 		fmt.Fprintln(out)
 		t := newTable(out, "RECALL", "TIME", "QUERY IN LANCEDB")
 		for _, o := range text.Options(m) {
-			t.row(fmt.Sprintf("%.3f", o.Recall), text.Millis(o.QueryMillis), text.Search(o))
+			t.row(job.FormatRecall(o.Recall), text.Millis(o.QueryMillis), text.Search(o))
 		}
 		t.end()
 	}

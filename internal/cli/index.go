@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -279,13 +280,18 @@ func indexTable(out *page, table api.Table) {
 		delete(held, key)
 	}
 	for _, h := range table.Held {
-		if held[h.IndexKey] != 0 {
+		if held[h.IndexKey] != 0 && job.IsIndexKey(h.IndexKey) {
 			t.row(h.IndexKey, "", "", "", holder(h.Job), "", "", "", "", "")
 		}
 	}
 	t.end()
+	for _, h := range table.Held {
+		if !job.IsIndexKey(h.IndexKey) {
+			fmt.Fprintf(out, "job %d holds %s\n", h.Job, job.Target{IndexKey: h.IndexKey}.Holds())
+		}
+	}
 	for _, q := range table.Quality {
-		if problem := q.Problem(); problem != "" {
+		if problem := cmp.Or(q.Problem(), q.Poor()); problem != "" {
 			fmt.Fprintln(out, clean(problem))
 		}
 	}

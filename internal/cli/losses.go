@@ -61,7 +61,7 @@ func cleanupText(out *page, p upkeep.Plan) {
 	for _, c := range list {
 		sum.Versions, sum.Bytes = sum.Versions+c.Versions, sum.Bytes+c.Bytes
 		never := strings.ToLower(strings.Join(append(c.Never, job.MutationCleanup.String()), ","))
-		if command := fmt.Sprintf("lancemaster keep %s --never %s", text.Quoted(c.Rule), never); !slices.Contains(advice, command) {
+		if command := fmt.Sprintf("lancemaster keep %s --never %s", job.Quoted(c.Rule), never); !slices.Contains(advice, command) {
 			advice = append(advice, command)
 		}
 		if c.Error != "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // This file has what makes a stopped node's data directory anew.
@@ -185,7 +186,7 @@ func (v *offlineFlags) again() string {
 		{"config", v.file}, {"data-dir", v.dataDir}, {"node-id", v.nodeID}, {"raft-advertise", v.advertise},
 	} {
 		if f.value != "" {
-			serve += " --" + f.name + " " + text.Quoted(f.value)
+			serve += " --" + f.name + " " + job.Quoted(f.value)
 		}
 	}
 	return serve

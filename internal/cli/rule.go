@@ -372,6 +372,9 @@ func planText(out *page, p upkeep.Plan, follows, follow string) {
 	for _, f := range p.Failed[:min(len(p.Failed), worstShown)] {
 		fmt.Fprintf(out, "not read: %s: %s\n", f.Table, f.Error)
 	}
+	for _, b := range p.Blocked[:min(len(p.Blocked), worstShown)] {
+		fmt.Fprintf(out, "needs attention: %s: %s\n", b.Table, clean(b.Error))
+	}
 	cleanupText(out, p)
 }
 
@@ -421,7 +424,7 @@ func tableListing(out *page, l upkeep.Listing) {
 		if v.LookedAt == 0 {
 			rows, indexes = "", ""
 		}
-		t.row(v.Name, rows, indexes, lowestRecall(v.Quality), next, problem, v.Rule, out.age(v.LookedAt))
+		t.row(v.Name, rows, indexes, text.LowestRecall(v.Quality), next, problem, v.Rule, out.age(v.LookedAt))
 	}
 	t.end()
 	fmt.Fprintf(out, "\n%s, %d behind their rule, %d with work to do now.\n", text.Counted(s.Tables, "table"), s.Late, s.Waiting)
@@ -504,7 +507,7 @@ func nextLines(out *page, c *card, v upkeep.TableHealth) {
 	}
 	switch {
 	case v.Rule == "":
-		c.addf("next", "nothing, as no rule is about it; make one with: lancemaster keep %s", text.Quoted(v.Name))
+		c.addf("next", "nothing, as no rule is about it; make one with: lancemaster keep %s", job.Quoted(v.Name))
 	case v.Blocked != "" && len(v.Next) > 0:
 		c.add("next", "nothing else: the table needs attention")
 	case slices.Contains(v.Problems, v.Blocked):

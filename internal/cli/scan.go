@@ -141,17 +141,20 @@ func (s *scan) add(found lance.Found) {
 // examine says what a table needs: what the default rule would do for it now, if it has a problem.
 func examine(address string, found lance.Found, now time.Time) scannedTable {
 	plan := planner.For(planner.Input{
-		Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
+		Table: address, Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
-	if loss := found.Loss.String(); loss != "" {
+	if loss := planner.Lost(found.Loss, address, plan.Report); loss != "" {
 		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
 	}
 	command := func(p health.Problem) string {
 		c := p.Cure
 		if c == health.Index && plan.Blocked == "" {
-			return fmt.Sprintf("lancemaster index create %s %s", text.Quoted(address), text.Quoted(p.Column))
+			return job.CreateCommand(address, p.Column, "")
+		}
+		if c == health.Retarget && plan.Blocked == "" {
+			return job.RebuildCommand(address, p.Column, p.Index, job.DefaultRecall)
 		}
 		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
 			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck
@@ -159,7 +162,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		if !planned && (c != health.Cleanup || plan.Blocked != "") { // only the listing knows of files that no version needs
 			return ""
 		}
-		return fmt.Sprintf("lancemaster table %s %s", c, text.Quoted(address))
+		return fmt.Sprintf("lancemaster table %s %s", c, job.Quoted(address))
 	}
 	for _, p := range plan.Problems {
 		t.Problems = append(t.Problems, scanProblem{p.Text, command(p)})

@@ -13,7 +13,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -71,7 +70,7 @@ func TestQuoted(t *testing.T) {
 		"/etc/lancemaster.yaml": "/etc/lancemaster.yaml", "[::1]:9010": "'[::1]:9010'",
 		"a b": "'a b'", "it's": `'it'\''s'`, "$HOME": "'$HOME'", "": "''",
 	} {
-		if got := text.Quoted(word); got != want {
+		if got := job.Quoted(word); got != want {
 			t.Errorf("%q is written as %s", word, got)
 		}
 	}

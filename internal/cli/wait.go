@@ -92,7 +92,7 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 	case text.Checked(j) && len(wrong) > 0:
 		return &statusError{
 			status: exitWrongRows, message: "wrong rows or failed queries with " + strings.Join(wrong, ", "),
-			next: fmt.Sprintf("rebuild each with: lancemaster index create %s COLUMN --name INDEX --replace", text.Quoted(text.TableName(j.Target))),
+			next: "rebuild with: " + strings.Join(text.Rebuilds(j), " && "),
 		}
 	case j.State == job.StateCommitted || text.Noop(j):
 		return nil

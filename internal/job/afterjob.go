@@ -125,7 +125,7 @@ func (s *TableStatus) checked(r *Record) {
 func (s *TableStatus) optimized(r *Record) {
 	var done []*IndexStatus
 	for i, x := range s.Indexes {
-		if x.Name == r.Target.IndexName || r.Target.IndexName == "" && x.TrainedAt != 0 {
+		if x.Name == r.Target.IndexName || r.Target.IndexName == "" && x.TrainedAt != 0 && !x.Unoptimizable() {
 			done = append(done, &s.Indexes[i])
 		}
 	}

@@ -3,16 +3,18 @@ package job
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
 
 // Estimate is what a build will roughly take. The factors are from runs of pylance 15; time can be off by a factor of 3.
 type Estimate struct {
-	Type    IndexType `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
-	Seconds float64   `json:"cpu_seconds" doc:"of all processors together, with verification"`
-	Memory  int64     `json:"memory_bytes" doc:"at the peak"`
-	Bytes   int64     `json:"bytes" doc:"the size of the index"`
+	Type     IndexType `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
+	Seconds  float64   `json:"cpu_seconds" doc:"of all processors together, with verification"`
+	Memory   int64     `json:"memory_bytes" doc:"at the peak"`
+	Bytes    int64     `json:"bytes" doc:"the size of the index"`
+	TooLarge bool      `json:"too_large,omitzero" doc:"it exceeds max_size, and a larger index is not committed"`
 }
 
 const (
@@ -24,6 +26,10 @@ const (
 	startSeconds = 1
 	// trialSeconds is what the test queries of a vector index take, and the choice of one as much again.
 	trialSeconds = 3
+	// fileBytes is what the files of a vector index take without rows.
+	fileBytes = 16_000
+	// likelyBits for each dimension give IVF_RQ the default recall on most embeddings.
+	likelyBits = 5
 )
 
 // EstimateBuild estimates a build on a column, or returns nil if its rows are not known.
@@ -34,10 +40,8 @@ func EstimateBuild(spec *Spec, c Column) *Estimate {
 	kind, properties := spec.IndexType, spec.Properties()
 	vector := kind.Takes(metric.Name)
 	if vector && spec.Goal.Choose {
-		kind, properties = likelyChoice(spec, c), nil
-		if most := float64(spec.Goal.MaxSize) / float64(max(c.Rows, 1)); most > 0 && vectorCost(kind, nil, c).bytes > most {
-			kind, properties = IndexIVFPQ, map[string]string{"num_sub_vectors": strconv.Itoa(max(int(0.8*most), 1))}
-		}
+		likely := likelyChoice(spec, c)
+		kind, properties = likely.kind, likely.properties
 	}
 	row, least, fixed := scalarCost(kind, c), 170<<20, float64(startSeconds)
 	if vector {
@@ -50,17 +54,46 @@ func EstimateBuild(spec *Spec, c Column) *Estimate {
 	return &Estimate{
 		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6),
 		Memory: int64(least) + int64(rows*row.memory), Bytes: int64(rows * row.bytes),
+		TooLarge: spec.Goal.MaxSize > 0 && rows*row.bytes > float64(spec.Goal.MaxSize),
 	}
 }
 
-func likelyChoice(spec *Spec, c Column) IndexType {
-	switch {
-	case c.Rows <= losslessRows || c.elementBytes() == 1:
-		return IndexIVFFlat
-	case c.Dimension%8 != 0 || spec.OldestReader.Before(IndexIVFRQ.since(spec.Mutation)):
-		return IndexIVFSQ
+type candidate struct {
+	kind       IndexType
+	properties map[string]string
+}
+
+// likelyChoice follows the engine's choice.py: the first candidate that fits the size bound, or else the smallest.
+func likelyChoice(spec *Spec, c Column) candidate {
+	size := func(x candidate) float64 { return vectorCost(x.kind, x.properties, c).bytes * float64(c.Rows) }
+	all := candidates(spec, c)
+	if i := slices.IndexFunc(all, func(x candidate) bool { return spec.Goal.MaxSize == 0 || size(x) <= float64(spec.Goal.MaxSize) }); i >= 0 {
+		return all[i]
 	}
-	return IndexIVFRQ
+	return slices.MinFunc(all, func(a, b candidate) int { return cmp.Compare(size(a), size(b)) })
+}
+
+func candidates(spec *Spec, c Column) (all []candidate) {
+	if c.elementBytes() == 1 {
+		return []candidate{{kind: IndexIVFFlat}}
+	}
+	if c.Rows <= losslessRows || spec.Goal.Recall == 1 {
+		all = append(all, candidate{kind: IndexIVFFlat})
+	}
+	if c.Dimension%8 != 0 || spec.OldestReader.Before(IndexIVFRQ.since(spec.Mutation)) {
+		all = append(all, candidate{kind: IndexIVFSQ})
+	} else {
+		for bits := likelyBits; bits > 0; bits-- {
+			all = append(all, candidate{IndexIVFRQ, map[string]string{"num_bits": strconv.Itoa(bits)}})
+		}
+	}
+	if OptimizeRuins(IndexIVFPQ, spec.Properties()[metric.Name]) {
+		return all
+	}
+	for width := 2; width <= 64 && int(c.Dimension)%width == 0; width *= 2 {
+		all = append(all, candidate{IndexIVFPQ, map[string]string{"num_sub_vectors": strconv.Itoa(int(c.Dimension) / width)}})
+	}
+	return all
 }
 
 // rowCost is what each row adds to a build.
@@ -74,13 +107,13 @@ func vectorCost(kind IndexType, properties map[string]string, c Column) rowCost 
 	dimension, rows := float64(c.Dimension), float64(max(c.Rows, 1))
 	raw := dimension * c.elementBytes()
 	partitions := min(param("num_partitions", rows/plainPartition), 256) // beyond that, Lance trains them as a tree
-	cost := rowCost{micros: dimension * (0.07 + 0.0007*partitions), memory: 2 * (raw + 8), bytes: 2}
+	cost := rowCost{micros: dimension * (0.07 + 0.0007*partitions), memory: 2 * (raw + 8), bytes: 2 + fileBytes/rows}
 	switch name := string(kind); {
 	case strings.HasSuffix(name, "_SQ"):
 		cost.bytes += dimension
 	case strings.HasSuffix(name, "_RQ"):
-		bits := param("num_bits", 5)
-		cost.bytes += dimension*bits/8 + 20
+		bits := param("num_bits", likelyBits)
+		cost.bytes += 64*math.Ceil(dimension/64)*bits/8 + 20
 		cost.micros += dimension * 0.03 * (bits - 1)
 	case strings.HasSuffix(name, "_PQ"):
 		const trained = 256 * pqCodes // rows at most

@@ -22,3 +22,25 @@ func TestEstimatedSizes(t *testing.T) {
 		t.Error("an estimate without rows")
 	}
 }
+
+func TestEstimatesWithASizeBound(t *testing.T) {
+	for _, c := range []struct {
+		rows, most int64
+		reader     job.LanceVersion
+		want       job.IndexType
+		tooLarge   bool
+	}{
+		{10_000, 20e6, 0, job.IndexIVFFlat, false},
+		{10_000, 2e6, 0, job.IndexIVFRQ, false},
+		{20_000, 2e6, 0, job.IndexIVFRQ, false},
+		{20_000, 2e6, job.Lance(0, 30), job.IndexIVFPQ, false},
+		{20_000, 1e6, 0, job.IndexIVFPQ, false},
+		{20_000, 100e3, 0, job.IndexIVFPQ, true},
+	} {
+		spec := job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexIVFPQ, OldestReader: c.reader, Goal: job.Goal{Choose: true, MaxSize: c.most}}
+		got := job.EstimateBuild(&spec, job.Column{Type: "fixed_size_list of float32", Dimension: 384, Rows: c.rows})
+		if got.Type != c.want || got.TooLarge != c.tooLarge || got.Bytes > c.most != c.tooLarge {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

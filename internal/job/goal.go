@@ -49,6 +49,13 @@ func Choices(usual string, given map[string]string, c Column, s Settings) (types
 	return types
 }
 
+// LacksOnlyRows reports whether a column is empty, and a worker could choose an index for it otherwise.
+func LacksOnlyRows(given map[string]string, c Column, s Settings) bool {
+	one := c
+	one.Rows = 1
+	return c.Rows == 0 && len(Choices("", given, one, s)) > 0
+}
+
 // RowsFor returns the rows from which the parameters of a guess follow. A fallback is never built as it is guessed, so
 // it does without them.
 func (c Column) RowsFor(guess IndexType) int64 {

@@ -24,6 +24,9 @@ func FenceName(m Mutation, index string) string {
 	return NormalizeIndexName(index)
 }
 
+// IsIndexKey reports whether what FenceName has returned is the name of an index.
+func IsIndexKey(key string) bool { return key != wholeTable && !Target{IndexKey: key}.locksOwnKind() }
+
 // Holds says for people what a job with this target keeps to itself.
 func (t Target) Holds() string {
 	switch {

@@ -114,7 +114,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 }
 
 // afterCheck returns the quality of an index once a CHECK has measured it.
-func (x *IndexStatus) afterCheck(r *Record, m Measurement) Quality {
+func (x IndexStatus) afterCheck(r *Record, m Measurement) Quality {
 	q, s := x.Quality, sampleOf(r, m)
 	if last := q.Newest(); last != nil && last.Built && last.At > r.CreatedAt && last.Version > s.Version {
 		return q // it ran beside a rebuild, and may have measured the old index

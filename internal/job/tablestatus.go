@@ -56,6 +56,16 @@ type IndexStatus struct {
 	Quality Quality `cbor:"14,keyasint,omitzero" json:"-"`
 }
 
+// OptimizeRuins reports whether Lance encodes new rows of such an index so that its recall collapses. Workers skip it.
+func OptimizeRuins(kind IndexType, metric string) bool {
+	return (kind == IndexIVFPQ || kind == IndexIVFHNSWPQ) && metric == "dot"
+}
+
+// Unoptimizable is OptimizeRuins for this index.
+func (x IndexStatus) Unoptimizable() bool {
+	return OptimizeRuins(IndexType(x.Type), RuleIndex{Set: x.Set}.Properties()[metric.Name])
+}
+
 // Cause says why a task backs off.
 type Cause string
 

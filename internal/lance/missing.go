@@ -19,7 +19,7 @@ type Loss struct {
 	Partial bool     // some files were not looked for
 }
 
-// String says what is missing and what to do, or nothing.
+// String says what is missing, or nothing; of data files, also what to do.
 func (l Loss) String() string {
 	const cure = "restore from a backup, or go back to a version that is whole"
 	switch {
@@ -28,7 +28,7 @@ func (l Loss) String() string {
 	case l.Files > 1:
 		return fmt.Sprintf("%d files are missing or truncated, such as %q; %s", l.Files, l.Example, cure)
 	case len(l.Indexes) > 0:
-		return fmt.Sprintf("files of index %s are missing or empty; rebuild it with: lancemaster index create TABLE COLUMN --replace", clip(l.Indexes[0]))
+		return fmt.Sprintf("files of index %s are missing or empty", clip(l.Indexes[0]))
 	}
 	return ""
 }

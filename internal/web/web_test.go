@@ -124,7 +124,7 @@ func TestPages(t *testing.T) {
 		l := b.master.Config.Upkeep.List("typed", 0, 1)
 		return len(l.Tables) > 0 && l.Tables[0].LookedAt != 0
 	})
-	b.see("/?search=typed", 200, "No work begins now", `href="/tables/lake/typed"`, "create index id_idx on id")
+	b.see("/?search=typed", 200, "No work begins now", `href="/tables/lake/typed"`, "create index id_idx on id", ">Recall</th>")
 	b.see("/?search=none", 200, "No table under a rule has “none” in its name")
 	b.see("/catalogs/lake", 200, "lake/untrained")
 	b.see("/tables/lake/behind", 200, "48 % of the rows are not in index vec_idx", "index 800 new rows in vec_idx", "The rule for <code>lake/**</code>", `value="87"`)
@@ -182,9 +182,9 @@ func TestGoalsInForms(t *testing.T) {
 	sent := b.master.Must(t, job.MarkRunning{Header: head, Job: job.ID(id), Backend: 1, ProcessEpoch: 7, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: head.At + 1000})
 	b.master.Must(t, job.Complete{
 		Header: head, Identity: sent.Job.Identity(), Code: job.CodeNativeOK, Proof: job.ProofChildReaped, Outcome: job.OutcomeDone,
-		Measurements: []job.Measurement{{Index: "Vec_IvfPq", Recall: new(0.62), Options: []job.QueryOptions{{RefineFactor: 5, Recall: 0.97}}}},
+		Measurements: []job.Measurement{{Index: "Vec_IvfPq", Column: "vec", Recall: new(0.62), Options: []job.QueryOptions{{RefineFactor: 5, Recall: 0.97}}}},
 	})
-	b.see("/jobs/"+strconv.Itoa(id), 200, ">done<", "0.620", "<code>search(vector).refine_factor(5)</code>")
+	b.see("/jobs/"+strconv.Itoa(id), 200, ">done<", "0.620", "<code>search(vector).refine_factor(5)</code>", "below the index&#39;s target of 0.9")
 }
 
 // All open jobs are on the first page. Those that have ended come in pages.

@@ -84,6 +84,12 @@ func Estimate(e job.Estimate, chosen bool) string {
 	if chosen {
 		text += ", if the worker chooses " + string(e.Type)
 	}
+	if e.TooLarge && chosen {
+		text += ", the smallest that it can build"
+	}
+	if e.TooLarge {
+		return text + ".\nThat does not fit --max-size, and a larger index is not committed; raise the bound."
+	}
 	return text + "."
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // Measurements are those of a job that has ended.
@@ -48,14 +49,11 @@ func chosen(j api.Job) string {
 	return text
 }
 
-// Target is the recall at which a job aims.
-func Target(j api.Job) float64 { return cmp.Or(j.Spec.Goal.Recall, job.DefaultRecall) }
-
 // Line is a named value.
 type Line struct{ Name, Value string }
 
 // Measured says what queries of an index have shown, but for the table of query options.
-func Measured(m job.Measurement, target float64) (lines []Line) {
+func Measured(m job.Measurement, j api.Job) (lines []Line) {
 	add := func(when bool, name, format string, args ...any) {
 		if when {
 			lines = append(lines, Line{name, fmt.Sprintf(format, args...)})
@@ -64,7 +62,7 @@ func Measured(m job.Measurement, target float64) (lines []Line) {
 	add(m.Type != "", "type", "%s", strings.Join(append([]string{m.Type}, m.Set...), " "))
 	add(m.Wrong != "", "wrong", "%s", m.Wrong)
 	if m.Recall != nil {
-		add(true, "recall@10", "%.3f ± %.3f, by %s", *m.Recall, m.RecallError, queries(m.Queries))
+		add(true, "recall@10", "%s, by %s", withError(*m.Recall, m.RecallError), queries(m.Queries))
 	} else {
 		add(m.Wrong == "" && m.Queries > 0, "rows", "the same as a scan's, in %s", queries(m.Queries))
 	}
@@ -77,12 +75,28 @@ func Measured(m job.Measurement, target float64) (lines []Line) {
 		add(is, "metric", "%s; queries with another metric bypass the index", metric)
 	}
 	for _, warning := range m.Warnings {
-		add(true, "warning", "%s", warning)
+		add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
 	}
-	if o, found := remedy(m, target); found {
-		add(true, "use", "table.%s for a recall of %.3f", Search(o), o.Recall)
+	problem := shortfall(m, j)
+	add(problem != "", "problem", "%s", problem)
+	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], job.DefaultRecall)); found {
+		add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
 	}
 	return lines
+}
+
+// shortfall says that a check has found a low recall, or nothing. A build says so in its message or in a warning.
+func shortfall(m job.Measurement, j api.Job) string {
+	switch target := j.Targets[m.Index]; {
+	case !Checked(j) || m.Recall == nil:
+	case *m.Recall+m.RecallError < target:
+		return fmt.Sprintf("recall is below the index's target of %g", target)
+	case *m.Recall < target:
+		return fmt.Sprintf("recall is below the index's target of %g, but within the error of the measurement", target)
+	case target == 0 && *m.Recall < planner.PoorRecall:
+		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, job.DefaultRecall)
+	}
+	return ""
 }
 
 func queries(n int32) string {
@@ -130,6 +144,16 @@ func Millis(ms float64) string {
 		return fmt.Sprintf("%.1f ms", ms)
 	}
 	return fmt.Sprintf("%.0f ms", ms)
+}
+
+// Rebuilds are the commands that rebuild the indexes that gave wrong rows.
+func Rebuilds(j api.Job) (commands []string) {
+	for _, m := range Measurements(j) {
+		if m.Wrong != "" {
+			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, 0))
+		}
+	}
+	return commands
 }
 
 // WrongIndexes names the indexes that gave wrong rows.

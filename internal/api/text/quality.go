@@ -8,7 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-// IndexRecall is an index's current recall and its target, as "0.97 ± 0.01, target 0.95", or nothing.
+// IndexRecall is an index's current recall and its target, as "0.972 ± 0.006, target 0.95", or nothing.
 func IndexRecall(q planner.IndexQuality) string {
 	var parts []string
 	if _, known := q.Recall(); known {
@@ -25,7 +25,22 @@ func IndexRecall(q planner.IndexQuality) string {
 	return strings.Join(parts, ", ")
 }
 
-func sampleRecall(s *job.Sample) string { return fmt.Sprintf("%.2f ± %.2f", *s.Recall, s.RecallError) }
+func sampleRecall(s *job.Sample) string { return withError(*s.Recall, s.RecallError) }
+
+func withError(recall, margin float64) string {
+	return fmt.Sprintf("%s ± %.3f", job.FormatRecall(recall), margin)
+}
+
+// LowestRecall is that of a table's worst index, or nothing.
+func LowestRecall(qualities []planner.IndexQuality) (shown string) {
+	lowest := 1.0
+	for _, q := range qualities {
+		if recall, known := q.Recall(); known && recall <= lowest {
+			lowest, shown = recall, job.FormatRecall(recall)
+		}
+	}
+	return shown
+}
 
 // EarlierRecall lists the recalls before the current one, the oldest first.
 func EarlierRecall(q planner.IndexQuality) string {
@@ -36,7 +51,7 @@ func EarlierRecall(q planner.IndexQuality) string {
 	var recalls []string
 	for _, s := range earlier {
 		if s.Recall != nil {
-			recalls = append(recalls, fmt.Sprintf("%.2f", *s.Recall))
+			recalls = append(recalls, job.FormatRecall(*s.Recall))
 		}
 	}
 	return strings.Join(recalls, " ")

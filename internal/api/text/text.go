@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -279,14 +278,4 @@ func RuleExtras(r job.Rule) string {
 		says = append(says, "never "+strings.ToLower(m))
 	}
 	return strings.Join(says, ", ")
-}
-
-// Quoted is a word as a shell takes it.
-func Quoted(word string) string {
-	if word != "" && !strings.ContainsFunc(word, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./:,=@%+", r)
-	}) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

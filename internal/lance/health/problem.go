@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -17,18 +18,19 @@ const (
 	Compact  Cure = "compact"
 	Optimize Cure = "optimize"
 	Index    Cure = "index"
+	Retarget Cure = "retarget" // a rebuild whose type the worker chooses
 	Cleanup  Cure = "cleanup"
 )
 
 // Cures are all cures, in their order.
-var Cures = []Cure{Compact, Optimize, Index, Cleanup}
+var Cures = []Cure{Compact, Optimize, Index, Retarget, Cleanup}
 
 // Problem is why a table needs care.
 type Problem struct {
 	Text string
 	Cure Cure
-	// Column is the one on which to build an index, if that helps.
-	Column string
+	// Column is the one on which to build an index, if that helps, and Index the one to rebuild there.
+	Column, Index string
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
 }
@@ -47,7 +49,14 @@ func (t Report) Problems(stored int64) []Problem {
 		add(1, NoCure, "a compaction with defer_index_remap hides what the indexes cover")
 	}
 	for _, x := range t.Indexes {
+		before := len(list)
 		t.index(x, add)
+		for i := range list[before:] {
+			if p := &list[before+i]; p.Cure == Optimize && job.OptimizeRuins(x.Type, string(x.Metric)) {
+				p.Text += ", and an optimize would ruin its recall"
+				p.Cure, p.Column, p.Index = Retarget, strings.Join(x.Columns, ","), x.Name
+			}
+		}
 	}
 	for _, column := range t.Unindexed { // each search reads all rows, as with an index that covers nothing
 		text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)

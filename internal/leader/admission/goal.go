@@ -35,8 +35,11 @@ func (p *plan) leavesChoice() bool {
 	return p.level >= 2 && p.workers && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
 }
 
-// inheritGoal holds a person's rebuild to the goal of the old index, unless the request says how to build it or names a recall.
-func (s *Service) inheritGoal(p *plan, d *lance.Dataset, old lance.Index) error {
+// rebuildGoal completes the goal of a REPLACE. A person's is held to that of the old index, unless it says how to build it or
+// names a recall.
+func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vectors bool) error {
+	// A target may change the type of a vector index. The type of another one says which queries it answers.
+	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || vectors)
 	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem || p.sub.Recall != 0 {
 		return nil
 	}
@@ -80,6 +83,9 @@ func defineType(p *plan, column job.Column) *job.Refusal {
 		column.Rows = column.RowsFor(p.choices[0])
 	}
 	kind, properties, refusal := job.ChooseIndex(asked, p.sub.Properties, column, p.settings, p.workers)
+	if refusal != nil && p.spec.Goal.Choose && job.LacksOnlyRows(p.sub.Properties, column, p.settings) {
+		refusal.Message, refusal.Next = "the table has no rows, and a vector index needs at least one", "write some first"
+	}
 	if refusal != nil {
 		return refusal
 	}

@@ -23,9 +23,7 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 		p.spec.Goal.Choose = p.leavesChoice()
 		return s.define(p, column.Path, contract, d.Rows)
 	}
-	// A target may change the type of a vector index. The type of another one says which queries it answers.
-	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || contract.Fields[0].Dimension > 0)
-	if err := s.inheritGoal(p, d, old); err != nil {
+	if err := s.rebuildGoal(p, d, old, contract.Fields[0].Dimension > 0); err != nil {
 		return err
 	}
 	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))

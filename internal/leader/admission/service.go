@@ -141,6 +141,9 @@ func (s *Service) submit(ctx context.Context, sub job.Submission, hash job.Hash)
 		return job.SubmissionOutcome{}, gate
 	}
 	noop, err := s.prepare(ctx, p)
+	if refusal, refused := job.AsRefusal(err); refused {
+		refusal.Next = job.ForTable(refusal.Next, sub.Table, sub.Catalog)
+	}
 	if err != nil {
 		return job.SubmissionOutcome{}, err
 	}

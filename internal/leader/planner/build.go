@@ -68,11 +68,21 @@ func (p *planner) rebuild(want job.RuleIndex, kept bool) (c Chore, needed bool) 
 	case st.Futile > 0 && !st.Rebuilt:
 		short, c.Reason = "it covers nothing", "the index covered nothing after an optimize"
 	case holdsVectors(p.Manifest, want.Column):
-		if short, c.Reason = p.retraining(st); rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
+		if short, c.Reason = p.retraining(st); p.escapes(want) && p.stale(x) {
+			short, c.Reason = "it cannot take new rows", ruinedByOptimize
+		}
+		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
 			c.Stuck, c.Wrong = true, true
-			c.Waits = "new rows would wait for long; set a target with --recall, or choose a good time and run: lancemaster index create TABLE COLUMN --replace"
+			c.Waits = "new rows would wait for long; set a target with --recall, or choose a good time and run: " +
+				job.RebuildCommand(p.Table, want.Column, x.Name, p.quality(x.Name).Target)
 		}
 	}
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", x.Name, short)
 	return c, short != ""
+}
+
+// rebuilds reports whether one of the builds is about to replace an index.
+func (p *planner) rebuilds(builds []Chore, index string) bool {
+	return p.Rule.Allows(job.MutationReplace) && !p.rejected(job.MutationReplace, index) &&
+		slices.ContainsFunc(builds, func(c Chore) bool { return c.Index == index && !c.Stuck })
 }

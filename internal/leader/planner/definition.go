@@ -32,7 +32,7 @@ var tuning = []string{"num_bits", "num_sub_vectors", "m", "ef_construction"}
 
 // restore gives a missing index the definition and the goal that it had, where the rule says nothing else. What the worker
 // chose, it chooses again. An index that would answer differently is not built.
-func restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.IndexType, *job.Refusal)) {
+func (p *planner) restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.IndexType, *job.Refusal)) {
 	x, goal := &m.index, was.Quality.Goal
 	chosen := leftToWorker(*x, goal)
 	if _, refusal := choose(job.RuleIndex{Type: job.IndexType(was.Type)}); x.Type == "" && !chosen && refusal == nil { // else the column has changed
@@ -60,7 +60,8 @@ func restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.In
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || job.IndexType(was.Type).Takes("metric")) {
-		m.wrong, m.waits = true, "the metric that it had is not known; set one in the rule, or run: lancemaster index create --set metric=METRIC"
+		m.wrong, m.waits = true, "the metric that it had is not known; set one in the rule, or run: "+
+			job.CreateCommand(p.Table, x.Column, x.Name)+" --metric METRIC"
 	}
 }
 

@@ -2,7 +2,9 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -37,6 +39,36 @@ func targetOf(x job.RuleIndex, remembered job.Goal) float64 {
 	return cmp.Or(x.Recall, remembered.Recall)
 }
 
+// escapes reports whether a rebuild turns an index that cannot be optimized into one that can: the worker chooses no such type.
+func (p *planner) escapes(x job.RuleIndex) bool {
+	has, _ := p.health(x.Name)
+	return p.unoptimizable(has) && p.measures() && p.quality(x.Name).Target != 0 && job.LeavesChoice(string(x.Type), x.Properties())
+}
+
+// Retarget says how a person gets an index whose type the worker chooses. A rule that names the type would undo a command.
+func Retarget(table string, rule *job.Rule, column, index string) string {
+	if rule != nil && slices.ContainsFunc(rule.Indexes, func(x job.RuleIndex) bool {
+		return isAbout(x, column, index) && !job.LeavesChoice(string(x.Type), x.Properties())
+	}) {
+		return fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", rule.Tables, job.DefaultRecall)
+	}
+	return "run: " + job.RebuildCommand(table, column, index, job.DefaultRecall)
+}
+
+// Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.
+func Target(rule *job.Rule, st job.IndexStatus) float64 {
+	for _, x := range cmp.Or(rule, &job.Rule{}).Indexes {
+		if isAbout(x, st.Column, st.Name) {
+			return targetOf(x, st.Quality.Goal)
+		}
+	}
+	return targetOf(job.RuleIndex{}, st.Quality.Goal)
+}
+
+func isAbout(x job.RuleIndex, column, index string) bool {
+	return strings.EqualFold(x.Column, column) && (x.Name == "" || job.NormalizeIndexName(x.Name) == job.NormalizeIndexName(index))
+}
+
 // aimed returns the request that rebuilds an index. With a target and no type, it lets the worker choose again.
 func (p *planner) aimed(x job.RuleIndex) job.RuleIndex {
 	st := p.index(x.Name)
@@ -44,7 +76,7 @@ func (p *planner) aimed(x job.RuleIndex) job.RuleIndex {
 		return x
 	}
 	goal := st.Quality.Goal
-	if goal.Binding() && !leftToWorker(x, goal) {
+	if goal.Binding() && !leftToWorker(x, goal) && !p.escapes(x) {
 		x.Type = cmp.Or(x.Type, job.IndexType(st.Type))
 	}
 	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)

@@ -114,7 +114,7 @@ func (p *planner) define(m *missing) {
 		return p.kindOf(x, contract.Fields[0].Column(column.Path, rows))
 	}
 	if m.former != "" {
-		restore(m, was, func(x job.RuleIndex) (job.IndexType, *job.Refusal) { return choose(x, enoughRows) })
+		p.restore(m, was, func(x job.RuleIndex) (job.IndexType, *job.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
 		m.waits, m.wrong = cmp.Or(m.waits, permanent.Error()), true
@@ -132,7 +132,7 @@ func (p *planner) kindOf(x job.RuleIndex, column job.Column) (job.IndexType, *jo
 		return usual, refusal
 	}
 	choices := job.Choices("", x.Properties(), column, p.Settings)
-	if refusal != nil && len(choices) > 0 {
+	if refusal != nil && (len(choices) > 0 || job.LacksOnlyRows(x.Properties(), column, p.Settings)) {
 		return "", &job.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
 	}
 	if i := slices.IndexFunc(choices, func(t job.IndexType) bool { return job.CheckReader(p.reader, job.MutationCreate, t) == nil }); i >= 0 {

@@ -36,15 +36,14 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 	}
 	for _, x := range p.report.Indexes {
 		st := p.status.Index(x.Name)
-		rebuilt := p.Rule.Allows(job.MutationReplace) && !p.rejected(job.MutationReplace, x.Name) &&
-			slices.ContainsFunc(builds, func(c Chore) bool { return c.Index == x.Name && !c.Stuck })
-		if st == nil || rebuilt || !holdsVectors(p.Manifest, st.Column) || p.coversNothing(x) || p.nameable(x.Name) != nil {
+		if st == nil || p.rebuilds(builds, x.Name) || !holdsVectors(p.Manifest, st.Column) || p.coversNothing(x) || p.nameable(x.Name) != nil {
 			continue
 		}
 		if c := p.checkOf(*st); c.Reason != "" {
 			c.notBefore(p.last(job.MutationCheck).Add(p.interval()), "the last check was less than "+job.FormatDuration(p.interval())+" ago")
 			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), "checks have used the table's budget of reads until then")
-			if p.Rule.Allows(job.MutationOptimize) && float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
+			if indexed := p.Rule.Allows(job.MutationOptimize) && !p.unoptimizable(x); indexed &&
+				float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
 				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), "new rows are indexed first")
 			}
 			list = append(list, c)

@@ -10,10 +10,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
+const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metric dot"
+
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
-// failure each goes its own way.
-func (p *planner) optimize() (list []Chore) {
-	together := len(p.Loss.Indexes) == 0 && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
+// failure each goes its own way; also beside one that older workers would ruin. builds are those of the same plan.
+func (p *planner) optimize(builds []Chore) (list []Chore) {
+	apart := len(p.Loss.Indexes) > 0 || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
+	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
 		return b.Mutation == job.MutationOptimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
 	})
 	for _, x := range p.report.Indexes {
@@ -22,6 +25,13 @@ func (p *planner) optimize() (list []Chore) {
 			continue
 		}
 		st := p.index(x.Name)
+		if p.unoptimizable(x) {
+			if !p.rebuilds(builds, x.Name) && p.stale(x) {
+				c.Stuck, c.Wrong, c.Waits = true, p.excess(x) != "", ruinedByOptimize+"; "+Retarget(p.Table, p.Rule, st.Column, x.Name)
+				list = append(list, c)
+			}
+			continue
+		}
 		last := st.OptimizedAt.Time()
 		if together {
 			c.scope, last = joinable, p.last(job.MutationOptimize)
@@ -37,6 +47,11 @@ func (p *planner) optimize() (list []Chore) {
 	}
 	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(p.index(a.Index).StaleSince, p.index(b.Index).StaleSince) })
 	return list
+}
+
+// unoptimizable asks the status, too, since the manifests of older writers have no type and no metric.
+func (p *planner) unoptimizable(x health.IndexHealth) bool {
+	return job.OptimizeRuins(x.Type, string(x.Metric)) || p.index(x.Name).Unoptimizable()
 }
 
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.

@@ -14,6 +14,7 @@ import (
 
 // Input is all that a plan depends on.
 type Input struct {
+	Table    string // as commands name it
 	Rule     *job.Rule
 	Manifest *lance.Dataset   // as a reader that is Whole returns it
 	Care     *job.Care        // may be nil
@@ -99,7 +100,7 @@ func For(in Input) Plan {
 
 func (p *planner) tasks() []Chore {
 	builds := p.build()
-	list := slices.Concat(p.compact(), builds, p.optimize())
+	list := slices.Concat(p.compact(), builds, p.optimize(builds))
 	if cleanup, overdue := p.cleanup(); overdue {
 		list = slices.Concat(cleanup, list) // or it would never have its turn while workers are busy
 	} else {

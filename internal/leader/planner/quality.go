@@ -14,6 +14,9 @@ import (
 // clearFall is how much recall an index without a target may lose, beyond the error of both measurements.
 const clearFall = 0.02
 
+// PoorRecall is below what users are told of an index without a target. Nothing is rebuilt for that, and nobody is paged.
+const PoorRecall = 0.9
+
 // IndexQuality is how well an index answers, as builds and checks have measured it.
 type IndexQuality struct {
 	Index      string       `json:"index"`
@@ -43,6 +46,14 @@ func (q IndexQuality) Problem() string {
 		return fmt.Sprintf("index %s gives wrong rows: %s", q.Index, q.Wrong)
 	case q.Low != "":
 		return fmt.Sprintf("index %s has %s", q.Index, q.Low)
+	}
+	return ""
+}
+
+// Poor says that an index has no target and finds few neighbours, or nothing.
+func (q IndexQuality) Poor() string {
+	if recall, known := q.Recall(); known && q.Target == 0 && recall < PoorRecall {
+		return fmt.Sprintf("index %s has recall %s", q.Index, job.FormatRecall(recall))
 	}
 	return ""
 }
@@ -111,9 +122,9 @@ func low(s, baseline *job.Sample, target float64) string {
 	switch {
 	case s.Recall == nil:
 	case *s.Recall+s.RecallError < target:
-		return fmt.Sprintf("recall %.2f, and its target is %g", math.Floor(*s.Recall*100+1e-9)/100, target)
+		return fmt.Sprintf("recall %s, and its target is %g", job.FormatRecall(*s.Recall), target)
 	case target == 0 && fallen(s, baseline):
-		return fmt.Sprintf("recall %.2f, down from %.2f", *s.Recall, *baseline.Recall)
+		return fmt.Sprintf("recall %s, down from %s", job.FormatRecall(*s.Recall), job.FormatRecall(*baseline.Recall))
 	}
 	return ""
 }
@@ -125,9 +136,11 @@ func fallen(s, baseline *job.Sample) bool {
 // qualityProblems ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.
 func (p *planner) qualityProblems() (list []health.Problem) {
 	for _, q := range p.qualities {
-		problem := health.Problem{Text: q.Problem(), Column: p.index(q.Index).Column, Degree: 1 / health.UncoveredShare}
+		problem := health.Problem{Text: cmp.Or(q.Problem(), q.Poor()), Column: p.index(q.Index).Column, Index: q.Index, Degree: 1 / health.UncoveredShare}
 		if q.Wrong != "" {
 			problem.Degree = math.Inf(1)
+		} else if q.Poor() != "" {
+			problem.Cure = health.Retarget
 		}
 		if problem.Text != "" {
 			list = append(list, problem)

@@ -4,12 +4,25 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // blocked says what a person has to repair.
-func (p *planner) blocked() string { return cmp.Or(p.contradiction(), p.Loss.String()) }
+func (p *planner) blocked() string { return cmp.Or(p.contradiction(), Lost(p.Loss, p.Table, p.report)) }
+
+// Lost says which files a table has lost and what to do, or nothing.
+func Lost(loss lance.Loss, table string, report health.Report) string {
+	for _, x := range report.Indexes {
+		if loss.Files == 0 && len(loss.Indexes) > 0 && x.Name == loss.Indexes[0] {
+			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)
+		}
+	}
+	return loss.String()
+}
 
 func (p *planner) contradiction() string {
 	for _, x := range p.report.Indexes {
@@ -56,7 +69,7 @@ func (p *planner) check(c *Chore) {
 		stop(refusal.Message)
 	} else if c.Mutation == job.MutationCreate && p.Care.Known().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
-			" once that is fixed, change the rule or run: lancemaster index create")
+			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck, c.Waits = true, refusal.Error() // the level rises by itself
 	}

@@ -108,9 +108,9 @@ func (r *run) audited(t *table, v *visit, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t.auditing = false
-	if loss := v.Loss.String(); err == nil && loss != t.cache.Loss.String() {
+	if err == nil && v.Loss.String() != t.cache.Loss.String() {
 		t.cache.Loss, t.events.suspect = v.Loss, true
-		t.outlook.blocked = loss
+		t.outlook.blocked = t.lost()
 		r.hurry(t)
 	}
 }

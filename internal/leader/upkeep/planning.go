@@ -80,7 +80,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 // open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
 func (v *visit) open() (err error) {
 	in := &v.input
-	*in = planner.Input{Rule: v.rule, Settings: v.places.settings, Level: v.places.level}
+	*in = planner.Input{Table: job.TableName(v.places.catalogs, v.target.Locator), Rule: v.rule, Settings: v.places.settings, Level: v.places.level}
 	if in.Care, err = v.cfg.State.Care(v.target.TableKey()); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type Plan struct {
 	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
 
+	Blocked  []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
 	Lost     []LostProtection `json:"lost_protections,omitzero"`
 	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
 }
@@ -35,7 +36,7 @@ type PlannedJob struct {
 	planner.Chore
 }
 
-// UnreadTable is a table that could not be read.
+// UnreadTable is a table that could not be read, or not as a whole.
 type UnreadTable struct {
 	Table string `json:"table"`
 	Error string `json:"error"`
@@ -93,6 +94,7 @@ func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan,
 	slices.SortStableFunc(out.Work, func(a, b PlannedJob) int {
 		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Table, b.Table))
 	})
+	slices.SortFunc(out.Blocked, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	if n := len(out.Work); n > mostWork {
 		out.Work, out.More = out.Work[:mostWork], n-mostWork
 	}
@@ -122,7 +124,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
-				v.addTo(out, name, plan.Tasks)
+				v.addTo(out, name, plan)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
 				out.Failed = append(out.Failed, UnreadTable{name, err.Error()})
 			}
@@ -132,9 +134,12 @@ func (s *Service) foresee(ctx context.Context, p places, found []string, prune b
 	_ = reading.Wait() // each has its own error
 }
 
-func (v *visit) addTo(p *Plan, name string, tasks []planner.Chore) {
+func (v *visit) addTo(p *Plan, name string, plan planner.Plan) {
 	p.Tables++
-	for _, c := range tasks {
+	if plan.Blocked != "" {
+		p.Blocked = append(p.Blocked, UnreadTable{name, plan.Blocked})
+	}
+	for _, c := range plan.Tasks {
 		if c.Mutation == job.MutationCleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
 			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, keep: c.OlderThan})
 		}

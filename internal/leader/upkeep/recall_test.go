@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -152,7 +153,7 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 			w.roll(10)
 			builds := w.builds()
 			if !rebuilds {
-				if told := w.worst().Problems; len(builds) > 0 || len(told) != 1 || !strings.Contains(told[0], "recall 0.60, down from 0.70") {
+				if told := w.worst().Problems; len(builds) > 0 || len(told) != 1 || !strings.Contains(told[0], "recall 0.600, down from 0.700") {
 					t.Errorf("an index that the rule does not name got %+v, and a person is told %q", builds, told)
 				}
 			} else if len(builds) != 2 || builds[1].IndexType != job.IndexIVFPQ || builds[1].Goal != (job.Goal{NoWorse: true}) {
@@ -160,6 +161,84 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAPoorIndexIsShownAndLeftAlone(t *testing.T) {
+	for kind, cure := range map[job.IndexType]string{
+		"":             "run: lancemaster index create lake/t vec --replace --recall 0.95",
+		job.IndexIVFPQ: "take its type and parameters out of the rule for lake/t, and give it --recall 0.95",
+	} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.foreign(job.IndexIVFPQ)
+			rule := aiming(0, "vec")
+			rule.Indexes[0].Type = kind
+			w.keep(rule)
+			w.expect(10*day, "replace t", 0)
+			l := w.service.List("", 0, 1)
+			if want := "index vec_idx has recall 0.700; " + cure; !slices.Equal(l.Tables[0].Problems, []string{want}) {
+				t.Errorf("the problems are %q", l.Tables[0].Problems)
+			}
+			if l.Summary.Wrong+l.Summary.LowRecall+len(w.service.LowRecall()) > 0 {
+				t.Errorf("somebody is paged: %+v", l.Summary)
+			}
+		})
+	}
+}
+
+func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
+	for _, target := range []float64{0, 0.6} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(30)
+			w.ask(job.Submission{Column: "vec", IndexType: "ivf_pq", Recall: target, Properties: map[string]string{"metric": "dot"}})
+			w.ask(job.Submission{Column: "id"})
+			w.ask(job.Submission{Column: "id", IndexName: "second"})
+			w.keep(aiming(0))
+			for step, wrong := range []int{0, 1, 1} { // 3 % of the rows are unindexed, then 6 %
+				w.fill(1)
+				w.wait(day)
+				if s := w.service.List("", 0, 1).Summary; s.Late+s.Waiting > 0 || s.Wrong != wrong && target == 0 || s.Wrong > 0 && target != 0 {
+					t.Errorf("with the target %g, at step %d the summary is %+v", target, step, s)
+				}
+			}
+			if builds := w.builds(); target != 0 {
+				if len(builds) != 1 || !builds[0].Goal.Choose || builds[0].Goal.Recall != target || builds[0].Properties()["metric"] != "dot" {
+					t.Errorf("the builds were %+v", builds)
+				}
+				return
+			}
+			if told := w.worst().Undone(); len(w.builds()) > 0 || !strings.HasSuffix(told, "lancemaster index create lake/t vec --replace --recall 0.95") {
+				t.Errorf("a person is told %q", told)
+			}
+			optimized := map[string]int{}
+			for _, r := range w.done {
+				if r.Spec.Mutation == job.MutationOptimize {
+					optimized[r.Target.IndexName]++
+				}
+			}
+			if !maps.Equal(optimized, map[string]int{"id_idx": 3, "second": 3}) {
+				t.Errorf("the optimizes were %v", optimized)
+			}
+		})
+	}
+}
+
+func TestAPreviewNamesWhatBlocksATable(t *testing.T) {
+	play(t, func(w *world) {
+		w.fill(20)
+		w.foreign(job.IndexIVFSQ)
+		for says, loss := range map[string]lance.Loss{
+			"restore from a backup": {Files: 1, Example: "data/a.lance"},
+			"rebuild it with: lancemaster index create lake/t vec --replace": {Indexes: []string{"vec_idx"}},
+		} {
+			w.loss = loss
+			if p, err := w.service.Plan(w.t.Context(), []job.Rule{aiming(0)}, false); err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0].Error, says) {
+				t.Errorf("got %+v, %v", p, err)
+			}
+		}
+	})
 }
 
 func TestANewTargetLeadsToOneRebuild(t *testing.T) {
@@ -300,7 +379,7 @@ func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 				t.Errorf("the target of a rule has outlasted it: %+v", w.quality())
 			}
 			named := job.Submission{Actor: "ann", Table: "lake/t", Mutation: job.MutationReplace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
-			if out, err := w.submit(t.Context(), named); err != nil || out.Job.Spec.Goal.Binding() || !strings.Contains(out.Detail, "need not meet") {
+			if out, err := w.submit(w.t.Context(), named); err != nil || out.Job.Spec.Goal.Binding() || !strings.Contains(out.Detail, "need not meet") {
 				t.Errorf("%s: with a type got %+v, %v", name, out, err)
 			}
 		})
@@ -450,4 +529,18 @@ func TestWithoutChecksNewRowsDecide(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnEmptyTableLacksOneRow(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.write("t", 0)
+		_, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec"})
+		if err == nil || !strings.Contains(err.Error(), "needs at least one") {
+			t.Errorf("got %v", err)
+		}
+		if w.keep(aiming(0, "vec")); !strings.Contains(w.show("t").Next[0].Waits, "too few to gain from an index") {
+			t.Errorf("next is %+v", w.show("t").Next)
+		}
+	})
 }

@@ -115,7 +115,7 @@ func TestManyVectorsNeedAnIndex(t *testing.T) {
 		w.write("t", 300_000)
 		w.keep(indexing("lake/t"))
 		w.wait(hour)
-		if got := w.worst().Problems; len(got) != 1 || got[0] != "column vec has 300000 vectors and no index; run: lancemaster index create TABLE vec" {
+		if got := w.worst().Problems; len(got) != 1 || got[0] != "column vec has 300000 vectors and no index; run: lancemaster index create lake/t vec" {
 			t.Errorf("the problems are %q", got)
 		}
 		w.keep(indexing("lake/t", "vec"))

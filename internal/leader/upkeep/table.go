@@ -85,7 +85,7 @@ type outlook struct {
 	tasks        []planner.Chore
 	blocked      string
 	oldestReader job.LanceVersion
-	staleSince   time.Time // of the index that has been stale longest
+	staleSince   time.Time // of the index that has waited longest for an optimize
 	revision     int64     // of the status
 }
 
@@ -94,12 +94,14 @@ func outlookOf(p planner.Plan) outlook {
 		report: p.Report, problems: p.Problems, quality: p.Quality, tasks: p.Tasks, blocked: p.Blocked, oldestReader: p.OldestReader, revision: p.Status.Rev(),
 	}
 	for _, x := range p.Status.Clone().Indexes {
-		if x.StaleSince != 0 && (o.staleSince.IsZero() || x.StaleSince.Time().Before(o.staleSince)) {
+		if x.StaleSince != 0 && !x.Unoptimizable() && (o.staleSince.IsZero() || x.StaleSince.Time().Before(o.staleSince)) {
 			o.staleSince = x.StaleSince.Time()
 		}
 	}
 	return o
 }
+
+func (t *table) lost() string { return planner.Lost(t.cache.Loss, t.name, t.outlook.report) }
 
 func (t *table) local() bool { return local(t.locator) }
 

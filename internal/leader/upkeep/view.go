@@ -97,10 +97,14 @@ func (t *table) advice(p health.Problem) string {
 	if p.Column == "" || t.rule != nil && slices.ContainsFunc(t.outlook.tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }) {
 		return ""
 	}
-	if p.Cure == health.Index {
-		return "; run: lancemaster index create TABLE " + p.Column
+	switch p.Cure {
+	case health.Index:
+		return "; run: " + job.CreateCommand(t.name, p.Column, "")
+	case health.Retarget:
+		return "; " + planner.Retarget(t.name, t.rule, p.Column, p.Index)
+	default:
+		return "; rebuild it with: " + job.RebuildCommand(t.name, p.Column, p.Index, 0)
 	}
-	return "; rebuild it with: lancemaster index create TABLE " + p.Column + " --replace"
 }
 
 func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, halted string) TableHealth {
@@ -112,7 +116,7 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 	if care != nil && len(care.Days) > 0 {
 		v.Done = care
 	}
-	if loss := t.cache.Loss.String(); loss != "" {
+	if loss := t.lost(); loss != "" {
 		v.Problems = append(v.Problems, loss)
 	}
 	if t.rule != nil {

@@ -1,0 +1,22 @@
+package job_test
+
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+func TestHints(t *testing.T) {
+	for _, c := range [][2]string{
+		{job.RebuildCommand("lake/my t", "vec", "Vec_idx", 0), "lancemaster index create 'lake/my t' vec --replace"},
+		{job.RebuildCommand("lake/t", "vec", "mine", 0.95), "lancemaster index create lake/t vec --name mine --replace --recall 0.95"},
+		{job.ForTable("TABLE: lancemaster index list TABLE", "s3://b/$1", "c"), "TABLE: lancemaster index list 's3://b/$1' --catalog c"},
+		{job.FormatRecall(0.989), "0.989"},
+		{job.FormatRecall(0.9499), "0.949"},
+		{job.FormatRecall(1), "1.000"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+}
