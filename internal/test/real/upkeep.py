@@ -13,6 +13,8 @@ import threading
 import time
 from datetime import timedelta
 
+os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its threads would start before SIGTERM is blocked, and take it
+
 import lance
 import pyarrow as pa
 from pyarrow import fs

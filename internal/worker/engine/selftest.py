@@ -79,7 +79,12 @@ def works(uri: str, index_type: str) -> bool:
     """Build, commit and query an index on a small table."""
     column, query = QUERIES.get(index_type, NEAREST)
     try:
-        create(job_on_new_table(uri, column, index_type))
+        job = job_on_new_table(uri, column, index_type)
+        if index_type == "BTREE":  # the whole job; to verify each type would delay the start by seconds
+            create(job)
+        else:
+            guard, ds = Guard(job), job.table.open()
+            guard.commit(attempt(guard, ds, build(job, ds)))
         scanner = lance.dataset(uri).scanner(**query)
         if scanner.to_table().num_rows != 1 or not re.search(
             r"tried|\bMatchQuery|MinHashSearch", scanner.explain_plan()

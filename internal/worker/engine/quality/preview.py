@@ -55,6 +55,8 @@ def optimized(table: Table, ds: LanceDataset, index: IndexDescription) -> Iterat
 def cloned(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
     """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers."""
     name, clone = uuid.uuid4(), None
+    if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
+        ds = lance.dataset(table.uri, ds.version, storage_options=table.options)
 
     def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
         return ds.shallow_clone(uri, ds.version, options, session=lance.Session(index_cache_size_bytes=cache))
