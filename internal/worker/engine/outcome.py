@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from enum import Enum
 
@@ -68,3 +69,8 @@ def size(count: float) -> str:
             return f"{count:.3g} {unit}"
         count /= KILO
     return f"{count:,.0f} TB"
+
+
+def share(recall: float, digits: int = 2) -> str:
+    """Round down, as the master does, so that a recall never seems to meet a target that it misses."""
+    return f"{math.floor(recall * 10**digits + 1e-6) / 10**digits:.{digits}f}"

@@ -12,7 +12,7 @@ from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
-from engine.outcome import Failure, Outcome, size
+from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement, Result
 from engine.safety import autocleanup
 
@@ -82,7 +82,7 @@ def summary(found: Measurement) -> str:
     took = (
         f"{seconds:.2g} s" if seconds < SHORT else f"{seconds:.0f} s" if seconds < LONG else f"{seconds / 60:.0f} min"
     )
-    recall = f"recall {found['recall']:.2f}, " if "recall" in found else ""
+    recall = f"recall {share(found['recall'])}, " if "recall" in found else ""
     return f"built {found['index']} ({found['type']}) in {took}, {recall}{size(found['bytes'])}"
 
 

@@ -15,7 +15,7 @@ from engine.indexes import definition, scalars
 from engine.indexes.build import Recipe, build, check_files, requested
 from engine.indexes.choice import Chooser
 from engine.job import Job
-from engine.outcome import Failure, Outcome, size
+from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
 from engine.quality import columns, preview, vectors
 from engine.quality.exam import Exam
@@ -113,18 +113,20 @@ class Verifier:
             return f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed; raise --max-size"
         if "recall" not in found:
             return ""
-        measured = f"as {recipe.type} it has a recall of {found['recall']:.3f} ± {found['recall_error']:.3f}"
+        measured = f"as {recipe.type} it has a recall of {share(found['recall'], 3)} ± {found['recall_error']:.3f}"
         if found["recall"] < self.target:
             return f"{measured}, and the target is {self.target:g}; {self.ways_out(found)}"
         old = self.old(recipe.settings.get("metric", "l2"))
         error = max(LEAST_ERROR, math.hypot(found["recall_error"], old.get("recall_error", 0)))
         if found["recall"] < old.get("recall", 0) - error:
-            return f"{measured}, and the old index has {old['recall']:.3f}; to replace it anyway, rebuild it by hand"
+            return (
+                f"{measured}, and the old index has {share(old['recall'], 3)}; to replace it anyway, rebuild it by hand"
+            )
         return ""
 
     def ways_out(self, found: Measurement) -> str:
         way = "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
-        way = way if self.chooses else "leave out the type and its parameters"
+        way = way if self.chooses else f"let the worker choose, with --recall {self.target:g} and no type or parameters"
         line = vectors.advice(found["options"], self.target)
         if line and definition.replaced(self.job, self.ds):  # a lower target might only make it worse
             return f"{way}; with that index, {line}"
@@ -135,7 +137,7 @@ class Verifier:
 def low_recall(found: Measurement) -> str:
     line = vectors.advice(found["options"], DEFAULT_TARGET)
     return (
-        f"recall is only {found['recall']:.2f}{f'; {line}' if line else ''}; "
+        f"recall is only {share(found['recall'])}{f'; {line}' if line else ''}; "
         f"for an index that needs no query options, rebuild it with --recall {DEFAULT_TARGET}"
     )
 

@@ -9,7 +9,7 @@ from lance import LanceDataset
 
 from engine.indexes import definition
 from engine.job import Job
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, share
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
 from engine.quality.exam import Exam, partitions
@@ -58,5 +58,5 @@ def summary(found: Measurement) -> str:
     if "wrong" in found:
         return f"{found['index']} (wrong rows)"
     if "recall" in found:
-        return f"{found['index']} (recall {found['recall']:.2f})"
+        return f"{found['index']} (recall {share(found['recall'])})"
     return f"{found['index']} ({'agrees with a scan' if found['queries'] else 'not tested'})"

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 from lance import LanceDataset
 
 from engine.indexes.definition import type_of
-from engine.outcome import brief
+from engine.outcome import brief, share
 from engine.protocol import Measurement, QueryOptions, Request
 from engine.quality import columns, truth
 from engine.quality.space import Space
@@ -138,4 +138,4 @@ def advice(options: Sequence[QueryOptions], target: float) -> str:
     line = "".join(f".{name}({value})" for name, value in best.items() if name not in ("recall", "query_ms"))
     if best["recall"] < target:
         return ""
-    return f"queries with {line} reach {best['recall']:.2f} in {best['query_ms']:.1f} ms"
+    return f"queries with {line} reach {share(best['recall'])} in {best['query_ms']:.1f} ms"
