@@ -20,7 +20,7 @@ from engine.indexes.build import Recipe
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
 from engine.quality import columns, truth
-from engine.quality.space import Space
+from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.truth import K, Query, Recall
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
@@ -113,6 +113,8 @@ class Chooser:
 
     def usable(self, candidate: Candidate) -> bool:
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
+            return False
+        if "HNSW" in candidate.type and self.space.reader < GOOD_GRAPHS:
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False

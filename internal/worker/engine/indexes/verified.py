@@ -65,7 +65,7 @@ class Verifier:
             named = json.loads(request.get("properties_json") or "{}")
             metric = named.get("metric") or (old.parameters.get("metric") if old else None) or "l2"
             column = columns.spelled(self.ds, request["column_name"])
-            space = Space(self.ds, column, metric, vectors.usual_options(request))
+            space = Space(self.ds, column, metric, vectors.reader_of(request))
             floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
             yield from Chooser(self.job, space, self.exam.queries(space)).recipes(self.target, floor)
 
@@ -119,9 +119,7 @@ class Verifier:
         old = self.old(recipe.settings.get("metric", "l2"))
         error = max(LEAST_ERROR, math.hypot(found["recall_error"], old.get("recall_error", 0)))
         if found["recall"] < old.get("recall", 0) - error:
-            return (
-                f"{measured}, and the old index has {share(old['recall'], 3)}; to replace it anyway, rebuild it by hand"
-            )
+            return f"{measured}, and the old index has {share(old['recall'], 3)}; --replace overrides that"
         return ""
 
     def ways_out(self, found: Measurement) -> str:

@@ -15,7 +15,7 @@ from engine.indexes import definition
 from engine.job import Job
 from engine.protocol import Measurement, QueryOptions
 from engine.quality import columns, filters, truth, vectors
-from engine.quality.space import Space
+from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.truth import Query
 
 if TYPE_CHECKING:
@@ -67,9 +67,14 @@ class Exam:
                 return found | filters.measure(ds, index)
             space = vectors.space_of(self.job.request, ds, index)
             found |= vectors.measure(space, index.name, self.queries(space))
+            warnings = found.setdefault("warnings", [])
             if space.segments:
-                warning = "the column has several vector indexes, and a search uses only one; drop the others"
-                found["warnings"] = [*found.get("warnings", []), warning]
+                warnings.append("the column has several vector indexes, and a search uses only one; drop the others")
+            if "HNSW" in found["type"] and space.reader < GOOD_GRAPHS:
+                warnings.append(
+                    "the table is used with a Lance before 11 (lancedb 0.38), which gets a lower recall from HNSW than "
+                    "was measured here; upgrade it, or rebuild the index with --recall"
+                )
             return found
 
     def options(self, ds: LanceDataset, index: IndexDescription, enough: float, least: int = 1) -> list[QueryOptions]:

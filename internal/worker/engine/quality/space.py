@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 import lance
@@ -15,6 +15,11 @@ from engine.quality import columns
 
 Vector = list[Any]  # of numbers, or of vectors
 
+# The releases of Lance from which a plain query probes as many partitions as it needs, and searches a graph widely.
+# Before GOOD_GRAPHS, a search of HNSW finds far fewer neighbours, and no option imitates that.
+CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
+FIXED_PROBES = 20
+
 # Lance would read 2 GB ahead.
 STREAMED: dict[str, Any] = {"io_buffer_size": 64 << 20, "batch_readahead": 2, "fragment_readahead": 2}
 
@@ -24,7 +29,7 @@ class Space:
     ds: LanceDataset
     column: str  # as Lance spells its path
     metric: str
-    usual: dict[str, int] = field(default_factory=dict)  # what the application's library adds to a plain query
+    reader: int = CURRENT  # the application's Lance, whose defaults the searches have
     segments: list[str] | None = None  # of the index to search, where the column has several
 
     @property
@@ -47,7 +52,11 @@ class Space:
         return not self.multivector and "query_index" not in self.ds.schema.names
 
     def scanner(self, query: Vector, k: int, **options: int) -> LanceScanner:
-        nearest = {"column": self.column, "q": query, "k": k, **self.usual, **options}
+        if self.reader < ADAPTIVE_PROBES:
+            options.setdefault("nprobes", FIXED_PROBES)
+        if self.reader < WIDE_BEAM:
+            options.setdefault("ef", k * options.get("refine_factor", 1) * 3 // 2)
+        nearest = {"column": self.column, "q": query, "k": k, **options}
         only: dict[str, Any] = {"index_segments": self.segments} if self.segments else {}
         return self.ds.scanner(["_distance"], nearest=nearest, with_row_id=True, **only)
 
@@ -75,4 +84,4 @@ class Space:
         else:
             table = self.ds.to_table(read, f"_rowid IN ({', '.join(map(str, ids))})")
         copy = lance.write_dataset(table.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)
-        return Space(copy, "vector", self.metric, self.usual), table["id"].to_pylist()
+        return Space(copy, "vector", self.metric, self.reader), table["id"].to_pylist()

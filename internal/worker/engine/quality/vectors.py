@@ -15,15 +15,13 @@ from engine.indexes.definition import type_of
 from engine.outcome import brief, share
 from engine.protocol import Measurement, QueryOptions, Request
 from engine.quality import columns, truth
-from engine.quality.space import Space
+from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import K, Query
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 DEFAULT_TARGET = 0.95
-# Up to Lance 13 (lancedb 0.40) a query probes so many partitions. Later ones decide for each query.
-FIXED_PROBES, ADAPTIVE_SINCE = 20, 14
 TIMED = 15  # queries
 FEW = 50  # queries for each set of options: refining costs a request for each row
 SCANNED = 64 << 20  # values, from which the time of a scan is extrapolated
@@ -41,14 +39,13 @@ def cache_size(index_type: str, size: int) -> int:
     return max(CACHE, 2 * size if "HNSW" in index_type else 0)
 
 
-def usual_options(request: Request) -> dict[str, int]:
-    reader = request.get("oldest_reader")
-    return {"nprobes": FIXED_PROBES} if reader and int(reader.split(".")[0]) < ADAPTIVE_SINCE else {}
+def reader_of(request: Request) -> int:
+    return int(request.get("oldest_reader", str(CURRENT)).split(".")[0])
 
 
 def space_of(request: Request, ds: LanceDataset, index: IndexDescription) -> Space:
     metric = str((index.details or {}).get("metric_type", "l2")).lower()
-    space = Space(ds, index.field_names[0], metric, usual_options(request))
+    space = Space(ds, index.field_names[0], metric, reader_of(request))
     if any(o.name != index.name and o.fields == index.fields and is_vector(o) for o in ds.describe_indices()):
         return replace(space, segments=[segment.uuid for segment in index.segments])
     return space

@@ -123,6 +123,17 @@ def test_the_choice_is_one_that_the_readers_can_use(uri, tmp_path):
     assert measured(chosen(table(tmp_path / "odd", embeddings(ROWS, dimension=30))))["type"] == "IVF_SQ"
 
 
+def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatch):
+    uri = table(tmp_path / "t", np.random.default_rng(0).normal(size=(ROWS, 64)).astype(np.float32))
+    now = measured(named(uri, "IVF_HNSW_FLAT", properties={"m": 8}))
+    narrow, old = (measured(checked(uri, oldest_reader=reader)) for reader in ("12.0.0", "3.0.0"))
+    assert narrow["recall"] < now["recall"] - 0.1 or PYLANCE < 15
+    assert (narrow["warnings"], "lower recall from HNSW" in old["warnings"][0]) == ([], True)
+    monkeypatch.setattr(choice, "CODES", ())
+    monkeypatch.setattr(choice, "NARROW", 30)
+    assert measured(chosen(uri, "REPLACE", oldest_reader="3.0.0"))["type"] == "IVF_FLAT"
+
+
 def test_a_target_that_only_query_options_reach_leaves_the_table_alone(uri):
     before = contents(uri)
     ended = chosen(uri, max_index_bytes=ROWS * 40)
