@@ -170,7 +170,7 @@ bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHO
 
 .PHONY: bench-recall
 bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Compare recall, query time and job time with LanceDB's default index on real data; ONLY=regexp (apt, Hugging Face)
-	LANCE_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/recall/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall' --only '$(ONLY)'
+	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/recall/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall' --only '$(ONLY)'
 $(BIN)/recall/$(LANCEDB_PYTHON):
 	python3 -m venv --clear '$(@D)/env'
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors

@@ -29,7 +29,7 @@ GLANCE = 30  # queries, after which a candidate that is far off is given up
 NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
 ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
 FILE_BYTES = 16_000
-ALL_FOUND, HEADROOM = 0.995, 0.01
+ALL_FOUND, HEADROOM = 0.995, 0.015
 # Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
 CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
 
@@ -56,6 +56,12 @@ def ladder(rows: int) -> Iterator[Candidate]:
     yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
 
 
+def too_coarse(candidate: Candidate, tried: dict[Candidate, Recall], target: float) -> bool:
+    """Say whether fewer bits have missed the target by too much. A further bit halves the misses at best."""
+    fewer = [other for other in tried if replace(other, bits=candidate.bits) == candidate]
+    return any(1 - tried[other].value > (1 - target) * 2 ** (candidate.bits - other.bits) for other in fewer)
+
+
 class Chooser:
     def __init__(self, job: Job, space: Space, queries: list[Query]) -> None:
         self.job, self.space, self.queries = job, space, queries
@@ -72,7 +78,7 @@ class Chooser:
 
     def candidates(self, target: float, floor: float) -> Iterator[Candidate]:
         # Stored vectors are a little easier than real queries, and the table will change.
-        aim = target + min(HEADROOM, (1 - target) / 5)
+        aim = target + min(HEADROOM, (1 - target) / 3)
         tried: dict[Candidate, Recall] = {}
         built: set[Candidate] = set()
         for candidate in self.allowed():
@@ -81,7 +87,9 @@ class Chooser:
                 if tried[best].value >= max(target + tried[best].error / 2, floor):
                     built.add(best)
                     yield best
-            if self.promising(candidate, max(aim, floor)) and (recall := self.trial(candidate, max(aim, floor))):
+            if too_coarse(candidate, tried, target) or not self.promising(candidate, max(aim, floor)):
+                continue
+            if recall := self.trial(candidate, max(aim, floor)):
                 tried[candidate] = recall
                 if recall.value >= max(aim + recall.error, floor):
                     built.add(candidate)
@@ -136,12 +144,14 @@ class Chooser:
         return max(1, min(round(self.rows / candidate.partition), self.job.request.get("max_num_partitions", 4096)))
 
     def promising(self, candidate: Candidate, target: float) -> bool:
-        """Skip partitions whose probes alone miss the target, and wider ones where narrow ones lose nothing."""
-        if "HNSW" in candidate.type or candidate.type == "IVF_PQ":
+        """Skip partitions whose probes alone miss the target, and all but narrow ones where those lose nothing."""
+        if candidate.type in ("IVF_PQ", "IVF_HNSW_FLAT"):
             return True
         narrow = self.trial(Candidate("IVF_FLAT", NARROW), target)
         if candidate.bits and candidate.partition > NARROW and narrow and narrow.value >= max(ALL_FOUND, target):
             return False
+        if "HNSW" in candidate.type:
+            return True
         probed = self.trial(Candidate("IVF_FLAT", candidate.partition), target)
         return not probed or self.partitions(candidate) == 1 or probed.value - probed.error >= min(target, ALL_FOUND)
 
