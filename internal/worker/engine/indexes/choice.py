@@ -82,11 +82,10 @@ class Chooser:
         tried: dict[Candidate, Recall] = {}
         built: set[Candidate] = set()
         for candidate in self.allowed():
-            if not candidate.bits and tried and not built:  # no margin is worth four times the size
-                best = max(tried, key=lambda other: tried[other].value)
-                if tried[best].value >= max(target + tried[best].error / 2, floor):
-                    built.add(best)
-                    yield best
+            barely = [other for other, found in tried.items() if found.value >= max(target + found.error / 2, floor)]
+            if barely and not candidate.bits and not built:  # no margin is worth four times the size
+                built.add(best := max(barely, key=lambda other: (other.bits, tried[other].value)))
+                yield best
             if too_coarse(candidate, tried, target) or not self.promising(candidate, max(aim, floor)):
                 continue
             if recall := self.trial(candidate, max(aim, floor)):
