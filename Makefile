@@ -52,7 +52,7 @@ demo-outcomes: build ## See how jobs end and what each end holds, with a simulat
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
 .PHONY: test
 test: pytest ## Run the unit tests; installs pylance and pytest the first time (Python 3.10 or newer)
-	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 10m ./...
+	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 20m ./...
 
 # The race detector has nothing to find in packages that start no goroutine, or in the engine's Python. It crashes when
 # two processors fire timers of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one

@@ -2,6 +2,7 @@ package job_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -33,7 +34,7 @@ type work struct {
 // TestVerdicts loses workers, reports and time at random. What the master says of a job must be true, and stay true.
 func TestVerdicts(t *testing.T) {
 	seen := map[string]int{}
-	rapid.Check(t, func(t *rapid.T) {
+	history := func(t *rapid.T) {
 		w := &trial{t: t, state: jobtest.Formed(), now: 1000, tables: map[job.ID]*truth{}, seen: seen}
 		w.must(job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
 		w.must(job.PutCatalog{Header: w.head(), Catalog: job.Catalog{Name: "a", Store: "s"}})
@@ -44,11 +45,15 @@ func TestVerdicts(t *testing.T) {
 			"admit": w.admit, "send": w.send, "send more": w.send, "work": w.work, "work more": w.work, "report": w.report,
 			"report more": w.report, "lose": w.lose, "disturb": w.disturb, "": w.check,
 		})
-	})
-	for _, what := range []string{"COMMITTED", "NOT_COMMITTED", "UNKNOWN", "committed after it was lost", "refused by the seal", "restored"} {
-		if seen[what] == 0 {
-			t.Errorf("never happened: %s", what)
-		}
+	}
+	// Some ends are so rare that one round of histories may lack them.
+	unseen := []string{"COMMITTED", "NOT_COMMITTED", "UNKNOWN", "committed after it was lost", "refused by the seal", "restored"}
+	for round := 0; round < 20 && len(unseen) > 0; round++ {
+		rapid.Check(t, history)
+		unseen = slices.DeleteFunc(unseen, func(what string) bool { return seen[what] > 0 })
+	}
+	if len(unseen) > 0 {
+		t.Errorf("never happened: %q", unseen)
 	}
 }
 
