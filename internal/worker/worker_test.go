@@ -73,7 +73,7 @@ func python(t *testing.T, modules string) string {
 func TestEngine(t *testing.T) {
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), python(t, "lance, pytest"), "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "engine")
-	cmd.Env = append(os.Environ(), "LANCE_LOG=error")
+	cmd.Env = append(os.Environ(), "LANCE_LOG=error", "OPENBLAS_NUM_THREADS=1")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
