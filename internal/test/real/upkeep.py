@@ -163,10 +163,10 @@ def recall(ds: lance.LanceDataset, dice: random.Random) -> tuple[int, int]:
         copy = lance.write_dataset(ds.scanner(fragments=fragments).to_table(), folder)
         copy.create_index(
             "vec",
-            "IVF_PQ",
+            index["index_type"],
             metric=index["metric_type"],
             num_partitions=index["num_partitions"],
-            num_sub_vectors=index["sub_index"]["num_sub_vectors"],
+            **{key: value for key, value in index["sub_index"].items() if key in ("num_sub_vectors", "num_bits")},
         )
         for query in [vector(dice) for _ in range(QUERIES)]:
             truth = set(search(copy, query, NEIGHBOURS, use_index=False))

@@ -168,7 +168,9 @@ class History:
         self.master("keep", self.name, "--keep-versions=")
         self.own_rewrites = 0
         wait(self.unfinished)
-        if self.version >= MAINTAINED and (problems := self.show()["problems"]):
+        # A type that the scenario names is kept whatever its recall, and the table says so. A chosen one has no excuse.
+        problems = [text for text in self.show()["problems"] or [] if self.chosen or " has recall 0." not in text]
+        if self.version >= MAINTAINED and problems:
             raise Failed(f"nothing is left to do, but the table has problems: {problems}")
         if (share := self.space()) >= 1 and not self.references:  # each of which keeps a version
             raise Failed(f"after retention the table takes {share:.2f} times its twin's space")
