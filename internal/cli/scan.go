@@ -31,8 +31,8 @@ func (a *cli) scanCmd() *cobra.Command {
 	var listing bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "scan ADDRESS",
-		Short: "Say which tables below a folder need care, the worst first",
-		Long: `Say which tables below a folder need care, the worst first: missing files, vectors or rows that are in no index,
+		Short: "Say which tables below a folder need maintenance, the worst first",
+		Long: `Say which tables below a folder need maintenance, the worst first: missing files, vectors or rows that are in no index,
 many small fragments, deleted rows. With each come the commands that help. ADDRESS is a folder, one table, or an address
 such as s3://lake/db.
 
