@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 8m
-  build-tags: [bench, e2e, faults]
+  build-tags: [bench, e2e, faults, programs]
   allow-parallel-runners: true # in several checkouts of one machine
   modules-download-mode: readonly
 

@@ -99,6 +99,17 @@ e2e: build ## Test one real master from end to end
 real: build $(BIN)/tools/versitygw ## Test masters and workers that build indexes, in files and on S3 (pylance: make pylance)
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 20m ./internal/test/real/
 
+# The releases whose programs must keep working. They are built from the history, so a shallow clone will not do.
+RELEASES := 0d1a8c6 dc7a447
+
+.PHONY: releases
+releases: build pylance $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Test upgrades and compatibility with the programs of earlier releases; ONLY=regexp (git)
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
+$(BIN)/releases/%/lancemaster:
+	@git cat-file -e '$*^{commit}' || { echo 'release $* is not in this clone; get it with: git fetch --unshallow' >&2; exit 1; }
+	source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive '$*' | tar -x -C "$$source"; \
+		$(GO) -C "$$source" build -buildvcs=false $(call STAMP,$*) -o '$(@D)/' ./cmd/...
+
 # Trials: N=40 is how many jobs there are, SEED=n repeats a run's choices.
 .PHONY: trials
 trials: build $(BIN)/tools/versitygw ## Kill workers and masters at random, and compare each job's end with its table; N=40, SEED=n

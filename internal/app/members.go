@@ -91,7 +91,7 @@ func (a *App) listenToPeers() (err error) {
 	}
 	a.onStop("connections to other masters", a.endpoint.Close)
 	// Nobody was let in so far: the node does not know its members yet.
-	return a.checkBound("raft.listen", a.endpoint.Bound(), a.cfg.RaftTLS == tlsMutual || a.cfg.TrustedNetwork)
+	return a.checkBound("raft.listen", a.endpoint.Bound(), a.cfg.RaftTLS == tlsMutual || a.cfg.RaftIsTrusted())
 }
 
 var errStarting = &peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting; try again shortly"}

@@ -213,7 +213,7 @@ func (a *App) openAuth() error {
 		a.machine.Read(func(l *job.Live) { tokens = l.Tokens() })
 		return tokens
 	}}
-	if a.cfg.HTTPAuth == "none" && config.Loopback(a.cfg.HTTPListen) {
+	if a.cfg.Anonymous() {
 		c.Anonymous = job.RoleAdmin
 	}
 	if a.cfg.TokensFile != "" {

@@ -64,6 +64,7 @@ func singleHeader() job.Header {
 func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	cfg, err := config.Load("", nil, map[string]string{
 		"node_id": "up", "data_dir": o.DataDir, "http.listen": o.Listen, "report.listen": AnyPort, "raft.listen": AnyPort,
+		"http.auth": "none", // says that this is the API's port
 	})
 	if err != nil {
 		return nil, err

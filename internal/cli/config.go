@@ -34,9 +34,13 @@ func (a *cli) configuration(cmd *cobra.Command) func() (config.Config, error) {
 	for _, flag := range config.Flags() {
 		values[flag.Name] = f.String(flag.Name, flag.Default, strings.ReplaceAll(flag.Usage, "`", `"`))
 	}
+	for _, flag := range config.FormerFlags() {
+		values[flag.Name] = f.String(flag.Name, flag.Default, flag.Usage)
+		f.Lookup(flag.Name).Hidden = true
+	}
 	return func() (config.Config, error) {
 		overrides := map[string]string{}
-		for _, flag := range config.Flags() {
+		for _, flag := range append(config.Flags(), config.FormerFlags()...) {
 			if cmd.Flags().Changed(flag.Name) {
 				overrides[flag.Key] = *values[flag.Name]
 			}
@@ -116,11 +120,13 @@ are given by reference and are not read.`,
 		if err != nil {
 			return err
 		}
-		var entries []configEntry
-		for _, f := range config.Flags() {
-			entries = append(entries, configEntry{f.Key, cfg.Values[f.Key], cfg.Sources[f.Key], f.Reload})
+		entries := func(flags []config.Flag) (all []configEntry) {
+			for _, f := range flags {
+				all = append(all, configEntry{f.Key, cfg.Values[f.Key], cfg.Sources[f.Key], f.Reload})
+			}
+			return all
 		}
-		return a.print(entries, func(out *page) { annotated(out, entries) })
+		return a.print(entries(append(config.Flags(), config.FormerFlags()...)), func(out *page) { annotated(out, entries(cfg.Shown())) })
 	})
 	load = a.configuration(cmd)
 	return cmd

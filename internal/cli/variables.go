@@ -19,11 +19,15 @@ func (a *cli) warnOfVariables(cfg config.Config) {
 		read = append(read, f.Env)
 	}
 	for _, name := range config.Unread(a.env, read) {
-		if successor := config.Deprecated(name); successor != "" {
-			log.Warn("deprecated environment variable; see its effect with: lancemaster config show", "variable", name, "use", successor)
+		if slices.ContainsFunc(config.FormerFlags(), func(f config.Flag) bool { return f.Env == name }) {
+			log.Warn("deprecated environment variable; see its effect with: lancemaster config show", "variable", name)
 		} else {
 			log.Warn("unknown environment variable; it configures nothing", "variable", name)
 		}
+	}
+	if cfg.ProbesOnly {
+		log.Warn("http.listen serves only health and metrics, as in release 0d1a8c6; to serve the API there, set http.auth, and http.tls if other machines reach it",
+			"http.listen", cfg.HTTPListen, "api", cfg.AdminListen)
 	}
 }
 

@@ -32,6 +32,13 @@ type Config struct {
 	TokensFile                         string // the node's own access tokens; empty: none
 	DebugListen                        string // profiles; empty: nowhere
 
+	// AdminListen serves the Thrift admin service of release 0d1a8c6, and the API. Empty: there is no such port.
+	AdminListen, AdminTLS string
+	// ProbesOnly: HTTPListen serves only health and metrics, as in that release. Only then can HTTPTLS be mutual.
+	ProbesOnly                 bool
+	adminAuth, adminTokensFile string
+	trustedRaft                bool
+
 	ClusterID int32    // chosen at formation when 0
 	Members   []Member // by id; empty: a cluster of one
 	Join      bool     // wait to be added instead of forming a cluster
@@ -68,10 +75,18 @@ func (c *Config) Sets(from ...Source) bool {
 	return false
 }
 
+// Anonymous reports whether callers of the API need no token or certificate.
+func (c *Config) Anonymous() bool {
+	return c.HTTPAuth == "none" && (c.ProbesOnly || Loopback(c.HTTPListen)) && (c.AdminListen == "" || Loopback(c.AdminListen))
+}
+
+// RaftIsTrusted reports whether the Raft port may be open without TLS.
+func (c *Config) RaftIsTrusted() bool { return c.TrustedNetwork || c.trustedRaft }
+
 // Changed compares two configurations of one node. It returns the keys that a reload changes and the keys whose new
 // value needs a restart, both sorted.
 func Changed(old, next Config) (reload, restart []string) {
-	for _, k := range keys() {
+	for _, k := range allKeys() {
 		switch {
 		case old.Values[k.name] == next.Values[k.name]:
 		case reloaded[k.name]:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"sort"
@@ -39,8 +38,7 @@ func Load(path string, env []string, overrides map[string]string) (Config, error
 	for _, name := range sorted(overrides) {
 		l.put(name, overrides[name], SourceFlag, "--"+flagName(name))
 	}
-	l.deprecated(env)
-	for _, k := range keys() {
+	for _, k := range allKeys() {
 		err := checkNoSecret(k.name, l.c.Values[k.name])
 		if err == nil {
 			err = k.set(&l.c, l.c.Values[k.name])
@@ -50,6 +48,7 @@ func Load(path string, env []string, overrides map[string]string) (Config, error
 			l.bad[k.name] = true
 		}
 	}
+	l.settleFormer()
 	for _, err := range l.c.faults(l.bad, l.place) {
 		l.fault(err)
 	}
@@ -69,14 +68,15 @@ type loader struct {
 	known map[string]key
 	// bad are the keys whose value is missing or wrong. Checks that rest on them are skipped.
 	bad    map[string]bool
-	seen   map[string]int // in the file, at which line
+	seen   map[string]int    // in the file, at which line
+	origin map[string]string // the former key that a key has its value from
 	faults []error
 	text   *yamlfile.File
 }
 
 func newLoader() *loader {
-	l := &loader{known: map[string]key{}, bad: map[string]bool{}, seen: map[string]int{}, c: Config{Values: map[string]string{}, Sources: map[string]Source{}}}
-	for _, k := range keys() {
+	l := &loader{known: map[string]key{}, bad: map[string]bool{}, seen: map[string]int{}, origin: map[string]string{}, c: Config{Values: map[string]string{}, Sources: map[string]Source{}}}
+	for _, k := range allKeys() {
 		l.known[k.name] = k
 		l.c.Values[k.name], l.c.Sources[k.name] = k.value, SourceDefault
 	}
@@ -85,6 +85,7 @@ func newLoader() *loader {
 
 // place names a key and where its value stands.
 func (l *loader) place(key string) string {
+	key = cmp.Or(l.origin[key], key)
 	switch from := l.c.Sources[key]; from {
 	case SourceDefault:
 		return key
@@ -123,15 +124,12 @@ func (l *loader) put(name, value string, from Source, as string) {
 }
 
 func (l *loader) environment(env []string) {
-	byEnv := maps.Clone(renamed)
+	byEnv := map[string]string{}
 	for name := range l.known {
 		byEnv[envName(name)] = name
 	}
 	for _, kv := range env {
 		name, value, _ := strings.Cut(kv, "=")
-		if renamed[name] != "" {
-			continue // see deprecated
-		}
 		if k, ok := byEnv[name]; ok {
 			l.put(k, value, SourceEnvironment, name)
 		} else if near := nearVariable(name, byEnv); near != "" {
@@ -187,7 +185,7 @@ func swapped(a, b string) bool {
 // be, and which, or "". The variables of the configuration's keys are known too.
 func Mistyped(env []string, names []string) (name, meant string) {
 	all, wanted := map[string]string{}, map[string]string{}
-	for _, k := range keys() {
+	for _, k := range allKeys() {
 		all[envName(k.name)] = k.name
 	}
 	for _, n := range names {

@@ -39,6 +39,7 @@ func (c *Config) faults(bad map[string]bool, place func(key string) string) (fau
 	}
 	c.validateTLS(fault)
 	c.validateOpen(fault)
+	c.validateFormer(fault)
 	if c.TokensFile != "" && !filepath.IsAbs(c.TokensFile) {
 		fault(on("http.tokens_file"), "%q is not an absolute path", c.TokensFile)
 	}
@@ -80,13 +81,20 @@ func CheckNodeID(id string) error {
 // validateListeners checks the addresses that services listen on and those that they advertise.
 func (c *Config) validateListeners(fault faulter) {
 	listens := map[string]string{}
-	if path, ok := strings.CutPrefix(c.HTTPListen, unixPrefix); ok && !filepath.IsAbs(path) {
-		fault(on("http.listen"), "%q is not unix:/absolute/path", c.HTTPListen)
-	}
-	for _, a := range []struct{ key, value string }{
-		{"report.listen", c.ReportListen}, {"http.listen", c.HTTPListen}, {"raft.listen", c.RaftListen},
+	for _, a := range []struct {
+		key, value string
+		socket     bool // it may be one
+	}{
+		{"report.listen", c.ReportListen, false}, {"http.listen", c.HTTPListen, true}, {"raft.listen", c.RaftListen, false},
+		{"admin.listen", c.AdminListen, true},
 	} {
-		if a.key == "http.listen" && strings.HasPrefix(a.value, unixPrefix) {
+		if path, ok := strings.CutPrefix(a.value, unixPrefix); ok && a.socket {
+			if !filepath.IsAbs(path) {
+				fault(on(a.key), "%q is not unix:/absolute/path", a.value)
+			}
+			continue
+		}
+		if a.key == "admin.listen" && a.value == "" {
 			continue
 		}
 		port, err := checkAddress(a.value, true)
@@ -191,7 +199,7 @@ func (c *Config) validateTLS(fault faulter) {
 	}{
 		{"report.tls", c.ReportTLS, false}, {"http.tls", c.HTTPTLS, false},
 		{"raft.tls", c.RaftTLS, false}, {"backend.tls", c.BackendTLS, true},
-		{"refresh.tls", c.RefreshTLS, true},
+		{"refresh.tls", c.RefreshTLS, true}, {"admin.tls", c.AdminTLS, false},
 	} {
 		if s.mode == "off" {
 			continue
@@ -203,8 +211,10 @@ func (c *Config) validateTLS(fault faulter) {
 			fault(on(s.key, "tls.ca_file"), "mutual needs tls.ca_file, which certificates are held against")
 		}
 	}
-	if strings.HasPrefix(c.HTTPListen, unixPrefix) && c.HTTPTLS != "off" {
-		fault(on("http.tls", "http.listen"), "is %s, and a Unix socket has no use for it; its mode lets in only this node's user", c.HTTPTLS)
+	for _, s := range []struct{ name, listen, mode string }{{"http", c.HTTPListen, c.HTTPTLS}, {"admin", c.AdminListen, c.AdminTLS}} {
+		if isSocket(s.listen) && s.mode != "off" {
+			fault(on(s.name+".tls", s.name+".listen"), "is %s, and a Unix socket has no use for it; its mode lets in only this node's user", s.mode)
+		}
 	}
 }
 
@@ -213,10 +223,10 @@ func (c *Config) validateOpen(fault faulter) {
 	if c.TrustedNetwork {
 		return
 	}
-	if c.RaftTLS == "off" && !Loopback(c.RaftListen) {
-		fault(on("raft.tls", "raft.listen", "trusted_network"), "is off, and other machines can reach %s and pass for a master; set raft.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.RaftListen)
+	if c.RaftTLS == "off" && !c.trustedRaft && !Loopback(c.RaftListen) {
+		fault(on("raft.tls", "raft.listen", "trusted_network", "raft.trusted_network"), "is off, and other machines can reach %s and pass for a master; set raft.tls: mutual (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.RaftListen)
 	}
-	if c.HTTPTLS == "off" && !Loopback(c.HTTPListen) {
+	if c.HTTPTLS == "off" && !c.ProbesOnly && !Loopback(c.HTTPListen) {
 		fault(on("http.tls", "http.listen", "trusted_network"), "is off, and other machines can reach %s and hear access tokens; set http.tls: server (see `lancemaster tls`), listen on 127.0.0.1, or, where only trusted machines can reach it, set trusted_network: true", c.HTTPListen)
 	}
 }
@@ -254,9 +264,11 @@ func CheckRef(ref string) error {
 // unixPrefix begins the address of a Unix socket.
 const unixPrefix = "unix:"
 
+func isSocket(address string) bool { return strings.HasPrefix(address, unixPrefix) }
+
 // Loopback reports whether a listen address is reachable from this machine only.
 func Loopback(address string) bool {
-	if strings.HasPrefix(address, unixPrefix) {
+	if isSocket(address) {
 		return true
 	}
 	host, _, err := net.SplitHostPort(address)
