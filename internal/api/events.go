@@ -22,6 +22,9 @@ const (
 	streamStall = 30 * time.Second
 )
 
+// CaughtUp is the comment by which a stream of events says that it has sent all that there are.
+const CaughtUp = ": "
+
 type watch struct {
 	After int64  `query:"after" default:"-1" doc:"begin after this raft_index; missing: with the next event"`
 	Last  string `header:"Last-Event-ID" doc:"the raft_index of the last event seen, as browsers send it"`
@@ -72,6 +75,7 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 		_, err := fmt.Fprint(w, text)
 		return err == nil && control.Flush() == nil
 	}
+	behind := false
 	for ok := send(fmt.Sprintf("id: %d\n\n", after)); ok && may(); {
 		changed := s.cfg.State.AppliedChanged()
 		events, err := s.cfg.State.EventsAfter(after, eventBatch)
@@ -91,13 +95,18 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 			}
 		}
 		if len(events) > 0 {
+			behind = true
+			continue
+		}
+		if behind { // for readers that take events in batches
+			behind, ok = false, send(CaughtUp+"\n\n")
 			continue
 		}
 		select {
 		case <-changed:
 		case <-alive.C:
 			leader, err := s.cfg.Leadership.WaitLeader(ctx)
-			ok = send(": \n\n") && (ctx.Value(staleKey{}) != nil || err == nil && leader == "")
+			ok = send(CaughtUp+"\n\n") && (ctx.Value(staleKey{}) != nil || err == nil && leader == "")
 		case <-s.cfg.Stopping:
 			return
 		case <-ctx.Done():

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -105,10 +106,16 @@ func (s *Server) describe(op operation) huma.Operation {
 const leaderWait = 5 * time.Second
 
 type (
-	callerKey   struct{}
-	passedOnKey struct{}
-	staleKey    struct{}
+	callerKey    struct{}
+	passedOnKey  struct{}
+	staleKey     struct{}
+	forwardedKey struct{}
 )
+
+// WithForwarded has a request within the process tell what became of it, each time that it is forwarded to the leader.
+func WithForwarded(ctx context.Context, tell func(thriftnet.Forwarding)) context.Context {
+	return context.WithValue(ctx, forwardedKey{}, tell)
+}
 
 // callerHeader names the caller that another master has let in by a certificate.
 const callerHeader = "Lancemaster-Caller"
@@ -284,6 +291,10 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { late.Reset(leaderWait) }, GotConn: func(httptrace.GotConnInfo) { late.Stop() },
 	})
+	result := thriftnet.Answered
+	if tell, ok := ctx.Value(forwardedKey{}).(func(thriftnet.Forwarding)); ok {
+		defer func() { tell(result) }()
+	}
 	proxy := httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "http", Host: leader})
@@ -294,6 +305,7 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 		Transport:     s.cfg.Leader,
 		FlushInterval: -1, // events
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			result = forwarding(err)
 			writeProblem(w, s.unanswered(op, leader, err))
 		},
 	}
@@ -337,12 +349,19 @@ func (s *Server) watchLeader(ctx context.Context, giveUp func(), op operation, l
 	}
 }
 
+// forwarding says whether a call that the leader did not answer may have reached it.
+func forwarding(err error) thriftnet.Forwarding {
+	_, refused := errors.AsType[*peer.Refusal](err)
+	if lost, _ := errors.AsType[*peer.CallError](err); refused || lost != nil && !lost.Sent {
+		return thriftnet.Unsent
+	}
+	return thriftnet.Lost
+}
+
 // unanswered is the answer to a call that the leader did not answer.
 func (s *Server) unanswered(op operation, leader string, err error) *Problem {
 	s.cfg.Logger.Warn("the leader did not answer a forwarded call", "operation", op.id, "leader", leader, "error", err.Error())
-	_, refused := errors.AsType[*peer.Refusal](err)
-	lost, _ := errors.AsType[*peer.CallError](err)
-	if op.access != writes || refused || lost != nil && !lost.Sent {
+	if op.access != writes || forwarding(err) == thriftnet.Unsent {
 		return problem(job.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
 	}
 	return problem(job.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost)

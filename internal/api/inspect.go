@@ -58,6 +58,7 @@ type Index struct {
 type Held struct {
 	IndexKey string `json:"index_key"`
 	Job      job.ID `json:"job_id"`
+	Store    string `json:"store,omitzero" doc:"the store identity that the lock is for"`
 }
 
 func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
@@ -90,7 +91,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		out.Quality = planner.Qualities(job.RuleOf(l.Rules(), l.Catalogs(), target), d, care.State())
 		for _, r := range l.Jobs() {
 			if r.HoldsFence() && r.Target.Locator == locator {
-				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID})
+				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID, Store: r.Target.Store})
 			}
 		}
 	})

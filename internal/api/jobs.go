@@ -151,6 +151,8 @@ type filter struct {
 	Unresolved    string                                     `query:"unresolved" enum:"true,false" doc:"whether it still locks its index or table"`
 	Catalog       string                                     `query:"catalog"`
 	Table         string                                     `query:"table" doc:"as in a submission: lake/items, an address or a path"`
+	Database      string                                     `query:"database" doc:"as in a job's target; needs catalog and name"`
+	Name          string                                     `query:"name" doc:"the table's name in a job's target; needs catalog and database"`
 	Index         string                                     `query:"index"`
 	Search        string                                     `query:"search" maxLength:"1024" doc:"a part of the table's or the index's name, in any case"`
 	Backend       job.BackendID                              `query:"backend"`
@@ -201,7 +203,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 		States: in.States.named, Failed: in.States.failed, Search: strings.TrimSpace(in.Search),
 		RefreshStates: in.RefreshStates.V, Open: tristate(in.Open), Unresolved: tristate(in.Unresolved),
 		Catalog: in.Catalog, IndexKey: job.NormalizeIndexName(in.Index), Backend: in.Backend, Since: in.Since.V, Until: in.Until.V,
-		Limit: in.Limit, PageToken: in.PageToken,
+		Database: in.Database, Table: in.Name, Limit: in.Limit, PageToken: in.PageToken,
 	}
 	if in.Table != "" {
 		var refusal *job.Refusal

@@ -171,6 +171,9 @@ type Node struct {
 	Address         string        `json:"address" doc:"where its API is"`
 	ReportAddress   string        `json:"report_address"`
 	RaftAddress     string        `json:"raft_address"`
+
+	AdminAddress string `json:"admin_address,omitzero" doc:"its admin.listen, if that is set"`
+	HTTPAddress  string `json:"http_address,omitzero" doc:"its http.listen, if admin.listen is set too"`
 }
 
 // Cluster is the cluster as the master that answers sees it.

@@ -20,45 +20,63 @@ const pause = 250 * time.Millisecond
 
 // Caller is who calls.
 type Caller struct {
-	API     http.Handler
-	Request *http.Request // that came
-	Token   string        // an access token that it brought in its own way; empty: none
-	Once    bool          // do not try a change again that may have been made
+	API      http.Handler
+	Request  *http.Request // that came
+	Token    string        // an access token that it brought in its own way; empty: none
+	Once     bool          // do not try a change again that may have been made
+	Patience time.Duration // after which no further try begins; zero: no bound but the context
 }
 
 // Call makes a call. While the masters change their leader, it is tried again until ctx ends. So it must be safe to repeat, or
 // the caller says Once.
 // The error is a *api.Problem where the API has answered.
 func Call[T any](ctx context.Context, c Caller, method, path string, query url.Values, body any) (out T, err error) {
+	var got bytes.Buffer
+	if err := c.do(ctx, method, url.URL{Path: path, RawQuery: query.Encode()}, body, &got, got.Reset); err != nil {
+		return out, err
+	}
+	return out, json.Unmarshal(got.Bytes(), &out)
+}
+
+// Stream is Call for an answer that is written while it arrives, and for a target whose path may have escapes. An answer
+// that breaks off is not asked for again.
+func (c Caller) Stream(ctx context.Context, method string, target url.URL, body any, into io.Writer) error {
+	c.Once = true
+	return c.do(ctx, method, target, body, into, func() {})
+}
+
+// do calls again before each further try.
+func (c Caller) do(ctx context.Context, method string, target url.URL, body any, into io.Writer, again func()) (err error) {
 	var sent []byte
 	if body != nil {
 		if sent, err = json.Marshal(body); err != nil {
-			return out, err
+			return err
 		}
 	}
-	for {
-		a := &answer{header: http.Header{}}
+	for began := time.Now(); ; again() {
+		a := &answer{header: http.Header{}, good: into}
 		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: job.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Next: "look whether it was done, and try again"}
-		whole := serve(c.API, a, c.request(ctx, method, path, query, sent))
+		whole := serve(c.API, a, c.request(ctx, method, target, sent))
 		switch {
 		case whole && a.status < http.StatusMultipleChoices:
-			return out, json.Unmarshal(a.Bytes(), &out)
+			return nil
 		case whole && a.status < http.StatusBadRequest: // to a clean path, where there is something else
-			return out, &api.Problem{Status: http.StatusNotFound, Code: job.CodeNotFound, Detail: "there is nothing of this name"}
+			return &api.Problem{Status: http.StatusNotFound, Code: job.CodeNotFound, Detail: "there is nothing of this name"}
 		case whole:
-			if err := json.Unmarshal(a.Bytes(), p); err != nil {
-				return out, err
+			if err := json.Unmarshal(a.bad.Bytes(), p); err != nil {
+				return err
 			}
 		}
-		if p.Code != job.CodeNotLeader && p.Code != job.CodeUnavailable && (p.Code != job.CodeOutcomeUnknown || c.Once) {
-			return out, p
+		repeatable := p.Code == job.CodeNotLeader || p.Code == job.CodeUnavailable || p.Code == job.CodeOutcomeUnknown && !c.Once
+		if !repeatable || c.Patience > 0 && time.Since(began) >= c.Patience {
+			return p
 		}
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 			timer.Stop()
-			return out, p
+			return p
 		}
 	}
 }
@@ -74,10 +92,10 @@ func serve(h http.Handler, a *answer, r *http.Request) (whole bool) {
 	return true
 }
 
-func (c Caller) request(ctx context.Context, method, path string, query url.Values, body []byte) *http.Request {
+func (c Caller) request(ctx context.Context, method string, target url.URL, body []byte) *http.Request {
 	r := c.Request.Clone(ctx)
 	r.Method, r.Body, r.ContentLength, r.TransferEncoding = method, io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
-	r.URL = &url.URL{Path: api.Prefix + path, RawQuery: query.Encode()}
+	r.URL = &url.URL{Path: api.Prefix + target.Path, RawPath: api.Prefix + target.EscapedPath(), RawQuery: target.RawQuery}
 	r.RequestURI = r.URL.RequestURI()
 	r.Header = http.Header{}
 	if len(body) > 0 {
@@ -100,8 +118,20 @@ func (c Caller) request(ctx context.Context, method, path string, query url.Valu
 type answer struct {
 	header http.Header
 	status int
-	bytes.Buffer
+	good   io.Writer // takes the body of a success
+	bad    bytes.Buffer
 }
+
+// Write takes a part of the body.
+func (a *answer) Write(b []byte) (int, error) {
+	if a.WriteHeader(http.StatusOK); a.status >= http.StatusMultipleChoices {
+		return a.bad.Write(b)
+	}
+	return a.good.Write(b)
+}
+
+// Flush has nothing to do, but streams need it.
+func (*answer) Flush() {}
 
 // Header returns the header.
 func (a *answer) Header() http.Header { return a.header }

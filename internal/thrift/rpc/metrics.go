@@ -14,7 +14,11 @@ type Metrics struct {
 	reports   *prometheus.CounterVec
 	seconds   *prometheus.HistogramVec
 	incidents *prometheus.CounterVec
+	calls     *thriftnet.Calls
 }
+
+// methodOf names the method that takes each kind of report.
+var methodOf = map[string]string{kindResult: "reportLanceIndexJobResult", kindTermination: "reportLanceIndexJobTermination"}
 
 // NewMetrics registers the metrics.
 func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
@@ -35,17 +39,31 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 	if err := errors.Join(r.Register(m.reports), r.Register(m.seconds), r.Register(m.incidents)); err != nil {
 		return nil, fmt.Errorf("register the metrics of the report service: %w", err)
 	}
+	m.calls = thriftnet.NewCalls(r, serviceReport, methodOf[kindResult], methodOf[kindTermination])
 	for _, kind := range []string{kindResult, kindTermination} {
 		m.seconds.WithLabelValues(kind)
 		for _, f := range fates {
 			m.reports.WithLabelValues(kind, string(f))
 		}
 	}
-	for _, i := range []thriftnet.Incident{
-		thriftnet.IncidentAccept, thriftnet.IncidentEvicted, thriftnet.IncidentFull, thriftnet.IncidentForeign,
-		thriftnet.IncidentHandshake, thriftnet.IncidentUnreadable, thriftnet.IncidentUnknownMethod, thriftnet.IncidentPanic,
-	} {
+	for _, i := range thriftnet.Incidents() {
 		m.incidents.WithLabelValues(string(i))
 	}
 	return m, nil
+}
+
+func (m *Metrics) observe(i thriftnet.Incident) {
+	m.incidents.WithLabelValues(string(i)).Inc()
+	m.calls.Observe(i)
+}
+
+// forwarding is what an error of ReportConfig.Forward says of the report.
+func forwarding(err error) thriftnet.Forwarding {
+	switch {
+	case err == nil:
+		return thriftnet.Answered
+	case errors.Is(err, ErrUnsent):
+		return thriftnet.Unsent
+	}
+	return thriftnet.Lost
 }

@@ -118,17 +118,19 @@ func (s *Reports) ReportLanceIndexJobTermination(ctx context.Context, r *report.
 func (s *Reports) serve(ctx context.Context, kind string, r Report) (*shared.TStatus, error) {
 	began := s.cfg.Now()
 	v, forwarded, err := s.handle(ctx, r, true)
-	s.cfg.Metrics.seconds.WithLabelValues(kind).Observe(s.cfg.Now().Sub(began).Seconds())
-	fate := v.Fate
+	took := s.cfg.Now().Sub(began)
+	s.cfg.Metrics.seconds.WithLabelValues(kind).Observe(took.Seconds())
+	fate, code := v.Fate, "OK"
 	switch {
 	case err != nil:
-		fate = fateUnavailable
+		fate, code = fateUnavailable, job.CodeUnavailable.String()
 	case forwarded:
 		fate = fateForwarded
 	default:
 		s.log(ctx, kind, v)
 	}
 	s.cfg.Metrics.reports.WithLabelValues(kind, string(fate)).Inc()
+	s.cfg.Metrics.calls.Served(methodOf[kind], code, took)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +186,9 @@ func (s *Reports) handle(ctx context.Context, r Report, mayForward bool) (v Verd
 			v, err := s.settled(ctx, r)
 			return v, false, err
 		case err == nil && mayForward:
-			if v, err = s.cfg.Forward(ctx, leader, r); err == nil {
+			v, err = s.cfg.Forward(ctx, leader, r)
+			s.cfg.Metrics.calls.Forwarded(forwarding(err))
+			if err == nil {
 				return v, true, nil
 			}
 			s.cfg.Logger.Warn("a report could not be forwarded", "job", int64(r.ID.Job), "leader", leader, "error", err.Error())

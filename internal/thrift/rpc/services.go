@@ -40,6 +40,6 @@ func NewReportServer(l ListenConfig, h *Reports) (*thriftnet.Server, error) {
 	return thriftnet.New(thriftnet.Config{
 		Name: serviceReport, Address: l.Address, Protocol: l.Protocol, Framed: l.Framed, TLS: l.TLS, MaxConns: l.MaxConns, Listen: l.Listen,
 		Processor: report.NewReportServiceProcessor(h), MaxMessage: maxReport, MaxContainer: maxReportItems, RequestTimeout: reportTimeout,
-		Logger: h.cfg.Logger, Observe: func(i thriftnet.Incident) { h.cfg.Metrics.incidents.WithLabelValues(string(i)).Inc() },
+		Logger: h.cfg.Logger, Observe: h.cfg.Metrics.observe,
 	})
 }
