@@ -76,7 +76,7 @@ func operations(t *testing.T) []operation {
 		{"put-catalog", job.RoleOperate, "PUT", "/catalogs/more", api.CatalogBody{Refresher: job.Refresher{Kind: job.RefresherNone}}, `"revision":1`, nil},
 		{"remove-catalog", job.RoleOperate, "DELETE", "/catalogs/unused", nil, `"name":"unused"`, nil},
 		{"list-catalog-tables", job.RoleRead, "GET", "/catalogs/rooted/tables?limit=1", nil, `{"tables":["behind"],"next_page_token":"behind"}`, rooted},
-		{"inspect-table", job.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1}`, nil},
+		{"inspect-table", job.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
 		{"list-rules", job.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
 		{"change-rules", job.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []job.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
 		{"get-rules-history", job.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},

@@ -56,7 +56,7 @@ type Options struct {
 }
 
 // Addresses are where a node listens, with the ports that were bound.
-type Addresses struct{ Report, HTTP, Raft string }
+type Addresses struct{ Report, HTTP, Raft, Admin string }
 
 // App is one node.
 type App struct {
@@ -96,6 +96,7 @@ type App struct {
 	tables     *tables.Reader
 	report     *thriftnet.Server
 	http       *httpserver.Server
+	admin      *adminPort
 
 	warnings atomic.Pointer[[]members.Warning] // what is wrong with this node
 
@@ -361,7 +362,7 @@ func (a *App) Disconnect() {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	var closing sync.WaitGroup
-	for _, stop := range []func(context.Context) error{a.http.Stop, a.report.Stop, a.endpoint.Close} {
+	for _, stop := range []func(context.Context) error{a.http.Stop, a.admin.stop, a.report.Stop, a.endpoint.Close} {
 		closing.Go(func() { _ = stop(now) }) // the process ends anyway
 	}
 	closed := make(chan struct{})
@@ -420,7 +421,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 // Addrs returns where the node listens.
 func (a *App) Addrs() Addresses {
 	return Addresses{
-		Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr(),
+		Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr(), Admin: a.admin.addr(),
 	}
 }
 

@@ -1,10 +1,12 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/httpserver"
@@ -95,8 +97,20 @@ func (a *App) startAPI(ctx context.Context) error {
 	peers := server.Peer()
 	a.api.Store(&peers)
 
+	front := web.New(lancedb.New(server, a.cfg.HTTPAuth == "none"), a.now)
+	if err := a.startHTTP(ctx, front); err != nil {
+		return err
+	}
+	return a.startAdmin(ctx, server, front, snapshots)
+}
+
+// startHTTP serves http.listen.
+func (a *App) startHTTP(ctx context.Context, handler http.Handler) error {
+	if a.cfg.ProbesOnly {
+		handler = a.probes()
+	}
 	clients := clientsOf(a.cfg.HTTPTLS)
-	if a.cfg.TLSCAFile != "" { // probes and whoever has a token need no certificate
+	if a.cfg.TLSCAFile != "" && (!a.cfg.ProbesOnly || a.cfg.HTTPTLS == tlsMutual) { // probes and whoever has a token need no certificate
 		clients = tlsconf.ClientsOptional
 	}
 	secure, err := a.certs.server(tlsconf.UseHTTP, tlsconf.ServerOptions{Clients: clients, Protocols: []string{"http/1.1"}})
@@ -107,11 +121,11 @@ func (a *App) startAPI(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot listen on %s: %w; free the address or change http.listen", a.cfg.HTTPListen, err)
 	}
-	if err := a.checkBound("http.listen", l.Addr(), !config.Loopback(a.cfg.HTTPListen)); err != nil {
+	if err := a.checkBound("http.listen", l.Addr(), a.cfg.ProbesOnly || !config.Loopback(a.cfg.HTTPListen)); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	a.http, err = httpserver.Start(httpserver.Options{
-		Listener: l, TLS: secure, Handler: web.New(lancedb.New(server, a.cfg.HTTPAuth == "none"), a.now), DebugAddress: a.cfg.DebugListen, Logger: a.log.With("part", "http"),
+		Listener: l, TLS: secure, Handler: handler, DebugAddress: a.cfg.DebugListen, Logger: a.log.With("part", "http"),
 	})
 	if err != nil {
 		return errors.Join(err, l.Close())
@@ -150,11 +164,14 @@ func (a *App) whoLeads() (api.Leader, bool) {
 		return api.Leader{}, false
 	}
 	term, _ := a.node.Term()
-	l := api.Leader{NodeID: id, Self: id == a.cfg.NodeID, Term: term, Address: a.http.Addr()}
-	if !l.Self {
-		at, _ := a.members.ReportAddresses(id)
-		l.Address = at.HTTPAddress
+	l := api.Leader{NodeID: id, Self: id == a.cfg.NodeID, Term: term}
+	at, _ := a.members.ReportAddresses(id)
+	if l.Self {
+		at = a.selfReport()
 	}
+	l.Address = cmp.Or(at.AdminAddress, at.HTTPAddress) // beside the first, the second may serve only probes
+	l.AdminAddress, l.HTTPAddress, l.ReportAddress = at.AdminAddress, at.HTTPAddress, at.ReportAddress
+	l.RaftAddress, _ = a.memberAddress(id)
 	return l, true
 }
 
@@ -205,6 +222,10 @@ func (a *App) warnOfOpenServices() {
 	if !config.Loopback(a.cfg.ReportListen) && a.cfg.ReportTLS != tlsMutual {
 		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
 			"key", "report.listen", "address", a.cfg.ReportListen)
+	}
+	if a.cfg.ProbesOnly && !config.Loopback(a.cfg.HTTPListen) && a.cfg.HTTPTLS != tlsMutual {
+		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
+			"key", "http.listen", "address", a.cfg.HTTPListen)
 	}
 	if !config.Loopback(a.cfg.RaftListen) && a.cfg.RaftTLS != tlsMutual {
 		a.log.Warn("the Raft port is reachable from other machines and does not ask who connects, as trusted_network allows: whoever reaches it can pass for a master",
