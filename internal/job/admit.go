@@ -20,7 +20,7 @@ func admit(v View, p Position, c Admit) (Change, *Refusal) {
 	for _, check := range []func() *Refusal{
 		func() *Refusal { return CheckGate(v) },
 		func() *Refusal { return checkRequestID(c) },
-		func() *Refusal { return checkTarget(c.Target, c.Spec.Mutation) },
+		func() *Refusal { return c.unlessChecked(checkTarget(c.Target, c.Spec.Mutation)) },
 		func() *Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
 		func() *Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
 		func() *Refusal { return checkStore(v, c.Target) },

@@ -19,7 +19,7 @@ func Apply(v View, p Position, c Command) (Change, *Refusal) {
 		return Change{}, refuse(CodeNotFormed, fmt.Sprintf("%s was refused: the cluster has not been formed", c.Name()),
 			"form it first; nothing else is accepted by an empty state")
 	}
-	if r := CheckLevel(v.Cluster().Level, c); r != nil {
+	if r := CheckLevel(v.Cluster().Level, c); r != nil && !c.Head().Checked {
 		return Change{}, r
 	}
 	return applyFormed(v, p, c)
@@ -122,7 +122,14 @@ func checkHeader(c Command) *Refusal {
 	if h.At <= 0 {
 		return refuse(CodeInvalid, fmt.Sprintf("%s was refused: it carries no time", c.Name()), "")
 	}
-	return checkName("the actor", h.Actor)
+	return h.unlessChecked(checkName("the actor", h.Actor))
+}
+
+func (h Header) unlessChecked(r *Refusal) *Refusal {
+	if h.Checked {
+		return nil
+	}
+	return r
 }
 
 // transition makes one job's change. edit works on a copy of the record; the revision, the times and the event follow

@@ -23,7 +23,7 @@ func putCatalog(v View, p Position, c PutCatalog) (Change, *Refusal) {
 	if next.Refresher.Kind == "" {
 		next.Refresher.Kind = RefresherNone
 	}
-	if refusal := CheckCatalog(next); refusal != nil {
+	if refusal := c.unlessChecked(CheckCatalog(next)); refusal != nil {
 		return Change{}, refusal
 	}
 	if refusal := checkCatalogLevel(next, v.Cluster().Level); refusal != nil {

@@ -5,6 +5,9 @@ package job
 type Header struct {
 	At    Millis `cbor:"1,keyasint"`
 	Actor string `cbor:"2,keyasint"`
+	// Checked marks a command that was converted from an earlier format, whose rules for names and catalogs it has
+	// passed. Today's are stricter and do not apply to it, nor does the feature level. No proposer sets it.
+	Checked bool `cbor:"63,keyasint,omitzero" json:"-" level:"2"`
 }
 
 // Head returns the header; it makes every command a Command.

@@ -44,7 +44,7 @@ func ParseRole(name string) (Role, bool) { return parse(roleNames, name) }
 // putToken keeps a new access token. There is no changing one: whoever holds it
 // would not know.
 func putToken(v View, c PutToken) (Change, *Refusal) {
-	if refusal := checkName("the token's name", c.Token); refusal != nil {
+	if refusal := c.unlessChecked(checkName("the token's name", c.Token)); refusal != nil {
 		return Change{}, refusal
 	}
 	if c.Token == ActorSystem {
