@@ -18,11 +18,13 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/httpserver"
+	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/cluster/term"
+	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
@@ -145,6 +147,9 @@ func (a *App) open() (err error) {
 	if err := a.takeDataDir(); err != nil {
 		return err
 	}
+	if err := backup.Upgrade(context.Background(), a.cfg.DataDir, a.log); err != nil {
+		return err
+	}
 	fatal := func(err error) { _ = a.fail(err) }
 	a.disk = raftnode.NewDiskWatch(a.cfg.DiskStallLimit, fatal)
 	a.onStop("disk watch", func(context.Context) error { a.disk.Close(); return nil })
@@ -252,6 +257,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return err
 	}
 	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables, guard, a.now, a.members.Members, a.readBarrier)
+	a.admission.Repeats = func(sub job.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
+	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
@@ -153,6 +154,9 @@ func (f *file) describe() (err error) {
 	if f.start, err = f.Seek(0, io.SeekCurrent); err != nil {
 		return err
 	}
+	if err := store.CheckSnapshotFormat(f); err != nil {
+		return err
+	}
 	if _, err = f.Seek(-int64(len(f.sum)), io.SeekEnd); err == nil {
 		_, err = io.ReadFull(f, f.sum[:])
 	}
@@ -164,7 +168,9 @@ func (f *file) unpack(ctx context.Context, dir string) error {
 	if _, err := f.Seek(f.start, io.SeekStart); err != nil {
 		return err
 	}
-	received, err := store.Receive(filepath.Join(dir, datadir.StateFile), reader{ctx, f})
+	received, err := store.ReceiveWith(filepath.Join(dir, datadir.StateFile), reader{ctx, f}, func(path string) error {
+		return compat.ConvertState(ctx, path)
+	})
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,9 @@ func replace(dir, stamp string) error {
 // Settle finishes a move that a crash has interrupted, and removes what was not finished. The caller holds
 // the directory's lock.
 func Settle(dir string) error {
+	if err := settleUpgrade(dir); err != nil {
+		return fmt.Errorf("cannot finish the conversion, restore or recovery of %s that was interrupted: %w", dir, err)
+	}
 	begun, err := fs.Glob(os.DirFS(dir), newPrefix+"*")
 	if err != nil {
 		return err
@@ -101,7 +104,7 @@ func finish(dir, from, aside string) error {
 	if err := errors.Join(datadir.Sync(dir), datadir.Sync(from)); err != nil {
 		return err
 	}
-	if err := os.Remove(from); err != nil {
+	if err := os.RemoveAll(from); err != nil {
 		return err
 	}
 	return datadir.Sync(dir)

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
+	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
@@ -187,8 +188,7 @@ func (o Options) look(needed bool) (datadir.Identity, error) {
 	if err != nil {
 		return id, err
 	}
-	var h store.Header
-	err = readState(o.DataDir, func(r *store.Reader) (err error) { h, err = r.Header(); return err })
+	h, err := readHeader(o.DataDir)
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout): // somebody uses it without the directory's lock
 		return id, err
@@ -202,6 +202,15 @@ func (o Options) look(needed bool) (datadir.Identity, error) {
 		id.ClusterID, id.Incarnation = h.ClusterID, max(id.Incarnation, h.Incarnation)
 	}
 	return id, nil
+}
+
+// readHeader describes the state in a directory. One of format 1 is left as it is.
+func readHeader(dir string) (h store.Header, err error) {
+	if c, old := compat.Format1Cluster(datadir.Files(dir).State); old {
+		return store.Header{ClusterID: c.ClusterID, Incarnation: c.Incarnation}, nil
+	}
+	err = readState(dir, func(r *store.Reader) (err error) { h, err = r.Header(); return err })
+	return h, err
 }
 
 func (o Options) mustBeEmpty() error {
@@ -224,6 +233,9 @@ func (o Options) done(id datadir.Identity, cause string) (p Plan, done bool) {
 	if owed == nil || owed.Cause != cause || o.Incarnation != 0 && o.Incarnation != owed.Incarnation {
 		return p, false
 	}
+	if _, old := compat.Format1Cluster(datadir.Files(o.DataDir).State); old {
+		return p, false
+	}
 	p, err := o.describe(o.DataDir)
 	p.Already, p.InstanceID, p.Incarnation = true, id.InstanceID, owed.Incarnation
 	return p, err == nil && p.Address == o.Address && (o.ClusterID == 0 || o.ClusterID == p.ClusterID)
@@ -232,8 +244,19 @@ func (o Options) done(id datadir.Identity, cause string) (p Plan, done bool) {
 // ownState copies the node's state to a directory, and brings the copy to the end of the node's log. A state
 // that is missing is made anew from the newest snapshot and the log.
 func (o Options) ownState(ctx context.Context, dir string) error {
-	path := filepath.Join(dir, datadir.StateFile)
-	if err := copyFile(ctx, filepath.Join(o.DataDir, datadir.StateFile), path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	own, path := datadir.Files(o.DataDir), filepath.Join(dir, datadir.StateFile)
+	old, err := compat.IsFormat1(own, lockWait)
+	if old {
+		converted := compat.DataFiles{State: path, Raft: filepath.Join(dir, "converted")}
+		defer os.RemoveAll(converted.Raft) // else it goes with the directory
+		err = compat.ConvertFolder(ctx, own, converted, step)
+		own = converted
+	} else if err == nil {
+		if err = copyFile(ctx, own.State, path); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	}
+	if err != nil {
 		return err
 	}
 	step("state copied")
@@ -241,7 +264,7 @@ func (o Options) ownState(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	err = raftnode.ReadDisk(filepath.Join(o.DataDir, datadir.RaftDir), func(log raft.LogStore, snapshots raft.SnapshotStore) error {
+	err = raftnode.ReadDisk(own.Raft, func(log raft.LogStore, snapshots raft.SnapshotStore) error {
 		if err := m.Prepare(log, snapshots); err != nil {
 			return err
 		}

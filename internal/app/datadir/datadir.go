@@ -10,8 +10,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/compat"
 )
 
 // What a data directory holds.
@@ -92,10 +94,17 @@ func (id Identity) CheckOwner(dir, nodeID string) error {
 // Check tells whether a start as this node would be refused the directory, and changes nothing. One that
 // is not there, or that the caller may not read, is left to the start.
 func Check(dir, nodeID string) error {
-	if id, err := Read(dir); err == nil {
-		return id.CheckOwner(dir, nodeID)
+	id, err := Read(dir)
+	if err != nil {
+		return nil //nolint:nilerr // see above
 	}
-	return nil
+	_, err = compat.IsFormat1(Files(dir), time.Millisecond) // a running master holds the files
+	return errors.Join(id.CheckOwner(dir, nodeID), err)
+}
+
+// Files names the state and the log of a directory.
+func Files(dir string) compat.DataFiles {
+	return compat.DataFiles{State: filepath.Join(dir, StateFile), Raft: filepath.Join(dir, RaftDir)}
 }
 
 // Read returns a directory's identity; fs.ErrNotExist where it has none.

@@ -50,6 +50,12 @@ func (c *Cluster) Judge(kind peer.Kind, other peer.Identity) (member bool, err e
 
 // check says why another node is no member of this cluster as this node knows it; nil: it is one.
 func (c *Cluster) check(other peer.Identity) *peer.Refusal {
+	// Every release with this format of the journal names its start. A node that is still starting names no level.
+	if other.Start == "" && other.MaxLevel > 0 {
+		return &peer.Refusal{Code: peer.CodeUnsupportedProtocol, Message: fmt.Sprintf(
+			"node %s writes its journal in format 1, node %s in a newer one, so they cannot work together;"+
+				" stop every master of the old version and start it with the new one, which converts its data directory", other.NodeID, c.cfg.NodeID)}
+	}
 	// What the invitation said was true at this node's registration: only later ones are believed.
 	asOf := max(c.cfg.State.Applied().Index, c.standing().RegisteredAt)
 	if refusal := peer.Check(c.Identity(), c.registered, asOf, other); refusal != nil {

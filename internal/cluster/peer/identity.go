@@ -20,7 +20,7 @@ type Identity struct {
 	Version      string `json:"version"`   // of its build, for people
 
 	// Start is random, and new at each start of the process. Term and LastEntry are what its disk held then.
-	Start     string `json:"start,omitempty"` // empty: of a build before this check
+	Start     string `json:"start,omitempty"` // empty while the node starts, and with format 1 of the journal
 	Term      uint64 `json:"term,omitempty"`
 	LastEntry uint64 `json:"last_entry,omitempty"`
 }

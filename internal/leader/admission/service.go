@@ -41,6 +41,10 @@ type Clones interface {
 
 // Service admits index jobs. It keeps no state of its own but its metrics.
 type Service struct {
+	// Repeats, if set, is asked about a request id that the hash of its request does not lead to. It returns the job
+	// that the request repeats nevertheless, a refusal, or neither.
+	Repeats func(job.Submission) (*job.Record, error)
+
 	state   State
 	journal Journal
 	tables  Tables
@@ -187,17 +191,22 @@ func (s *Service) known(sub job.Submission, hash job.Hash) (*job.Record, error) 
 		return nil, nil
 	}
 	id, ok, err := s.state.Request(sub.Actor, sub.RequestID)
-	if err != nil || !ok {
-		return nil, err
+	var rec *job.Record // stays nil if it is removed between the two reads
+	if ok {
+		rec, err = s.state.Job(id)
 	}
-	rec, err := s.state.Job(id)
-	if err != nil || rec == nil { // removed between the two reads
-		return nil, err
+	if err != nil || rec != nil && rec.RequestHash == hash {
+		return rec, err
 	}
-	if rec.RequestHash != hash {
+	if s.Repeats != nil {
+		if repeated, err := s.Repeats(sub); repeated != nil || err != nil {
+			return repeated, err
+		}
+	}
+	if rec != nil {
 		return nil, job.RequestConflict(rec)
 	}
-	return rec, nil
+	return nil, nil
 }
 
 // request is a submission, with the job that it repeats if it is a retry.

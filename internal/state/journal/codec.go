@@ -18,6 +18,7 @@ const MaxSize = 1 << 20
 // A command begins with its format and its number.
 const (
 	format     = byte(0xC1)
+	lastFormat = byte(0xEF) // the bytes up to this one are kept for other formats
 	headerSize = 3
 	cborMap    = 5 // the major type of a map
 )
@@ -68,6 +69,9 @@ func EncodeAt(level int32, c job.Command) ([]byte, error) {
 
 // Decode reads what Encode wrote. The error is an *UnsupportedError or a *CorruptError.
 func Decode(data []byte) (job.Command, error) {
+	if err := CheckFormat("a command", data); err != nil {
+		return nil, err
+	}
 	if len(data) <= headerSize || data[0] != format {
 		return nil, &CorruptError{What: "a command", Err: errors.New("it does not begin as commands do")}
 	}
@@ -87,6 +91,14 @@ func Decode(data []byte) (job.Command, error) {
 	return c, inForce(c)
 }
 
+// CheckFormat returns an *UnsupportedError for a command or record that begins with the mark of another format.
+func CheckFormat(what string, data []byte) error {
+	if len(data) == 0 || data[0] <= format || data[0] > lastFormat {
+		return nil
+	}
+	return &UnsupportedError{What: what, Why: fmt.Sprintf("its format, 0x%02X, is unknown", data[0])}
+}
+
 // EncodeRecord returns a record's bytes. The error is an *InvalidError.
 func EncodeRecord(v any) ([]byte, error) {
 	if r := reflect.ValueOf(v); !r.IsValid() || r.Kind() == reflect.Pointer && r.IsNil() {
@@ -98,6 +110,11 @@ func EncodeRecord(v any) ([]byte, error) {
 // DecodeRecord reads a record of type T. The error is an *UnsupportedError or a *CorruptError.
 func DecodeRecord[T any](data []byte) (T, error) {
 	var v T
+	if len(data) > 0 && data[0]>>5 != cborMap {
+		if err := CheckFormat(nameOf(v), data); err != nil {
+			return v, err
+		}
+	}
 	if err := decode(nameOf(v), data, 0, &v); err != nil {
 		var none T
 		return none, err

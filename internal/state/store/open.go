@@ -33,6 +33,9 @@ const lockTimeout = time.Second
 // restoreSuffix marks a snapshot that is being received beside the state file.
 const restoreSuffix = ".restore"
 
+// BarrierBucket is no part of the state. A file that has anything in it is refused by the releases that do not know it.
+const BarrierBucket = "converted to a newer format"
+
 // Store is an open state file.
 type Store struct {
 	db *bbolt.DB
@@ -131,14 +134,10 @@ func (s *Store) prepare() error {
 			}
 			return nil
 		}
-		if have := meta.Get(metaFormat); !bytes.Equal(have, []byte{format}) {
-			return fmt.Errorf("the state file %s has format %v, this build knows format %d;"+
-				" start the version that wrote it", s.db.Path(), have, format)
-		}
 		for _, name := range bucketNames {
 			lacks = lacks || tx.Bucket(name) == nil
 		}
-		return checkForeign(tx)
+		return CheckFormat(tx)
 	})
 	if err != nil || !empty && !lacks {
 		return err
@@ -153,12 +152,25 @@ func (s *Store) prepare() error {
 	})
 }
 
+// CheckFormat refuses a state file that a newer build has written. It only reads.
+func CheckFormat(tx *bbolt.Tx) error {
+	meta := tx.Bucket(bucketNames[bucketMeta])
+	if meta == nil {
+		return nil
+	}
+	if have := meta.Get(metaFormat); !bytes.Equal(have, []byte{format}) {
+		return fmt.Errorf("the state file %s has format %v, this build knows format %d;"+
+			" start the version that wrote it", tx.DB().Path(), have, format)
+	}
+	return checkForeign(tx)
+}
+
 // checkForeign refuses data in buckets that this build does not know. A newer build may create its buckets at once, but
 // fills them only when its feature level is in force.
 func checkForeign(tx *bbolt.Tx) error {
 	return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 		known := slices.ContainsFunc(bucketNames[:], func(n []byte) bool { return bytes.Equal(n, name) })
-		if known {
+		if known || string(name) == BarrierBucket {
 			return nil
 		}
 		if first, _ := b.Cursor().First(); first == nil {

@@ -97,6 +97,15 @@ func readHeader(snapshot io.Reader) (head []byte, h Header, err error) {
 	return head, h, err
 }
 
+// CheckSnapshotFormat reads a snapshot's header, and returns a *journal.UnsupportedError if a newer build has written it.
+// Damage is left to Receive.
+func CheckSnapshotFormat(snapshot io.Reader) error {
+	if _, _, err := readHeader(snapshot); errors.As(err, new(*journal.UnsupportedError)) {
+		return err
+	}
+	return nil
+}
+
 // Header describes the snapshot that WriteSnapshot would write.
 func (r *Reader) Header() (Header, error) {
 	applied, err := r.Applied()
@@ -149,19 +158,27 @@ type Received struct {
 // Receive writes a snapshot to a new file beside the state file at path and opens
 // it. Whatever is wrong with it, the state file is untouched and nothing is left.
 func Receive(path string, snapshot io.Reader) (*Received, error) {
+	return ReceiveWith(path, snapshot, func(string) error { return nil })
+}
+
+// ReceiveWith is Receive that lets convert rewrite the new file, after its checksum has held and before it is opened.
+func ReceiveWith(path string, snapshot io.Reader, convert func(path string) error) (*Received, error) {
 	r := &Received{path: path}
-	if err := r.receive(snapshot); err != nil {
+	if err := r.receive(snapshot, convert); err != nil {
 		return nil, fmt.Errorf("the snapshot is refused: %w; the state before it is kept", errors.Join(err, r.Discard()))
 	}
 	return r, nil
 }
 
-func (r *Received) receive(snapshot io.Reader) (err error) {
+func (r *Received) receive(snapshot io.Reader, convert func(path string) error) (err error) {
 	var head []byte
 	if head, r.Header, err = readHeader(snapshot); err != nil {
 		return err
 	}
 	if err := r.receivePages(head, snapshot); err != nil {
+		return err
+	}
+	if err := convert(r.path + restoreSuffix); err != nil {
 		return err
 	}
 	if r.Store, err = openFile(r.path + restoreSuffix); err != nil {
