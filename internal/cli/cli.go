@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -47,6 +48,7 @@ type cli struct {
 	plain  bool
 	access access
 	typed  *bufio.Reader // what is typed in, once somebody was asked
+	line   compat.Line   // knows the forms of the first release
 }
 
 func (a *cli) run(ctx context.Context, args []string) int {
@@ -55,7 +57,7 @@ func (a *cli) run(ctx context.Context, args []string) int {
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil && !a.started {
 		var u *usageError
-		if !errors.As(err, &u) {
+		if !errors.As(err, &u) || u.command == "" {
 			err = &usageError{message: err.Error(), command: cmd.CommandPath()}
 		}
 	}
@@ -113,7 +115,7 @@ func (a *cli) root() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 		Args:                       cobra.ArbitraryArgs,
 		CompletionOptions:          cobra.CompletionOptions{DisableDefaultCmd: true},
-		PersistentPreRunE:          func(cmd *cobra.Command, _ []string) error { return a.checkGlobals(cmd) },
+		PersistentPreRunE:          a.checkGlobals,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetIn(a.In)
@@ -138,6 +140,7 @@ func (a *cli) root() *cobra.Command {
 	groupByTask(root)
 	root.SetHelpCommand(a.helpCmd())
 	root.InitDefaultHelpCmd()
+	a.line.Attach(root, a.program())
 	anySpelling(root)
 	return root
 }
@@ -195,7 +198,7 @@ func (a *cli) leaf(cmd *cobra.Command, run func(ctx context.Context, cmd *cobra.
 	cmd.DisableFlagsInUseLine = false
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a.started = true
-		err := run(cmd.Context(), cmd, args)
+		err := a.line.Run(cmd.Context(), args, func(args []string) error { return run(cmd.Context(), cmd, args) })
 		var u *usageError
 		if errors.As(err, &u) && u.command == "" {
 			u.command = cmd.CommandPath()
@@ -237,8 +240,8 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // forms are what -o may be.
 var forms = []string{"table", "wide", "json"}
 
-func (a *cli) checkGlobals(cmd *cobra.Command) error {
-	if !slices.Contains(forms, a.output) {
+func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
+	if !slices.Contains(forms, a.output) && !compat.IsOldOutput(a.output) {
 		return usagef("-o %q is not table, wide or json", a.output).of(cmd)
 	}
 	// A mistyped LANCEMASTER_ADDR would leave the default in force, which may be another cluster.
@@ -246,7 +249,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command) error {
 		return usagef("the variable %s is not known; did you mean %s? Rename or unset it", name, meant).of(cmd)
 	}
 	a.warnOfIgnoredVariables(cmd)
-	return nil
+	return a.line.Check(cmd, args)
 }
 
 // variables are those of the environment that commands read, beside those of the configuration's keys.
@@ -290,7 +293,7 @@ func (a *cli) connect() (*client.Client, error) {
 	if err != nil {
 		return nil, usagef("%s: %v", a.access.source("addr"), err)
 	}
-	cfg := client.Config{Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted}
+	cfg := client.Config{Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted, Timeout: a.line.CallTimeout()}
 	if a.plain {
 		return client.New(cfg)
 	}

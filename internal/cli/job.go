@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -55,7 +56,11 @@ were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, o
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (api.Jobs, error) { return listJobs(ctx, c, query) }, jobTable)
+		return show(a, func(c *client.Client) (api.Jobs, error) {
+			return a.line.ListJobs(query,
+				func(q url.Values) (api.Jobs, error) { return fullPage(ctx, c, q) },
+				func(q url.Values) (api.Jobs, error) { return listJobs(ctx, c, q) })
+		}, jobTable)
 	})
 	f := cmd.Flags()
 	f.StringSlice("state", nil, "pending, running, committed, not_committed, unknown or failed; or several")
@@ -80,7 +85,7 @@ func (a *cli) jobQuery(cmd *cobra.Command) (url.Values, error) {
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		given := f.Value.String()
 		switch {
-		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale":
+		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale" || compat.IsOldFlag(f):
 			return
 		case given == "" || given == "[]": // as by a script's variable that is not set
 			err = usagef("--%s is empty; give it a value or leave it out", f.Name)

@@ -68,14 +68,21 @@ func (c cleaned) Format(f fmt.State, verb rune) {
 // print writes a value as JSON, or as people writes it for people.
 func (a *cli) print(value any, people func(*page)) error {
 	p := a.page()
-	if a.output == "json" {
+	switch text, old, err := a.line.Render(value); {
+	case err != nil:
+		return err
+	case old:
+		if p.text.Write(text); a.output == "table" || a.output == "wide" {
+			a.finish(p)
+		}
+	case a.output == "json":
 		e := json.NewEncoder(&p.text)
 		e.SetEscapeHTML(false)
 		e.SetIndent("", "  ")
 		if err := e.Encode(value); err != nil {
 			return err
 		}
-	} else {
+	default:
 		people(p)
 		a.finish(p)
 	}

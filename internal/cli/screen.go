@@ -33,5 +33,8 @@ func widthOf(stream any) int {
 
 // colours reports whether to colour the output; see https://no-color.org.
 func (a *cli) colours() bool {
+	if color := a.line.Color(); color == "always" || color == "never" {
+		return color == "always"
+	}
 	return isTerminal(a.Out) && a.getenv("NO_COLOR", "") == "" && a.getenv("TERM", "") != "dumb"
 }

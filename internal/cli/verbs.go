@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -94,13 +95,14 @@ func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
 		if v.means != nil && body.Note == "" {
 			return usagef("--note is missing: say why the job's process is known to be gone")
 		}
+		body.Revision = a.line.ExpectedRevision()
 		return a.withClient(func(c *client.Client) error {
 			if v.means != nil && !yes {
 				j, err := c.Job(ctx, id)
 				if err != nil {
 					return err
 				}
-				body.Revision = &j.Revision
+				body.Revision = cmp.Or(body.Revision, &j.Revision)
 				states := append([]string{fmt.Sprintf("Job %d (%s) is %s", id, text.Change(j), text.Standing(j))}, v.means...)
 				if err := a.confirm(ctx, confirmation{"yes", !v.applies(j), states}); err != nil {
 					return err

@@ -214,6 +214,9 @@ step; its raft_index is where --after goes on without a gap. To wait for a job's
 }
 
 func (a *cli) printEvent(e job.Event) error {
+	if a.line.Old() {
+		return a.print(e, nil)
+	}
 	if a.output == "json" {
 		return json.NewEncoder(a.Out).Encode(e)
 	}
