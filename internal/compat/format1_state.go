@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -76,6 +77,18 @@ func Format1Cluster(path string) (c job.Cluster, ok bool) {
 		return err
 	})
 	return c, err == nil
+}
+
+// TodaysDescription respells the description in a snapshot file, whose time format 1 wrote as a number.
+func TodaysDescription(text []byte) []byte {
+	var fields map[string]json.RawMessage
+	var at int64
+	if json.Unmarshal(text, &fields) != nil || json.Unmarshal(fields["created_at_ms"], &at) != nil {
+		return text
+	}
+	fields["created_at_ms"], _ = json.Marshal(job.Millis(at))
+	text, _ = json.Marshal(fields) // a time that has no text becomes null
+	return text
 }
 
 // ConvertState converts a temporary copy of a state file in its place, if it has format 1.

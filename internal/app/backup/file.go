@@ -96,7 +96,7 @@ func readDescription(r io.Reader) (Description, error) {
 		return Description{}, errors.New("it is damaged: its description does not match its checksum")
 	}
 	var d Description
-	if err := json.Unmarshal(text, &d); err != nil {
+	if err := json.Unmarshal(compat.TodaysDescription(text), &d); err != nil {
 		return Description{}, fmt.Errorf("it is damaged: its description cannot be read: %w", err)
 	}
 	return d, nil

@@ -66,6 +66,7 @@ func serve(t *testing.T, dataDir string) string {
 	offset := time.Until(stopped)
 	cfg, err := config.Load("config.yaml", nil, map[string]string{
 		"data_dir": dataDir, "http.listen": app.AnyPort, "raft.listen": app.AnyPort, "report.listen": app.AnyPort,
+		"raft.heartbeat_timeout": "100ms", "raft.election_timeout": "100ms", "raft.leader_lease": "100ms", // it is alone
 	})
 	check(t, err)
 	master, err := app.New(cfg, app.Options{
