@@ -6,7 +6,7 @@
 // What it promises:
 //
 //   - A value has exactly one encoding, and nothing else is read. Decode encodes its result again and compares.
-//   - An unknown field or command is an UnsupportedError: a newer build wrote it. The node must stop before it applies
+//   - An unknown format, field or command is an UnsupportedError: a newer build wrote it. The node must stop before it applies
 //     it, and never skips it or guesses.
 //   - Encode refuses what Decode would refuse. So the proposer gets the error, and no other node has to stop.
 //
