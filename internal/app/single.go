@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,14 +25,16 @@ type Backend interface {
 
 // SingleOptions are what a Single is told. All its listeners but the API's take free ports of this machine.
 type SingleOptions struct {
-	Tables  string // the folder whose tables are the catalog local; an absolute path or a URI
+	Tables  string // the folder whose tables are the catalog local; an absolute path or a URI, or empty for none
 	DataDir string
 	Listen  string  // of the API
 	Backend Backend // nil: there is none before StartBackend
 	Stub    bool    // the backend is no worker
 	// OnDemand makes it a master for one run: it orders jobs only for a catch-up, and forgets all other workers.
 	OnDemand bool
-	Logger   *slog.Logger
+	// Config, if set, is the configuration by key, in place of DataDir, Listen and the free ports.
+	Config map[string]string
+	Logger *slog.Logger
 }
 
 // AnyPort is a free port that only this machine reaches.
@@ -47,8 +50,6 @@ type Single struct {
 const (
 	singleActor   = "up"
 	singleCatalog = "local"
-	// singleLabel marks the backend of this process, so that the next start finds it.
-	singleLabel = "lancemaster-up"
 	// backendStop bounds the stop of the backend, so that the master has time for its own.
 	backendStop = 7 * time.Second
 	// singleStart bounds the wait for a node of one to lead.
@@ -59,13 +60,20 @@ func singleHeader() job.Header {
 	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: singleActor}
 }
 
+// label marks the backend of this process, so that the next start finds it.
+func (s *Single) label() string { return "lancemaster-" + s.app.cfg.NodeID }
+
 // StartSingle starts a master and its backend. Admission is open, local datasets are allowed, the backend is
 // registered, and a catalog named local exists for a folder of tables.
 func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
-	cfg, err := config.Load("", nil, map[string]string{
+	keys := map[string]string{
 		"node_id": "up", "data_dir": o.DataDir, "http.listen": o.Listen, "report.listen": AnyPort, "raft.listen": AnyPort,
 		"http.auth": "none", // says that this is the API's port
-	})
+	}
+	if o.Config != nil {
+		keys = o.Config
+	}
+	cfg, err := config.Load("", nil, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -151,18 +159,20 @@ func (s *Single) CancelOutdated(ctx context.Context) error {
 // is admitted, and waits.
 func (s *Single) setUp(ctx context.Context, tables string) error {
 	header := singleHeader()
-	commands := []job.Command{job.ChangeSettings{Header: header, Values: []job.SettingValue{
-		{Name: "admission.enabled", Value: "true"},
-		{Name: "admission.nullable_columns", Value: "allow"}, // for the stub; a worker takes them anyway
-		{Name: "backend.heartbeat_interval", Value: "1s"},    // they bring the progress of jobs
-		{Name: "local_datasets.allowed", Value: "true"},
-	}}}
+	settings := []job.SettingValue{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}
+	if tables != "" {
+		settings = slices.Insert(settings, 1,
+			job.SettingValue{Name: "admission.nullable_columns", Value: "allow"}, // for the stub; a worker takes them anyway
+			job.SettingValue{Name: "backend.heartbeat_interval", Value: "1s"},    // they bring the progress of jobs
+		)
+	}
+	commands := []job.Command{job.ChangeSettings{Header: header, Values: settings}}
 	s.app.machine.Read(func(l *job.Live) {
 		catalog := job.Catalog{Name: singleCatalog, Refresher: job.Refresher{Kind: job.RefresherNone}}
 		if old := l.Catalog(singleCatalog); old != nil {
 			catalog = *old
 		}
-		catalog.Root = tables
+		catalog.Root = cmp.Or(tables, catalog.Root)
 		catalog.NormalizeStore(l.Catalogs())
 		commands = append(commands, job.PutCatalog{Header: header, Expected: catalog.Revision, Catalog: catalog})
 	})
@@ -184,7 +194,7 @@ func (s *Single) register(ctx context.Context, worker bool) error {
 	}
 	answer, err := s.app.journal.Propose(ctx, job.AddBackend{
 		Header: singleHeader(), Address: job.Address{Host: host, BePort: port, HeartbeatPort: heartbeat}, Worker: worker,
-		Labels: []job.Label{{Key: singleLabel, Value: "true"}},
+		Labels: []job.Label{{Key: s.label(), Value: "true"}},
 	})
 	if err != nil {
 		return fmt.Errorf("cannot set up the master: %w", err)

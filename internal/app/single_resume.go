@@ -47,7 +47,7 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 		return err
 	}
 	moved := from != to
-	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, moved || s.app.onDemand) }); err != nil || !moved {
+	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, s.label(), moved || s.app.onDemand) }); err != nil || !moved {
 		return err
 	}
 	known, err := s.app.machine.Cares()
@@ -65,7 +65,7 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 // roots returns the root of the catalog local as it was and as it will be; nothing at the first start.
 func (s *Single) roots(tables string) (from, to string, err error) {
 	s.app.machine.Read(func(l *job.Live) {
-		if c := l.Catalog(singleCatalog); c != nil && c.Root != "" {
+		if c := l.Catalog(singleCatalog); c != nil && c.Root != "" && tables != "" {
 			from = c.Root
 			to, err = job.NormalizeLocator(tables)
 		}
@@ -93,10 +93,10 @@ func (s *Single) propose(ctx context.Context, plan func(*job.Live) []job.Command
 }
 
 // removeBackends removes the backend of the last start, or also all workers. Ours register again.
-func removeBackends(l *job.Live, workers bool) (commands []job.Command) {
+func removeBackends(l *job.Live, label string, workers bool) (commands []job.Command) {
 	header := singleHeader()
 	for _, b := range l.Backends() {
-		if workers && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == singleLabel }) {
+		if workers && b.Worker || slices.ContainsFunc(b.Labels, func(l job.Label) bool { return l.Key == label }) {
 			commands = append(commands, endStub(l, b, header)...)
 			commands = append(commands, job.RemoveBackend{Header: header, Backend: b.ID})
 		}

@@ -96,8 +96,11 @@ func (a *cli) serve(ctx context.Context, cfg config.Config, load func() (config.
 		up: func() error {
 			running = true
 			at := n.Addrs()
-			log.Info("started", "version", config.BuildInfo().Version, "node", cfg.NodeID,
-				"report", at.Report, "http", at.HTTP, "raft", at.Raft)
+			listens := []any{"report", at.Report, "http", at.HTTP, "raft", at.Raft}
+			if at.Admin != "" {
+				listens = append([]any{"admin", at.Admin}, listens...)
+			}
+			log.Info("started", append([]any{"version", config.BuildInfo().Version, "node", cfg.NodeID}, listens...)...)
 			manager.ready(n.Healthy)
 			return nil
 		},
