@@ -103,8 +103,8 @@ real: build $(BIN)/tools/versitygw ## Test masters and workers that build indexe
 RELEASES := 0d1a8c6 dc7a447
 
 .PHONY: releases
-releases: build pylance $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Test upgrades and compatibility with the programs of earlier releases; ONLY=regexp (git)
-	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
+releases: build pylance $(BIN)/tools/versitygw $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Test upgrades and compatibility with the programs of earlier releases; ONLY=regexp (git)
+	LANCEMASTER_NEED_PYLANCE=1 LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
 $(BIN)/releases/%/lancemaster:
 	@git cat-file -e '$*^{commit}' || { echo 'release $* is not in this clone; get it with: git fetch --unshallow' >&2; exit 1; }
 	source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive '$*' | tar -x -C "$$source"; \
