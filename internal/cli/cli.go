@@ -303,6 +303,9 @@ func (a *cli) connect() (*client.Client, error) {
 	if cfg.TLS, err = a.access.tls(); err != nil {
 		return nil, err
 	}
+	if a.addr == defaultAddress && !a.access.given("addr") {
+		cfg.Addresses[0] = compat.DefaultAddress(context.Background(), defaultAddress, config.FormerAdminListen, cfg.TLS)
+	}
 	return client.New(cfg)
 }
 
