@@ -28,7 +28,7 @@ func statusOf(t *testing.T, url string) int {
 func onlyProbes(t *testing.T, address string) {
 	t.Helper()
 	for path, want := range map[string]int{
-		"/livez": 200, "/readyz": 200, "/metrics": 200, "/": 404, "/api/v1/jobs": 404, "/api/v1/openapi.json": 404, "/v1/namespace/$/list": 404,
+		"/livez": 200, "/readyz": 200, "/metrics": 200, "/jobs": 404, "/api/v1/jobs": 404, "/api/v1/openapi.json": 404, "/v1/namespace/$/list": 404,
 	} {
 		if got := statusOf(t, "http://"+address+path); got != want {
 			t.Errorf("%s answers %d, want %d", path, got, want)
