@@ -3,10 +3,12 @@ package compat
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -32,7 +34,7 @@ var adminMethods = map[string]adminMethod{
 	"forceReleaseJob": {route: "POST /jobs/{job_id}/force-release", needs: "job_id"},
 	"explainJob":      {route: "GET /jobs/{job_id}/explain", needs: "job_id"},
 	"watchJobs":       {route: "GET /events", prepare: adminWatch, serve: (*adminCall).watchJobs, waits: true},
-	"inspectDataset":  {route: "GET /tables/inspect", needs: "dataset_uri"},
+	"inspectDataset":  {route: "GET /tables/inspect", needs: "dataset_uri", serve: (*adminCall).inspect},
 
 	"putCatalog":    {route: "PUT /catalogs/{name}?expected_revision", needs: "name expected_revision", prepare: adminOptions, serve: (*adminCall).putCatalog},
 	"getCatalog":    {route: "GET /catalogs/{name}", needs: "name"},
@@ -217,6 +219,24 @@ func (c *adminCall) listJobs(route string) (adminDoc, error) {
 		}
 		c.request["limit"] = limit / 2
 	}
+}
+
+// inspect reads a local table that is in no catalog, as the first release did, through any catalog without a root. The
+// caller could name that one too, and a disk takes none of its credentials.
+func (c *adminCall) inspect(route string) (adminDoc, error) {
+	table, err := c.call(route, c.request)
+	locator, _ := job.NormalizeLocator(adminText(c.request["table"]))
+	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != job.CodeNotFound || adminText(c.request["catalog"]) != "" || job.LocatorScheme(locator) != "file" {
+		return table, err
+	}
+	all, _ := c.call("GET /catalogs", nil) // else the refusal stands
+	for _, catalog := range adminList(all["catalogs"]) {
+		if adminAt(catalog, "root") == nil {
+			c.request["catalog"] = adminAt(catalog, "name")
+			return c.call(route, c.request)
+		}
+	}
+	return nil, err
 }
 
 func adminOptions(request adminDoc) error {
