@@ -4,6 +4,9 @@
  * Thrift has no headers. A refused call throws TAdminError, with a typed code
  * for programs and text that says what was refused, why, and what to do next.
  *
+ * This is the contract of release 0d1a8c6. Masters serve it where admin.listen
+ * is set; new programs use the HTTP API. docs/upgrade.md says what differs now.
+ *
  * Times are UTC milliseconds; 0 means that it has not happened. Durations are
  * milliseconds.
  */
@@ -15,7 +18,7 @@ include "shared.thrift"
 struct TRequestContext {
   /** Authenticates the caller where tokens are configured. Never logged. */
   1: optional string token
-  /** A name for the history, where nothing vouches for another; stored as unverified:NAME. */
+  /** Ignored: a caller that nothing vouches for is recorded as anonymous. */
   2: optional string client_name
   3: optional string client_version
   /**
@@ -26,7 +29,7 @@ struct TRequestContext {
   4: optional bool stale
 }
 
-/** The codes of TAdminError; equal to the codes of internal/job. */
+/** The codes of TAdminError. A later code of the HTTP API is told as INVALID. */
 enum TAdminErrorCode {
   INVALID = 1
   NOT_FOUND = 2
@@ -574,7 +577,7 @@ struct TJobVerbRequest {
 
 /** Why a job is where it is, or something that it holds. */
 struct TReason {
-  /** For programs; the codes are in docs and in internal/explain. */
+  /** For programs; the codes are in docs/. */
   1: required string code
   /** For people. */
   2: required string message

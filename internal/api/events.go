@@ -83,19 +83,8 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 			s.cfg.Logger.Error("cannot read events", "error", err.Error())
 			return
 		}
-		for i, e := range events {
-			if only == 0 || e.Job == only {
-				data, _ := json.Marshal(e) // numbers and text
-				ok = ok && send("data: "+string(data)+"\n")
-			}
-			// A reader that reconnects continues after the newest id. So the id follows only the last event of a
-			// command.
-			if after = e.Index; i == len(events)-1 || events[i+1].Index != after {
-				ok = ok && send(fmt.Sprintf("id: %d\n\n", after))
-			}
-		}
 		if len(events) > 0 {
-			behind = true
+			after, behind, ok = events[len(events)-1].Index, true, sendEvents(send, events, only)
 			continue
 		}
 		if behind { // for readers that take events in batches
@@ -113,4 +102,19 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 			return
 		}
 	}
+}
+
+func sendEvents(send func(string) bool, events []job.Event, only job.ID) bool {
+	ok := true
+	for i, e := range events {
+		if only == 0 || e.Job == only {
+			data, _ := json.Marshal(e) // numbers and text
+			ok = ok && send("data: "+string(data)+"\n")
+		}
+		// A reader that reconnects continues after the newest id. So the id follows only the last event of a command.
+		if i == len(events)-1 || events[i+1].Index != e.Index {
+			ok = ok && send(fmt.Sprintf("id: %d\n\n", e.Index))
+		}
+	}
+	return ok
 }

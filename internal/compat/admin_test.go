@@ -3,6 +3,7 @@ package compat
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -77,7 +78,7 @@ func (s byID) Read(ctx context.Context, p thrift.TProtocol) error {
 }
 
 func readAny(ctx context.Context, p thrift.TProtocol, wire thrift.TType) (any, error) {
-	switch wire { //nolint:exhaustive // the contract has no others
+	switch wire {
 	case thrift.BOOL:
 		return p.ReadBool(ctx)
 	case thrift.I32:
@@ -171,10 +172,11 @@ func (a adminUnderTest) refusal(method string, request byID) (job.Code, byID) {
 func (a adminUnderTest) must(method string, request byID) byID {
 	a.t.Helper()
 	result, err := a.try(method, request)
-	if err != nil || result[0] == nil {
+	answer, ok := result[0].(byID)
+	if err != nil || !ok {
 		a.t.Fatalf("%s: %v, %v", method, result, err)
 	}
-	return result[0].(byID)
+	return answer
 }
 
 // adminSubmit is a request for a scalar index. Its catalog is made by adminWithCatalog.
@@ -244,7 +246,7 @@ func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
 	open, tokens := adminWithCatalog(t, m), map[job.Role]string{}
 	open.must("submit", adminSubmit("anothers"))
 	for _, role := range []job.Role{job.RoleWorker, read, submit, operate, admin} {
-		tokens[role] = open.must("createToken", byID{2: role.String(), 3: role.String()})[1].(string)
+		tokens[role] = adminText(open.must("createToken", byID{2: role.String(), 3: role.String()})[1])
 	}
 	m.Config.Auth = auth.New(auth.Config{Registry: m.Config.Auth.Tokens})
 	for where, a := range map[string]adminUnderTest{"leader": startAdmin(t, m), "follower": adminAtFollower(t, api.New(m.Config).Peer())} {
@@ -331,7 +333,7 @@ func TestAdminRefusesBadInput(t *testing.T) {
 	if _, err := a.try("shutdown", byID{}); err == nil || !strings.Contains(err.Error(), "no such method") {
 		t.Errorf("an unknown method: %v", err)
 	}
-	if jobs := a.must("listJobs", byID{77: "of a later contract", 10: -5, 11: 1 << 62})[1]; len(jobs.([]any)) != 0 {
+	if jobs := a.must("listJobs", byID{77: "of a later contract", 10: -5, 11: 1 << 62})[1]; len(adminList(jobs)) != 0 {
 		t.Errorf("bad input made jobs: %v", jobs)
 	}
 }
@@ -348,6 +350,71 @@ func TestAdminErrorsTellWhatStandsInTheWay(t *testing.T) {
 	if got := adminCode(job.CodeReaderTooOld.String()); got != "INVALID" {
 		t.Errorf("a later code is told as %s", got)
 	}
+}
+
+// TestAdminAnswersLackNoField fills each field of the API's answers. None of the contract's may then be missing or zero.
+func TestAdminAnswersLackNoField(t *testing.T) {
+	for name, answer := range map[string]any{
+		"TExplainJobResponse": &api.Explanation{}, "TJobHistoryResponse": &api.History{}, "TInspectDatasetResponse": &api.Table{},
+		"TListCatalogsResponse": &api.Catalogs{}, "TListBackendsResponse": &api.Backends{}, "TListSettingsResponse": &api.Settings{},
+		"TSettingsHistoryResponse": &api.SettingsHistory{}, "TClusterStatusResponse": &api.Cluster{}, "TReopenClusterResponse": &api.Node{},
+		"TTransferLeaderResponse": &api.Transfer{}, "TCreateTokenResponse": &api.CreatedToken{},
+	} {
+		fillAll(reflect.ValueOf(answer).Elem())
+		text, err := json.Marshal(answer)
+		doc, unread := adminParse(text)
+		w, got := &idlWriter{ctx: t.Context(), out: thrift.NewTBinaryProtocolConf(thrift.NewTMemoryBuffer(), nil)}, byID{}
+		w.write(adminContract().types[name], doc)
+		if err := errors.Join(err, unread, w.err, got.Read(t.Context(), w.out)); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for _, path := range unfilled(name, adminContract().types[name], got) {
+			// A late result has no reason, and a late refresh no second try.
+			if !strings.HasSuffix(path, ".late_results.reason") && !strings.HasSuffix(path, ".late_refresh.next_retry_at_ms") {
+				t.Errorf("%s is not told", path)
+			}
+		}
+	}
+}
+
+func fillAll(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			fillAll(v.Field(i))
+		}
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fillAll(v.Elem())
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fillAll(v.Index(0))
+	case v.Kind() == reflect.String:
+		v.SetString("x")
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.Int64:
+		v.SetInt(int64(time.Second))
+	case v.CanInt():
+		v.SetInt(2)
+	case v.CanUint():
+		v.SetUint(2)
+	}
+}
+
+func unfilled(path string, t *idlType, v any) (paths []string) {
+	switch s, isStruct := v.(byID); {
+	case v == nil || reflect.ValueOf(v).IsZero() || t.elem != nil && len(adminList(v)) == 0:
+		return []string{path}
+	case t.elem != nil:
+		return unfilled(path, t.elem, adminList(v)[0])
+	case isStruct:
+		for _, f := range t.fields {
+			paths = append(paths, unfilled(path+"."+f.label, f.idlType, s[f.id])...)
+		}
+	}
+	return paths
 }
 
 func TestAdminGivesUpWithoutALeader(t *testing.T) {
@@ -380,7 +447,7 @@ func TestAdminNeverRepeatsAChange(t *testing.T) {
 			t.Errorf("%s %v", code, why)
 		}
 	}
-	if jobs := direct.must("listJobs", byID{})[1].([]any); len(jobs) != 2 {
+	if jobs := adminList(direct.must("listJobs", byID{})[1]); len(jobs) != 2 {
 		t.Errorf("there are %d jobs", len(jobs))
 	}
 }
@@ -397,28 +464,28 @@ func TestAdminRebuildsWithTheDefaultsOfTheFirstRelease(t *testing.T) {
 func TestAdminWatchMissesAndRepeatsNothing(t *testing.T) {
 	m := apitest.New(t)
 	leader := adminWithCatalog(t, m)
-	from := leader.must("watchJobs", byID{})[2].(int)
+	from := leader.must("watchJobs", byID{})[2]
 	for _, index := range []string{"a", "b", "c"} {
 		leader.must("submit", adminSubmit(index))
 	}
 	leader.must("cancelJob", byID{2: 2})
 	for where, a := range map[string]adminUnderTest{"leader": leader, "follower": adminAtFollower(t, api.New(m.Config).Peer())} {
-		var batches [][]int
+		var batches [][]any
 		for after := from; len(batches) < 3; {
 			wait := 60000
 			if len(batches) == 2 {
 				wait = 1
 			}
-			answer, jobs := a.must("watchJobs", byID{2: after, 4: int32(3), 5: wait}), []int{}
-			for _, e := range answer[1].([]any) {
-				jobs = append(jobs, e.(byID)[1].(int))
+			answer, jobs := a.must("watchJobs", byID{2: after, 4: int32(3), 5: wait}), []any{}
+			for _, e := range adminList(answer[1]) {
+				jobs = append(jobs, byID{0: e}.at(0, 1))
 			}
-			batches, after = append(batches, jobs), answer[2].(int)
+			batches, after = append(batches, jobs), answer[2]
 		}
-		if !reflect.DeepEqual(batches, [][]int{{1, 2, 3}, {2}, {}}) {
+		if !reflect.DeepEqual(batches, [][]any{{1, 2, 3}, {2}, {}}) {
 			t.Errorf("the %s tells of the jobs %v", where, batches)
 		}
-		if one := a.must("watchJobs", byID{2: from, 3: 2}); len(one[1].([]any)) != 2 || one.at(3, 4) != 1 {
+		if one := a.must("watchJobs", byID{2: from, 3: 2}); len(adminList(one[1])) != 2 || one.at(3, 4) != 1 {
 			t.Errorf("the %s tells of one job: %v", where, one)
 		}
 	}
@@ -482,7 +549,7 @@ func TestAdminPortIsSharedWithHTTP(t *testing.T) {
 	if err := a.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	defer a.Stop(t.Context())
+	defer func() { _ = a.Stop(t.Context()) }()
 	web.Start()
 	defer web.Close()
 	for sent, want := range map[string]string{"GET /livez HTTP/1.0\r\n\r\n": "HTTP/1.0 200", "\x16\x03\x01": "", "\x80\x01garbage": ""} {

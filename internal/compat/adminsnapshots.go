@@ -67,7 +67,7 @@ func (c *adminCall) snapshotBegin(route string) (adminDoc, error) {
 	h := s.Header
 	return adminDoc{
 		"id": id, "size_bytes": s.Size, "sha256": s.SHA256, "jobs": s.Jobs, "created_at": int64(s.CreatedAt), "node_id": s.NodeID,
-		"raft_index": int64(h.Applied.Index), "raft_term": int64(h.Applied.Term), //nolint:gosec // they count from 1
+		"raft_index": int64(h.Applied.Index), "raft_term": int64(h.Applied.Term),
 		"cluster_id": int64(h.ClusterID), "incarnation": h.Incarnation, "feature_level": int64(h.Level),
 	}, nil
 }

@@ -18,7 +18,7 @@ type adminDoc = map[string]any
 
 // read reads a value. The protocol bounds lengths and the depth of what is skipped; no type of the contract holds itself.
 func (t *idlType) read(ctx context.Context, in thrift.TProtocol) (any, error) {
-	switch t.wire { //nolint:exhaustive // the contract has no others
+	switch t.wire {
 	case thrift.BOOL:
 		return in.ReadBool(ctx)
 	case thrift.I64:
@@ -118,7 +118,7 @@ func (w *idlWriter) did(errs ...error) {
 
 // write writes a value of the API's JSON; nil is written as zero.
 func (w *idlWriter) write(t *idlType, v any) {
-	switch t.wire { //nolint:exhaustive // the contract has no others
+	switch t.wire {
 	case thrift.BOOL:
 		w.did(w.out.WriteBool(w.ctx, v == true))
 	case thrift.I64:

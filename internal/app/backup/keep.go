@@ -66,7 +66,7 @@ func (s *Snapshots) look(ctx context.Context, kept *compat.AdminSnapshot) error 
 
 // room refuses to take the disk's reserve.
 func (s *Snapshots) room(need int64) error {
-	if free, known := s.free(s.dir); known && free < uint64(need)+snapshotReserve { //nolint:gosec // a size
+	if free, known := s.free(s.dir); known && free < uint64(need)+snapshotReserve {
 		return noRoom(fmt.Sprintf("%d bytes are free in the data directory, and %d must stay free for the journal", free, snapshotReserve))
 	}
 	return nil

@@ -108,12 +108,9 @@ func TestProgramsOldCommandLineWithTokensAtAFollower(t *testing.T) {
 	wantOutput(t, first, admin, leader.admin, "health", "-o", "json")
 	for _, b := range []build{first, second, today} {
 		wantOutput(t, b, admin, "lake", "catalog", "list")
-		if ran := b.try(t, admin, "doctor"); !strings.Contains(ran.Stdout, leader.id) {
-			t.Errorf("%s: %s", b, ran)
-		} else {
-			t.Log(b, ran)
-		}
+		wantOutput(t, b, admin, leader.id+" leads", "doctor")
 	}
+	wantOutput(t, first, admin, "snapshot "+leader.id, "doctor") // from its metrics, at the address that the cluster tells
 	_, page := fetchPage(t, http.DefaultClient, "http://"+follower.http+"/metrics")
 	if strings.Contains(page, `lancemaster_rpc_forwarded_total{result="answered",service="admin"} 0`) || !strings.Contains(page, `code="PERMISSION",method="removeCatalog"`) {
 		t.Errorf("the follower's calls are not counted:\n%s", page)

@@ -250,6 +250,13 @@ func TestProgramsOldCommandLineIsAnsweredAsByItsOwnMaster(t *testing.T) {
 	if lost := missingFrom(seriesAt(t, old), seriesAt(t, m)); len(lost) > 0 {
 		t.Errorf("series are gone:\n%s", strings.Join(lost, "\n"))
 	}
+
+	jobs := first.must(t, old.env(), "job", "list", "-o", "json")
+	old.Terminate()
+	first.await(t, old.start(t, today).env(), "settings", "list")
+	if now := first.must(t, old.env(), "job", "list", "-o", "json"); now != jobs {
+		t.Errorf("after the upgrade the jobs are\n%s\nand were\n%s", now, jobs)
+	}
 }
 
 func clusterIDAt(t *testing.T, env []string) string {
