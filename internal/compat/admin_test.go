@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -530,7 +531,7 @@ func TestAdminSnapshotsAreBounded(t *testing.T) {
 			all.keep("x", AdminSnapshot{File: keptInMemory{bytes.NewReader(nil)}})
 			began := time.Now()
 			for err := error(nil); err == nil; _, err = all.read("x", 0, 1) {
-				<-time.After(pause)
+				await.Pass(pause)
 				synctest.Wait()
 			}
 			if took := time.Since(began); took != max(pause, life) {
