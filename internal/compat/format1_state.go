@@ -97,7 +97,7 @@ func ConvertState(ctx context.Context, path string) error {
 		return nil
 	}
 	converted := path + ".converted"
-	defer os.Remove(converted) // it is there only after a failure
+	defer func() { _ = os.Remove(converted) }() // it is there only after a failure
 	if err := convertState(ctx, path, converted); err != nil {
 		return err
 	}

@@ -248,7 +248,7 @@ func (o Options) ownState(ctx context.Context, dir string) error {
 	old, err := compat.IsFormat1(own, lockWait)
 	if old {
 		converted := compat.DataFiles{State: path, Raft: filepath.Join(dir, "converted")}
-		defer os.RemoveAll(converted.Raft) // else it goes with the directory
+		defer func() { _ = os.RemoveAll(converted.Raft) }() // else it goes with the directory
 		err = compat.ConvertFolder(ctx, own, converted, step)
 		own = converted
 	} else if err == nil {

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
@@ -48,6 +50,35 @@ func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 	}
 }
 
+// isFirst reports whether a release is the first one, which had neither an HTTP API nor maintenance.
+func isFirst(pinned string) bool { return filepath.Base(pinned) == "0d1a8c6" }
+
+// withoutConflicts drops from an answer of the first release what dc7a447 prints otherwise. docs/upgrade.md lists it.
+func withoutConflicts(pinned string, a answer) answer {
+	if !isFirst(pinned) {
+		return a
+	}
+	document, _ := a.Output.(map[string]any)
+	drop := func(list, name, field string) { // of the element with that name, or of all
+		elements, _ := document[list].([]any)
+		for _, e := range elements {
+			if object, _ := e.(map[string]any); name == "" || object["name"] == name {
+				delete(object, field)
+			}
+		}
+	}
+	switch a.Command {
+	case "health":
+		a.Output = nil
+	case "settings list":
+		drop("settings", "dispatch.execute_deadline", "default")
+	case "snapshot inspect snapshot.lms":
+		drop("catalogs", "", "refresher")
+		drop("backends", "", "address")
+	}
+	return a
+}
+
 // unpack makes a copy of a release's files the working directory.
 func unpack(t *testing.T, pinned string) {
 	t.Helper()
@@ -69,6 +100,9 @@ func serve(t *testing.T, dataDir string) string {
 		"raft.heartbeat_timeout": "100ms", "raft.election_timeout": "100ms", "raft.leader_lease": "100ms", // it is alone
 	})
 	check(t, err)
+	if cfg.AdminListen != "" {
+		cfg.AdminListen = app.AnyPort
+	}
 	master, err := app.New(cfg, app.Options{
 		Logger:     slog.New(slog.NewTextHandler(t.Output(), nil)),
 		WallOffset: func() time.Duration { return offset },
@@ -82,7 +116,7 @@ func serve(t *testing.T, dataDir string) string {
 	defer cancel()
 	check(t, master.Start(ctx))
 	check(t, master.WaitReady(ctx))
-	return master.Addrs().HTTP
+	return cmp.Or(master.Addrs().Admin, master.Addrs().HTTP)
 }
 
 func TestDataFolder(t *testing.T) {
@@ -92,10 +126,13 @@ func TestDataFolder(t *testing.T) {
 		risen := map[string]any{"node": map[string]any{"feature_level": float64(journal.MaxLevel)}}
 		answer{Command: "cluster status", Output: risen}.want(t, address, values)
 		for _, a := range answers(t, pinned, "state.jsonl") {
-			a.want(t, address, values)
+			withoutConflicts(pinned, a).want(t, address, values)
 		}
 		for _, a := range answers(t, pinned, "calls.jsonl") {
-			a.want(t, address, types)
+			withoutConflicts(pinned, a).want(t, address, types)
+		}
+		if isFirst(pinned) {
+			return
 		}
 		for _, a := range answers(t, pinned, "requests.jsonl") {
 			a.wantOverHTTP(t, address)
@@ -103,28 +140,40 @@ func TestDataFolder(t *testing.T) {
 	})
 }
 
-// The Raft log alone must lead to exactly the release's state, or masters would diverge in a rolling upgrade.
+// replay applies a folder's Raft log to an empty state, which must then be the folder's.
+func replay(t *testing.T, dataDir string) *fsm.Machine {
+	t.Helper()
+	check(t, backup.Upgrade(t.Context(), dataDir, slog.New(slog.DiscardHandler)))
+	want, err := oracle.OpenState("master", filepath.Join(dataDir, "state.db"))
+	check(t, err)
+	log, err := raftboltdb.NewBoltStore(filepath.Join(dataDir, "raft/raft.db"))
+	check(t, err)
+	defer log.Close()
+	entries := make([]*raft.Log, want.Applied)
+	for i := range entries {
+		entries[i] = new(raft.Log)
+		check(t, log.GetLog(uint64(i+1), entries[i]))
+	}
+	machine, err := fsm.Open(fsm.Config{Path: filepath.Join(t.TempDir(), "replayed.db")})
+	check(t, err)
+	t.Cleanup(func() { check(t, machine.Close()) })
+	machine.ApplyBatch(entries)
+	got, err := oracle.StateOf("master", machine)
+	check(t, err)
+	if got != want || got.Fault != "" {
+		t.Errorf("the replay leads to %+v, the release had %+v; gate the changed transition on a feature level", got, want)
+	}
+	return machine
+}
+
+// The Raft log alone must lead to exactly the release's state, or masters would diverge in an upgrade.
 func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, pinned string) {
 		unpack(t, pinned)
-		want, err := oracle.OpenState("master", "data/state.db")
-		check(t, err)
-		log, err := raftboltdb.NewBoltStore("data/raft/raft.db")
-		check(t, err)
-		defer log.Close()
-		entries := make([]*raft.Log, want.Applied)
-		for i := range entries {
-			entries[i] = new(raft.Log)
-			check(t, log.GetLog(uint64(i+1), entries[i]))
-		}
-		machine, err := fsm.Open(fsm.Config{Path: "replayed.db"})
-		check(t, err)
-		defer machine.Close()
-		machine.ApplyBatch(entries)
-		got, err := oracle.StateOf("master", machine)
-		check(t, err)
-		if got != want || got.Fault != "" {
-			t.Errorf("the replay leads to %+v, the release had %+v; gate the changed transition on a feature level", got, want)
+		machine := replay(t, "data")
+		if isFirst(pinned) {
+			replay(t, "churned")
+			return
 		}
 		compaction, err := machine.Job(6)
 		check(t, err)
@@ -140,7 +189,11 @@ func TestSnapshot(t *testing.T) {
 		find(t, answers(t, pinned, "calls.jsonl"), "snapshot restore").want(t, "", types)
 		address, state := serve(t, "restored"), answers(t, pinned, "state.jsonl")
 		// A restore ends open jobs and closes admission. It leaves these as they were.
-		for _, command := range []string{"job show 4", "job history 4", "catalog show", "rule list", "rule history", "token list"} {
+		kept := []string{"job show 4", "job history 4", "catalog show", "token list"}
+		if !isFirst(pinned) {
+			kept = append(kept, "rule list", "rule history")
+		}
+		for _, command := range kept {
 			find(t, state, command).want(t, address, values)
 		}
 	})

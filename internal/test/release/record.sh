@@ -7,40 +7,8 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 name=$1 programs=$(realpath "$2") source=$(realpath "$3") python=$LANCEMASTER_PYTHON
 out=$here/testdata/$name
-unset "${!LANCEMASTER_@}"
-export PATH=$programs:$PATH AWS_EC2_METADATA_DISABLED=true
-
-# The state holds this path, so it is the same on every machine.
-scratch=/tmp/lancemaster-release
-mkdir "$scratch"
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -r "$scratch"' EXIT
-mkdir -p "$out"
-cd "$scratch"
-umask 077
-
-retry() {
-  for _ in $(seq 240); do
-    "$@" >/dev/null 2>&1 && return
-    sleep 0.5
-  done
-  "$@"
-}
-shows() { lancemaster "${@:2}" | grep "$1"; }
-
-# answers runs the command lines on its input, and prints each with its exit status and its JSON.
-answers() {
-  while read -r -a words; do
-    status=0
-    json=$(lancemaster "${words[@]}" -o json </dev/null) || status=$?
-    printf '{"command":"%s","status":%d,"output":%s}\n' "${words[*]}" "$status" "${json:?no JSON from ${words[*]}}"
-  done | "$python" -c '
-import json, sys
-rest = sys.stdin.read()
-while rest := rest.lstrip():
-    value, end = json.JSONDecoder().raw_decode(rest)
-    print(json.dumps(value, separators=(",", ":")))
-    rest = rest[end:]'
-}
+# shellcheck source=internal/test/release/recording.sh
+source "$here/recording.sh"
 
 # requests does the same for HTTP requests: method, path and body. An answer that is no JSON has only its status.
 requests() {
@@ -55,10 +23,7 @@ for line in sys.stdin.read().splitlines():
     print(json.dumps({"command": line, "status": answer.status, "output": output}, separators=(",", ":")))' "$LANCEMASTER_ADDR"
 }
 
-read -r http raft report port heartbeat < <("$python" -c '
-import socket
-sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(5)]
-print(*(s.getsockname()[1] for s in sockets))')
+read -r http raft report port heartbeat < <(ports 5)
 "$python" -c '
 import lance, pyarrow as pa
 for folder in "tables", "more":
