@@ -25,6 +25,9 @@ var (
 	source   = flag.String("source", "", "for record.sh: their source tree")
 )
 
+// overruled are the interfaces of 0d1a8c6 that conflict with those of dc7a447, which wins. docs/upgrade.md lists them.
+var overruled = []string{"metric lancemaster_auth_failures_total label service"}
+
 func TestInterfaces(t *testing.T) {
 	eachRelease(t, func(t *testing.T, pinned string) {
 		file := filepath.Join(pinned, "interfaces.txt")
@@ -33,7 +36,7 @@ func TestInterfaces(t *testing.T) {
 			slices.Sort(all)
 			check(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
 		}
-		now := declared(t, "../../..")
+		now := append(declared(t, "../../.."), overruled...)
 		roots := map[string]*cobra.Command{"lancemaster": cli.Command(), "lanceworker-stub": stubcli.Command(io.Discard, io.Discard)}
 		for line := range strings.SplitSeq(strings.TrimSpace(read(t, file)), "\n") {
 			program, usage, _ := strings.Cut(line, " ")
