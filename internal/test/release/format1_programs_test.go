@@ -93,11 +93,14 @@ func TestProgramsUpgradeFormat1Cluster(t *testing.T) {
 	c.create("cancelled", 2)
 	first.await(t, c.env(), "job", "cancel", "2", "--note", "wrong column")
 	c.create("pending", 3)
-	c.awaitText("state.bin", func() string {
-		snapshots, _ := filepath.Glob(c.data(1) + "/raft/snapshots/*[0-9]/state.bin")
-		return fmt.Sprint(snapshots)
-	})
-	c.masters[1].Kill()
+	var history struct {
+		Events []struct {
+			Index uint64 `json:"raft_index"`
+		}
+	}
+	first.decode(t, c.env(), &history, "job", "history", "3")
+	c.awaitSnapshot(1, history.Events[0].Index)
+	c.masters[1].Terminate() // the log is cut after the snapshot
 	c.masters[2].Kill()
 	check(t, os.Remove(c.data(2)+"/state.db"))
 	if behind, err := oracle.OpenState("m0", c.data(0)+"/state.db"); err != nil || behind.Fault != "" {
@@ -108,6 +111,7 @@ func TestProgramsUpgradeFormat1Cluster(t *testing.T) {
 	c.start(today, 0)
 	c.start(today, 1)
 	today.await(t, c.env(), "settings", "set", "dispatch.paused=false")
+	c.awaitSnapshot(0, history.Events[0].Index)
 	c.start(today, 2)
 	c.create("pending", 3)
 	c.create("new", 4)
@@ -121,6 +125,21 @@ func TestProgramsUpgradeFormat1Cluster(t *testing.T) {
 		m.Kill()
 	}
 	c.wantOldProgramOnlyOnCopy(1)
+}
+
+// awaitSnapshot waits until a master has a Raft snapshot that holds an entry.
+func (c *format1Cluster) awaitSnapshot(i int, entry uint64) {
+	c.t.Helper()
+	running.Eventually(c.t, patience, func() string {
+		snapshots, _ := filepath.Glob(c.data(i) + "/raft/snapshots/*[0-9]")
+		for _, path := range snapshots {
+			var term, index uint64
+			if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-", &term, &index); err == nil && index >= entry {
+				return ""
+			}
+		}
+		return fmt.Sprintf("entry %d in one of the snapshots %q", entry, snapshots)
+	})
 }
 
 // awaitEqualStates compares snapshots of the masters' own states, once they are of one entry.
