@@ -150,7 +150,10 @@ func oldDoctorFields(_ *Line, d *jsonValue) {
 	found := func(key, value string) bool {
 		return slices.ContainsFunc(checks, func(c *jsonValue) bool { return c.text(key) == value })
 	}
-	if d.at("well") != nil && !found("check", "leader") { // else nobody has looked
+	if d.at("well") == nil {
+		check("FAIL", "leader", "no master answers")
+	}
+	if !found("check", "leader") { // else nobody has looked
 		for _, c := range oldChecks {
 			if !found("check", c[0]) {
 				check("ok", c[0], "no warning")
