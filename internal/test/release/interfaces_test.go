@@ -97,11 +97,16 @@ func accepts(root *cobra.Command, usage string) bool {
 // declared lists the interfaces of a source tree. Other tests keep these files in step with the code.
 func declared(t *testing.T, tree string) []string {
 	t.Helper()
-	lines := append(metrics(read(t, tree, "docs/metrics.md")), openAPI(t, read(t, tree, "docs/openapi.json"))...)
+	lines := metrics(read(t, tree, "docs/metrics.md"))
+	if _, err := os.Stat(filepath.Join(tree, "docs/openapi.json")); err == nil { // 0d1a8c6 had no HTTP API
+		lines = append(lines, openAPI(t, read(t, tree, "docs/openapi.json"))...)
+	}
 	files, err := filepath.Glob(filepath.Join(tree, "idl/*.thrift"))
 	check(t, err)
 	for _, file := range files {
-		lines = append(lines, thrift(read(t, file))...)
+		if !strings.HasPrefix(filepath.Base(file), "journal") { // the stored format of 0d1a8c6, which its data pins
+			lines = append(lines, thrift(read(t, file))...)
+		}
 	}
 	return lines
 }
