@@ -254,7 +254,7 @@ func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
 
 // variables are those of the environment that commands read, beside those of the configuration's keys.
 var variables = []string{
-	"LANCEMASTER_ADDR", "LANCEMASTER_CONFIG", "LANCEMASTER_TLS_CA", "LANCEMASTER_TLS_CERT", "LANCEMASTER_TLS_KEY",
+	"LANCEMASTER_ADDR", "LANCEMASTER_CLIENT_NAME", "LANCEMASTER_CONFIG", "LANCEMASTER_TLS_CA", "LANCEMASTER_TLS_CERT", "LANCEMASTER_TLS_KEY",
 	"LANCEMASTER_TLS_SERVER_NAME", "LANCEMASTER_TOKEN", "LANCEMASTER_TOKEN_FILE",
 }
 
@@ -294,6 +294,7 @@ func (a *cli) connect() (*client.Client, error) {
 		return nil, usagef("%s: %v", a.access.source("addr"), err)
 	}
 	cfg := client.Config{Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted, Timeout: a.line.CallTimeout()}
+	cfg.Alias = a.line.ClientName(a.getenv)
 	if a.plain {
 		return client.New(cfg)
 	}

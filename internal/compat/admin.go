@@ -138,7 +138,7 @@ func (a *Admin) newCall(ctx context.Context, request adminDoc) *adminCall {
 	came := &http.Request{Host: "localhost", RemoteAddr: thriftnet.Peer(ctx), TLS: thriftnet.TLS(ctx), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	return &adminCall{
 		Context: ctx, admin: a, stale: who["stale"] == true, request: request,
-		caller: inside.Caller{API: a.cfg.API, Request: came, Token: adminText(who["token"]), Patience: adminPatience},
+		caller: inside.Caller{API: a.cfg.API, Request: came, Token: adminText(who["token"]), Alias: adminText(who["client_name"]), Patience: adminPatience},
 	}
 }
 

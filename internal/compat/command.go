@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -138,6 +139,16 @@ func (l *Line) Color() string { return l.text("color") }
 
 // CallTimeout is the value of --call-timeout; zero: none was given.
 func (l *Line) CallTimeout() time.Duration { return l.duration("call-timeout") }
+
+// ClientName is the name of a caller without credentials. Request ids are each caller's own, so a submission in the old
+// form has the old default.
+func (l *Line) ClientName(getenv func(name, otherwise string) string) string {
+	user := ""
+	if l.cmd != nil && l.cmd.HasParent() && l.cmd.Parent().Name() == "index" && l.given(oldIndexForm...) {
+		user = getenv("USER", "lancemaster")
+	}
+	return cmp.Or(l.text("client-name"), getenv("LANCEMASTER_CLIENT_NAME", user))
+}
 
 // ExpectedRevision is the value of --expected-revision; nil: none was given.
 func (l *Line) ExpectedRevision() *job.Revision {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -20,6 +21,8 @@ type Principal struct {
 	// TokenHash is never forwarded: the leader checks tokens itself.
 	TokenHash job.Hash   `json:"-"`
 	ExpiresAt job.Millis `json:"expires_at,omitzero"` // of a certificate
+	// Alias is what a caller without credentials calls itself.
+	Alias string `json:"alias,omitzero"`
 }
 
 // Credential is what the caller has shown.
@@ -35,10 +38,25 @@ func (p Principal) Credential() job.Credential {
 
 // Actor names the caller in the history.
 func (p Principal) Actor() string {
-	if p.Name == "" {
-		return job.ActorAnonymous
+	switch {
+	case p.Name != "":
+		return p.Name
+	case p.Alias != "":
+		return job.Unverified + p.Alias
 	}
-	return p.Name
+	return job.ActorAnonymous
+}
+
+// AliasHeader has the name, escaped as in a query, under which a caller without credentials wants to stand in the history.
+const AliasHeader = "Lancemaster-Alias"
+
+// alias reads that header. A name that a token could not have is ignored.
+func alias(r *http.Request) string {
+	name, err := url.QueryUnescape(r.Header.Get(AliasHeader))
+	if err != nil || job.CheckCaller(name) != nil {
+		return ""
+	}
+	return name
 }
 
 // Config says whom an Authenticator knows.
@@ -96,7 +114,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 		// A page of another site can have its own name lead here. The browser then takes this master for that site.
 		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), "call it localhost, or give an access token")
 	}
-	return Principal{Role: a.cfg.Anonymous}, nil
+	return Principal{Role: a.cfg.Anonymous, Alias: alias(r)}, nil
 }
 
 // ownHost says whether a request names this machine: by a loopback address or localhost. Whoever comes over a Unix socket

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Timeout bounds one call with all its attempts, not counting what it waits for on purpose; default 30 s.
 	Timeout time.Duration
+	// Alias is the caller's name in the history if it has no credentials.
+	Alias string
 }
 
 // Client calls a cluster. It is safe for concurrent use.
@@ -354,6 +357,9 @@ func (c *Client) send(ctx context.Context, address string, r request, body io.Re
 	}
 	if c.cfg.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
+	}
+	if c.cfg.Alias != "" {
+		req.Header.Set(auth.AliasHeader, url.QueryEscape(c.cfg.Alias))
 	}
 	return c.http.Do(req)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -23,6 +24,7 @@ type Caller struct {
 	API      http.Handler
 	Request  *http.Request // that came
 	Token    string        // an access token that it brought in its own way; empty: none
+	Alias    string        // its name in the history if it has no credentials
 	Once     bool          // do not try a change again that may have been made
 	Patience time.Duration // after which no further try begins; zero: no bound but the context
 }
@@ -103,6 +105,9 @@ func (c Caller) request(ctx context.Context, method string, target url.URL, body
 	}
 	if c.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	if c.Alias != "" {
+		r.Header.Set(auth.AliasHeader, url.QueryEscape(c.Alias))
 	}
 	if c.Request.Header.Get("Sec-Fetch-Mode") != "navigate" || c.Request.Method != http.MethodGet { // people may follow links from other sites
 		for _, name := range []string{"Origin", "Sec-Fetch-Site"} {

@@ -43,7 +43,7 @@ func (s stage) play(t *testing.T, b build, script []string) (ran []running.Ran) 
 		"--admin-listen", s.admin, "--http-listen", s.http, "--raft-listen", s.raft, "--report-listen", s.report)
 	stub := running.Launch(t, "stub", nil, b.path(t, "lanceworker-stub"), "--listen", s.backend, "--heartbeat-listen", s.heartbeat,
 		"--simulate", "??_*:report=NATIVE_OK,after=50ms,proof=CHILD_REAPED", "--simulate", "lost:report=NATIVE_IO,after=50ms")
-	env := []string{"LANCEMASTER_ADDR=" + s.admin, "USER=ada"}
+	env := []string{"LANCEMASTER_ADDR=" + s.admin, "LANCEMASTER_CLIENT_NAME=ci"}
 	b.await(t, env, "health")
 	for _, line := range script {
 		line, _, _ = strings.Cut(line, " # ")
@@ -58,7 +58,7 @@ func (s stage) play(t *testing.T, b build, script []string) (ran []running.Ran) 
 			})
 		}
 		r := b.try(t, env, args...)
-		r.Stdout = instant.ReplaceAllString(strings.ReplaceAll(r.Stdout, "unverified:ada", "anonymous"), "TIME")
+		r.Stdout = instant.ReplaceAllString(r.Stdout, "TIME")
 		ran = append(ran, r)
 	}
 	master.Terminate()
