@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -65,7 +66,7 @@ func clusterPage(out *page, k api.Cluster) {
 			clock = time.Duration(*m.ClockOffset).Round(time.Second / 10).String()
 		}
 		t.row(m.NodeID, memberRole(m), behind, heard, m.Version, m.Address,
-			m.RaftState, m.Applied, m.Level, clock, m.InstanceID, m.HTTPAddress, m.ReportAddress, m.LastError)
+			m.RaftState, m.Applied, m.Level, clock, m.InstanceID, cmp.Or(m.AdminAddress, m.HTTPAddress), m.ReportAddress, m.LastError)
 	}
 	t.end()
 	fmt.Fprintf(out, "\n%s\n", clusterLine(k))

@@ -23,7 +23,8 @@ func DefaultAddress(ctx context.Context, today, former string, secure *tls.Confi
 		return today
 	}
 	_ = conn.Close() // nothing was written
-	if servesAPI(ctx, today, secure) || ctx.Err() != nil { // a slow master is still the one that is meant
+	// A slow master is still the one that is meant.
+	if servesAPI(ctx, today, secure) || ctx.Err() != nil {
 		return today
 	}
 	return former

@@ -32,7 +32,7 @@ func (p Probes) Handler() http.Handler {
 	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		probeJSON(w, http.StatusNotFound, "application/problem+json", api.Problem{
-			Status: http.StatusNotFound, Title: http.StatusText(http.StatusNotFound), Code: job.CodeUnavailable,
+			Status: http.StatusNotFound, Title: http.StatusText(http.StatusNotFound), Code: job.CodeInvalid,
 			Detail: "this port serves only health and metrics, since the master has a configuration of the first release",
 			Next:   "call the API at its admin.listen, " + p.API(),
 		})
