@@ -221,6 +221,10 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 			page, err = s.cfg.State.List(q)
 		}
 	}
+	if given, _ := job.NormalizeLocator(in.Table); err == nil && len(page.Jobs) == 0 && job.IsAddress(in.Table) && given != q.Locator {
+		q.Locator = given // as an earlier release has stored it
+		page, err = s.cfg.State.List(q)
+	}
 	if err != nil {
 		return Jobs{}, err
 	}

@@ -248,9 +248,9 @@ func (s *Service) limits(p *plan) []*job.Refusal {
 	var out []*job.Refusal
 	s.state.Read(func(l *job.Live) {
 		out = append(out, job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
-		if given := p.given; given.Locator != "" {
-			given.IndexName, given.IndexKey = p.target.IndexName, p.target.IndexKey
-			out = append(out, job.CheckFence(l, given))
+		for _, other := range p.otherSpellings(l) {
+			other.IndexName, other.IndexKey = p.target.IndexName, p.target.IndexKey
+			out = append(out, job.CheckFence(l, other))
 		}
 	})
 	return out

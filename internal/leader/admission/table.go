@@ -2,6 +2,8 @@ package admission
 
 import (
 	"context"
+	"path"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -58,6 +60,25 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 		p.target.Name = ""
 	}
 	return nil
+}
+
+// otherSpellings returns the table under the other locators that an earlier release may have locked: as the caller has
+// given it, and as open jobs spell its store, such as s3a:// for s3://.
+func (p *plan) otherSpellings(l *job.Live) (targets []job.Target) {
+	if p.given.Locator != "" {
+		targets = append(targets, p.given)
+	}
+	locator := p.target.Locator
+	if job.LocatorScheme(locator) == "file" {
+		return targets
+	}
+	name := path.Base(locator)
+	for _, r := range l.Jobs() {
+		if t := r.Target; t.Locator != locator && strings.HasSuffix(t.Locator, name) && job.Respell(l.Catalogs(), t.Locator) == locator {
+			targets = append(targets, t)
+		}
+	}
+	return targets
 }
 
 // described reports whether the caller has sent a snapshot of the table.
