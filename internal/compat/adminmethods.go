@@ -181,10 +181,8 @@ func adminSubmission(request adminDoc) error {
 	}
 	if mutation == "REPLACE" && strings.EqualFold(kind, "ivf_pq") { // the API would take these from the index that is there
 		properties := adminObject(request["properties"])
-		for key, v := range map[string]string{"metric": "l2", "num_bits": "8"} {
-			if !slices.ContainsFunc(slices.Collect(maps.Keys(properties)), func(given string) bool { return strings.EqualFold(given, key) }) {
-				properties[key] = v
-			}
+		for key, v := range lackedVectorDefaults(properties) {
+			properties[key] = v
 		}
 	}
 	return nil

@@ -143,8 +143,11 @@ func (l *Line) CallTimeout() time.Duration { return l.duration("call-timeout") }
 // ClientName is the name of a caller without credentials. Request ids are each caller's own, so a submission in the old
 // form has the old default.
 func (l *Line) ClientName(getenv func(name, otherwise string) string) string {
+	if l.cmd == nil || l.cmd.Name() == "worker" { // its entry would belong to a token of that name
+		return ""
+	}
 	user := ""
-	if l.cmd != nil && l.cmd.HasParent() && l.cmd.Parent().Name() == "index" && l.given(oldIndexForm...) {
+	if l.cmd.HasParent() && l.cmd.Parent().Name() == "index" && l.given(oldIndexForm...) {
 		user = getenv("USER", "lancemaster")
 	}
 	return cmp.Or(l.text("client-name"), getenv("LANCEMASTER_CLIENT_NAME", user))

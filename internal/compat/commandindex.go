@@ -204,13 +204,18 @@ func (l *Line) properties() (map[string]string, error) {
 		properties[key] = value
 	}
 	if l.on("replace") && strings.EqualFold(l.text("type"), string(job.IndexIVFPQ)) {
-		for key, value := range oldVectorDefaults {
-			if !slices.ContainsFunc(slices.Collect(maps.Keys(properties)), func(given string) bool { return strings.EqualFold(given, key) }) {
-				properties[key] = value
-			}
-		}
+		maps.Copy(properties, lackedVectorDefaults(properties))
 	}
 	return properties, nil
+}
+
+// lackedVectorDefaults returns the old defaults for which there is no property, in any case.
+func lackedVectorDefaults[V any](properties map[string]V) map[string]string {
+	lacked := maps.Clone(oldVectorDefaults)
+	for given := range properties {
+		delete(lacked, strings.ToLower(given))
+	}
+	return lacked
 }
 
 func (s oldSubmitted) admitted() string {

@@ -19,11 +19,13 @@ type Requests interface {
 	Requests(requestID string) ([]job.ID, error)
 }
 
-// RepeatedRequest returns the job that release 0d1a8c6 admitted for a request, or nil. It refuses a request id that
-// was used there for another request.
+// RepeatedRequest returns the job of a request that its caller and its hash do not lead to, or nil.
 //
-// The stored hash is of the old request's spelling, so the request is compared with the job. Callers without
-// credentials had names of their own choice then, and are all one caller today.
+// A job of release 0d1a8c6 has the hash of the old request's spelling, so the request is compared with the job. A request
+// id that was used there for another request is refused.
+//
+// A caller without credentials has a name in the old forms and none in today's, and release dc7a447 dropped the name. So
+// such a caller also finds its request without its name, and under any name if it gives none.
 func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 	ids, err := requestsOf(state, sub)
 	var conflict error
@@ -32,27 +34,45 @@ func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r == nil || r.Spec.UUID != format1UUID(r.CreatedAt, r.Creator, r.RequestID, r.Target.IndexKey) ||
-			r.Creator != sub.Actor && !strings.HasPrefix(r.Creator, job.Unverified) {
+		if r == nil || r.Creator != sub.Actor && !withoutCredentials(r.Creator) {
 			continue
 		}
-		if sameTable(state, sub, r.Target) && sameWork(sub, r) && sameSnapshot(sub, r) {
+		converted := r.Spec.UUID == format1UUID(r.CreatedAt, r.Creator, r.RequestID, r.Target.IndexKey)
+		if !converted && r.Creator == sub.Actor { // its hash has decided
+			continue
+		}
+		if r.RequestHash == job.RequestHash(sub) || sameTable(state, sub, r.Target) && sameWork(sub, r) && sameSnapshot(sub, r) {
 			return r, nil
 		}
-		conflict = job.RequestConflict(r)
+		if converted {
+			conflict = job.RequestConflict(r)
+		}
 	}
 	return nil, cmp.Or(err, conflict)
 }
 
-func requestsOf(state Requests, sub job.Submission) ([]job.ID, error) {
+func withoutCredentials(actor string) bool {
+	return actor == job.ActorAnonymous || strings.HasPrefix(actor, job.Unverified)
+}
+
+func requestsOf(state Requests, sub job.Submission) (ids []job.ID, err error) {
 	if sub.Actor == job.ActorAnonymous {
 		return state.Requests(sub.RequestID)
 	}
-	id, found, err := state.Request(sub.Actor, sub.RequestID)
-	if !found {
-		return nil, err
+	creators := []string{sub.Actor}
+	if withoutCredentials(sub.Actor) {
+		creators = append(creators, job.ActorAnonymous)
 	}
-	return []job.ID{id}, nil
+	for _, creator := range creators {
+		id, found, err := state.Request(creator, sub.RequestID)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
 }
 
 // unsaidOr reports whether a request leaves a value out, or gives the job's.
@@ -96,7 +116,8 @@ func sameProperties(given map[string]string, s job.Spec) bool {
 	if json.Unmarshal([]byte(s.PropertiesJSON), &stored) != nil {
 		return len(given) == 0
 	}
-	asked := map[string]string{"index_type": string(s.IndexType), "metric": "l2", "num_bits": "8"}
+	asked := map[string]string{"index_type": string(s.IndexType)}
+	maps.Copy(asked, oldVectorDefaults)
 	for key, value := range given {
 		if n, err := strconv.Atoi(value); err == nil {
 			value = strconv.Itoa(n)

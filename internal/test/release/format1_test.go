@@ -194,6 +194,13 @@ func TestFormat1RequestIDs(t *testing.T) {
 	// An id of another caller is free.
 	wantText(t, address, id+" --name new --request-id own"+common, true, `"job_id": 12,`)
 	wantText(t, address, id+" --name new --request-id own"+common, true, `"job_id": 12,`)
+
+	// A caller without credentials finds its request with and without a name. Another name is another caller.
+	wantText(t, address, id+" --name new --request-id own --client-name ci"+common, true, `"job_id": 12,`)
+	wantText(t, address, id+" --name named --request-id later --client-name ci"+common, true, `"job_id": 13,`)
+	wantText(t, address, id+" --name named --request-id later"+common, true, `"job_id": 13,`)
+	wantText(t, address, id+" --name named --request-id later --client-name cron"+common, false, "FENCE_HELD")
+	wantText(t, address, id+" --name named --request-id later --token-file ci.token"+common, false, "FENCE_HELD")
 }
 
 func TestFormat1DamageIsNamed(t *testing.T) {
