@@ -131,6 +131,11 @@ const (
 	SourceFlag        Source = "flag"
 )
 
+func (s Source) below(other Source) bool {
+	order := []Source{SourceDefault, SourceFile, SourceEnvironment, SourceFlag}
+	return slices.Index(order, s) < slices.Index(order, other)
+}
+
 // EnvPrefix begins the environment's names: report.listen is
 // LANCEMASTER_REPORT_LISTEN.
 const EnvPrefix = "LANCEMASTER_"

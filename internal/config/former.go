@@ -45,17 +45,20 @@ func (c *Config) Shown() []Flag {
 // ofFirstRelease reports whether the configuration was written for release 0d1a8c6, whose http.listen served no API.
 func (c *Config) ofFirstRelease() bool {
 	given := func(key string) bool { return c.Sources[key] != SourceDefault }
+	former := func(from ...Source) bool {
+		return slices.ContainsFunc(formerKeys(), func(k key) bool { return slices.Contains(from, c.Sources[k.name]) })
+	}
 	open := !Loopback(c.HTTPListen)
 	switch {
 	case slices.ContainsFunc(apiKeys, given):
 		return false
-	case c.AdminListen != "", c.HTTPTLS == "mutual", open && c.HTTPTLS == "off" && !c.TrustedNetwork:
-		return true
+	case former(SourceFile, SourceFlag), c.HTTPTLS == "mutual", open && c.HTTPTLS == "off" && !c.TrustedNetwork:
+		return true // release dc7a447 refused these
+	case given("trusted_network"):
+		return false // release 0d1a8c6 did not know it
 	}
-	// Release dc7a447 ignored the variables. So they do not take away an API that only this machine reaches.
-	return slices.ContainsFunc(formerKeys(), func(k key) bool {
-		return given(k.name) && (open || c.Sources[k.name] != SourceEnvironment)
-	})
+	// Release dc7a447 ignored the variables. They take the API away only if they name its place, or if it would be open.
+	return c.AdminListen != "" || open && former(SourceEnvironment)
 }
 
 // settleFormer applies the former keys. They restrict the API wherever it is served, and lift no restriction.
@@ -72,7 +75,8 @@ func (l *loader) settleFormer() {
 		c.Values["admin.listen"] = c.AdminListen
 	}
 	inherit := func(field *string, key, value, from string) {
-		if *field != value && (c.Sources[key] != SourceFlag || c.Sources[from] == SourceFlag) {
+		overridden := c.AdminListen == "" && c.Sources[key] == SourceFlag && c.Sources[from] != SourceFlag
+		if *field != value && !overridden {
 			*field, c.Values[key], c.Sources[key], l.origin[key] = value, value, c.Sources[from], from
 		}
 	}
@@ -82,7 +86,8 @@ func (l *loader) settleFormer() {
 	if c.AdminTLS == "mutual" {
 		inherit(&c.HTTPAuth, "http.auth", "required", "admin.tls")
 	}
-	if isSocket(c.AdminListen) && !c.ProbesOnly && !isSocket(c.HTTPListen) { // the socket kept other local users out
+	// The socket kept other local users out. Only an http.auth beside it or above it lets them in.
+	if isSocket(c.AdminListen) && !c.ProbesOnly && !isSocket(c.HTTPListen) && c.Sources["http.auth"].below(c.Sources["admin.listen"]) {
 		inherit(&c.HTTPAuth, "http.auth", "required", "admin.listen")
 	}
 	if c.adminTokensFile != "" && c.TokensFile == "" {

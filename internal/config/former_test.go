@@ -64,7 +64,6 @@ func TestFormerKeysOpenNothing(t *testing.T) {
 		{"http.listen=0.0.0.0:8030 http.tls=mutual", "127.0.0.1:9021 off anonymous", ""},
 		{"http.listen=0.0.0.0:8030 http.tls=server admin.auth=required", "127.0.0.1:9021 off", ""},
 		{"http.listen=0.0.0.0:8030 raft.trusted_network=true " + openRaft, "127.0.0.1:9021 off anonymous", ""},
-		{"http.listen=0.0.0.0:8030 trusted_network=true admin.listen=127.0.0.1:1", "127.0.0.1:1 off anonymous", ""},
 		{"admin.listen=0.0.0.0:9021 admin.tls=mutual", "0.0.0.0:9021 mutual", ""},
 		{"admin.listen=0.0.0.0:9021 admin.tls=server admin.auth=required admin.tokens_file=/old", "0.0.0.0:9021 server /old", ""},
 		// Release dc7a447 started with the variables, and served the API on http.listen.
@@ -74,11 +73,14 @@ func TestFormerKeysOpenNothing(t *testing.T) {
 		{"admin.tls=mutual", "127.0.0.1:9021 mutual", "127.0.0.1:8030 server"},
 		{"admin.listen=0.0.0.0:9021", "refused for admin.tls", "127.0.0.1:8030 off anonymous"},
 		{"admin.listen=127.0.0.1:9021 http.listen=127.0.0.1:9021", "refused for admin.listen", "127.0.0.1:9021 off anonymous"},
+		{"http.listen=0.0.0.0:8030 trusted_network=true admin.auth=required", "127.0.0.1:9021 off", "0.0.0.0:8030 off"},
+		{"http.listen=0.0.0.0:8030 trusted_network=true admin.listen=127.0.0.1:1", "127.0.0.1:1 off anonymous", "0.0.0.0:8030 off 127.0.0.1:1 off"},
 		// Both kinds of keys.
 		{"admin.listen=127.0.0.1:1 http.auth=none", "127.0.0.1:8030 off 127.0.0.1:1 off anonymous", ""},
 		{"admin.auth=required http.auth=none", "127.0.0.1:8030 off", ""},
 		{"admin.auth=none http.auth=required", "127.0.0.1:8030 off", ""},
-		{"admin.listen=unix:/s http.auth=none", "127.0.0.1:8030 off unix:/s off", ""},
+		{"admin.listen=unix:/s http.auth=none", "127.0.0.1:8030 off unix:/s off anonymous", ""},
+		{"admin.listen=unix:/s http.tokens_file=/new", "127.0.0.1:8030 off unix:/s off /new", ""},
 		{"admin.tokens_file=/old http.tokens_file=/new", "127.0.0.1:8030 off anonymous /new", ""},
 		{"http.listen=0.0.0.0:8030 trusted_network=true", "0.0.0.0:8030 off", ""},
 		// Mistakes.
@@ -112,6 +114,17 @@ func TestFormerKeysOpenNothing(t *testing.T) {
 				t.Errorf("%s, from %s: the file of config show gives %s, want %s", c.given, source, got, want)
 			}
 		}
+	}
+}
+
+func TestAFlagLiftsNoRestrictionOfTheAdminPort(t *testing.T) {
+	flags := map[string]string{"http.auth": "none"}
+	env := []string{"LANCEMASTER_ADMIN_AUTH=required"}
+	if got := exposure(config.Load("", env, flags)); got != "127.0.0.1:8030 off anonymous" {
+		t.Errorf("without the port: %s", got)
+	}
+	if got := exposure(config.Load("", append(env, "LANCEMASTER_ADMIN_LISTEN=127.0.0.1:1"), flags)); got != "127.0.0.1:8030 off 127.0.0.1:1 off" {
+		t.Errorf("with the port: %s", got)
 	}
 }
 
