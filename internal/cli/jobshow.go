@@ -145,7 +145,10 @@ made no job: see what stands in its way with lancemaster index create --dry-run.
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, explanation)
+		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, func(out *page, x api.Explanation) {
+			out.wide = out.wide || a.line.Old() // the first release showed the codes
+			explanation(out, x)
+		})
 	})
 }
 

@@ -140,7 +140,7 @@ func (x *explanation) unknown() {
 			"it locks %s, and counts against the quotas of its table, its catalog and the cluster, until an operator releases it",
 			rec.Target.Holds())
 		if wait := x.e.cfg.ReleasableIn(rec); wait > 0 {
-			x.say(TooEarly, "", "it can be force released in %s at the earliest: the master that sent it may still have been writing", span(wait+time.Second))
+			x.say(TooEarly, "", "it can be force released in %s at the earliest, and until then that is refused as TOO_EARLY: the master that sent it may still have been writing", span(wait+time.Second))
 		}
 	}
 	if r := rec.ForceRelease; r != nil {
