@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/httpserver"
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
+	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
@@ -37,6 +40,15 @@ func (p *adminPort) stop(ctx context.Context) error {
 	stopped := make(chan error)
 	go func() { stopped <- p.http.Stop(ctx) }()
 	return errors.Join(p.thrift.Stop(ctx), <-stopped)
+}
+
+// upgradeDataDir converts the data of the first release. Its programs may still call the port that it had by default.
+func (a *App) upgradeDataDir() error {
+	if old, _ := compat.IsFormat1(datadir.Files(a.cfg.DataDir), time.Millisecond); old && a.cfg.AdminListen == "" {
+		a.log.Warn("the data is of release 0d1a8c6, whose command line and Thrift clients call a port that is not served; if you still use them, set admin.listen",
+			"former_default", config.FormerAdminListen)
+	}
+	return backup.Upgrade(context.Background(), a.cfg.DataDir, a.log)
 }
 
 // startAdmin serves admin.listen. front is the API with all that stands in front of it.
@@ -65,7 +77,7 @@ func (a *App) startAdmin(ctx context.Context, server *api.Server, front http.Han
 	if port.http, err = httpserver.Start(httpserver.Options{Listener: shared, Handler: front, Logger: log}); err != nil {
 		return errors.Join(err, port.thrift.Stop(ctx))
 	}
-	a.admin = port
+	a.admin.Store(port)
 	a.onStop("admin service", a.inTime(port.stop))
 	return nil
 }

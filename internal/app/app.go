@@ -18,7 +18,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/httpserver"
-	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
@@ -98,7 +97,7 @@ type App struct {
 	tables     *tables.Reader
 	report     *thriftnet.Server
 	http       *httpserver.Server
-	admin      *adminPort
+	admin      atomic.Pointer[adminPort] // it serves before it is stored
 
 	warnings atomic.Pointer[[]members.Warning] // what is wrong with this node
 
@@ -147,7 +146,7 @@ func (a *App) open() (err error) {
 	if err := a.takeDataDir(); err != nil {
 		return err
 	}
-	if err := backup.Upgrade(context.Background(), a.cfg.DataDir, a.log); err != nil {
+	if err := a.upgradeDataDir(); err != nil {
 		return err
 	}
 	fatal := func(err error) { _ = a.fail(err) }
@@ -368,7 +367,7 @@ func (a *App) Disconnect() {
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	var closing sync.WaitGroup
-	for _, stop := range []func(context.Context) error{a.http.Stop, a.admin.stop, a.report.Stop, a.endpoint.Close} {
+	for _, stop := range []func(context.Context) error{a.http.Stop, a.admin.Load().stop, a.report.Stop, a.endpoint.Close} {
 		closing.Go(func() { _ = stop(now) }) // the process ends anyway
 	}
 	closed := make(chan struct{})
@@ -427,7 +426,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 // Addrs returns where the node listens.
 func (a *App) Addrs() Addresses {
 	return Addresses{
-		Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr(), Admin: a.admin.addr(),
+		Report: a.report.Addr().String(), HTTP: a.http.Addr(), Raft: a.endpoint.Addr(), Admin: a.admin.Load().addr(),
 	}
 }
 

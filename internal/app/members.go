@@ -136,7 +136,7 @@ func (a *App) selfReport() members.Report {
 	if !serving {
 		return r
 	}
-	r.ReportAddress, r.HTTPAddress, r.AdminAddress = a.reportAddress(), a.http.Addr(), a.admin.addr()
+	r.ReportAddress, r.HTTPAddress, r.AdminAddress = a.reportAddress(), a.http.Addr(), a.admin.Load().addr()
 	r.Ready, _ = a.Ready()
 	if wrong := a.warnings.Load(); wrong != nil {
 		r.Warnings = *wrong

@@ -34,8 +34,11 @@ type move struct {
 }
 
 // Upgrade converts a data directory of format 1, and keeps the former content in a directory inside. It refuses one of
-// an unknown format. The caller holds the lock and has called Settle.
+// an unknown format, or whose former content is in use again. The caller holds the lock and has called Settle.
 func Upgrade(ctx context.Context, dir string, log *slog.Logger) error {
+	if err := datadir.CheckKept(dir); err != nil {
+		return err
+	}
 	return upgrade(ctx, dir, log, freeBytes)
 }
 
@@ -49,7 +52,7 @@ func upgrade(ctx context.Context, dir string, log *slog.Logger, free func(string
 		return fmt.Errorf("the data directory %s has format 1; converting it needs %d MiB on its disk, and %d MiB are free;"+
 			" nothing was changed: free space and start again", dir, need>>20+1, have>>20)
 	}
-	aside := replacedPrefix + stamp(dir) + "-format1"
+	aside := replacedPrefix + stamp(dir) + datadir.KeptSuffix
 	// A warning, so that it shows at the log levels of up and run.
 	log.Warn("the data directory has format 1 and is converted; its former content is kept", "data_dir", dir, "kept_in", filepath.Join(dir, aside))
 	if err := convert(ctx, dir, aside); err != nil {

@@ -85,6 +85,9 @@ func Open(dir, nodeID string) (Identity, error) {
 
 // CheckOwner refuses a directory with this identity to another node.
 func (id Identity) CheckOwner(dir, nodeID string) error {
+	if id.NodeID == "dev" && nodeID == "up" {
+		return fmt.Errorf("the data directory %s is one of lancemaster dev; start that, or name another one with --data", dir)
+	}
 	if id.NodeID != nodeID {
 		return fmt.Errorf("the data directory %s belongs to node %q, not to %q; correct node_id or data_dir", dir, id.NodeID, nodeID)
 	}
@@ -99,7 +102,22 @@ func Check(dir, nodeID string) error {
 		return nil //nolint:nilerr // see above
 	}
 	_, err = compat.IsFormat1(Files(dir), time.Millisecond) // a running master holds the files
-	return errors.Join(id.CheckOwner(dir, nodeID), err)
+	return errors.Join(id.CheckOwner(dir, nodeID), err, CheckKept(dir))
+}
+
+// KeptSuffix ends the name of the directory in which a conversion keeps the former content.
+const KeptSuffix = "-format1"
+
+// CheckKept refuses a converted directory if a master has run on the former content since. That master may have
+// acknowledged entries that the directory lacks. A conversion puts no lock file there, and every master leaves one.
+func CheckKept(dir string) error {
+	locks, _ := fs.Glob(os.DirFS(dir), "*"+KeptSuffix+"/"+LockFile) // the pattern is valid
+	if len(locks) == 0 {
+		return nil
+	}
+	kept := filepath.Join(dir, filepath.Dir(locks[0]))
+	return fmt.Errorf("a master has run on %s since %s was converted, and what it did is only there; set data_dir to that directory."+
+		" If it was only a trial apart from the cluster, move it elsewhere instead", kept, dir)
 }
 
 // Files names the state and the log of a directory.

@@ -182,6 +182,15 @@ func (c *format1Cluster) wantOldProgramOnlyOnCopy(i int) {
 	if len(kept) != 1 {
 		t.Fatalf("kept are %q", kept)
 	}
-	first.start(t, nil, c.flags(i, kept[0])...)
-	c.awaitOutput(first, `"state": "RUNNING"`, "job", "show", "1", "-o", "json", "--stale", "--addr", c.addresses[4*i])
+	show := []string{"job", "show", "1", "-o", "json", "--stale", "--addr", c.addresses[4*i]}
+	back := first.start(t, nil, c.flags(i, kept[0])...)
+	c.awaitOutput(first, `"state": "RUNNING"`, show...)
+	back.Kill()
+
+	// The next upgrade must go on from what the old program did meanwhile.
+	if ran := today.try(t, nil, c.flags(i, c.data(i))...); ran.Code == 0 || !strings.Contains(ran.Stderr, "a master has run on "+kept[0]) {
+		t.Errorf("today's program on the outdated folder: %s", ran)
+	}
+	today.start(t, nil, c.flags(i, kept[0])...)
+	c.awaitOutput(today, `"state": "RUNNING"`, show...)
 }
