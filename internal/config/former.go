@@ -61,7 +61,7 @@ func (c *Config) ofFirstRelease() bool {
 	return c.AdminListen != "" || open && former(SourceEnvironment)
 }
 
-// settleFormer applies the former keys. They restrict the API wherever it is served, and lift no restriction.
+// settleFormer decides where the API is served.
 func (l *loader) settleFormer() {
 	c := &l.c
 	if _, err := checkAddress(c.HTTPListen, true); err != nil && !Loopback(c.HTTPListen) {
@@ -74,6 +74,12 @@ func (l *loader) settleFormer() {
 		c.AdminListen = cmp.Or(c.AdminListen, FormerAdminListen)
 		c.Values["admin.listen"] = c.AdminListen
 	}
+	l.inheritRestrictions()
+}
+
+// inheritRestrictions has the former keys restrict the API wherever it is served. They lift no restriction.
+func (l *loader) inheritRestrictions() {
+	c := &l.c
 	inherit := func(field *string, key, value, from string) {
 		overridden := c.AdminListen == "" && c.Sources[key] == SourceFlag && c.Sources[from] != SourceFlag
 		if *field != value && !overridden {
