@@ -57,7 +57,7 @@ func TestDefaultOutputHasNoJargon(t *testing.T) {
 
 func TestEachCommandBelongsToATask(t *testing.T) {
 	for _, cmd := range Command().Commands() {
-		if name := cmd.Name(); cmd.GroupID == "" && name != "help" && name != "version" && name != "completion" {
+		if name := cmd.Name(); cmd.GroupID == "" && !cmd.Hidden && name != "help" && name != "version" && name != "completion" {
 			t.Errorf("%s is in no group of the help: add it to tasks", name)
 		}
 	}
