@@ -88,3 +88,32 @@ func TestProgramsDev(t *testing.T) {
 		master.Terminate()
 	}
 }
+
+// A master of the first release ran without old keys, and has a job on a table whose URI is spelled otherwise today.
+func TestProgramsUpgradeWithoutOldKeys(t *testing.T) {
+	t.Parallel()
+	at := running.FreeAddresses(t, 4)
+	serve := []string{"serve", "--data-dir", filepath.Join(t.TempDir(), "data"), "--http-listen", at[1], "--raft-listen", at[2], "--report-listen", at[3]}
+	const table = "s3a://lake/items.lance"
+	drop := []string{"index", "drop", "one", "--catalog", "lake", "--table", "db.items", "--dataset", table, "--dataset-version", "1"}
+
+	env := []string{"LANCEMASTER_ADDR=" + at[0]}
+	master := first.start(t, nil, append(slices.Clone(serve), "--admin-listen", at[0])...)
+	first.await(t, env, "settings", "set", "admission.enabled=true")
+	first.must(t, env, "catalog", "create", "lake")
+	first.must(t, env, drop...)
+	master.Terminate()
+
+	env = []string{"LANCEMASTER_ADDR=" + at[1]}
+	today.start(t, nil, serve...).ExpectLine("if you still use them, set admin.listen")
+	today.await(t, env, "settings", "list")
+	if ran := today.try(t, env, drop...); !strings.Contains(ran.Stderr, "FENCE_HELD") {
+		t.Errorf("a second job on the index: %s", ran)
+	}
+	if got := today.must(t, env, "job", "list", "--dataset", table, "-o", "name"); got != "1\n" {
+		t.Errorf("the table has the jobs %q", got)
+	}
+	if got := today.must(t, env, "job", "explain", "1", "--color", "never"); !strings.Contains(got, "\nFENCE_HELD: ") {
+		t.Errorf("an old line shows no codes: %s", got)
+	}
+}
