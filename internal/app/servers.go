@@ -219,13 +219,14 @@ func protocol(p config.Protocol) thriftnet.Protocol {
 // warnOfOpenServices says which services others than this machine reach without
 // having to show who they are.
 func (a *App) warnOfOpenServices() {
-	if !config.Loopback(a.cfg.ReportListen) && a.cfg.ReportTLS != tlsMutual {
-		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
-			"key", "report.listen", "address", a.cfg.ReportListen)
+	warn := func(key, address, tls string) {
+		if !config.Loopback(address) && tls != tlsMutual {
+			a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it", "key", key, "address", address)
+		}
 	}
-	if a.cfg.ProbesOnly && !config.Loopback(a.cfg.HTTPListen) && a.cfg.HTTPTLS != tlsMutual {
-		a.log.Warn("a service that does not ask who connects is reachable from other machines; use TLS or firewall it",
-			"key", "http.listen", "address", a.cfg.HTTPListen)
+	warn("report.listen", a.cfg.ReportListen, a.cfg.ReportTLS)
+	if a.cfg.ProbesOnly {
+		warn("http.listen", a.cfg.HTTPListen, a.cfg.HTTPTLS)
 	}
 	if !config.Loopback(a.cfg.RaftListen) && a.cfg.RaftTLS != tlsMutual {
 		a.log.Warn("the Raft port is reachable from other machines and does not ask who connects, as trusted_network allows: whoever reaches it can pass for a master",
