@@ -1,4 +1,4 @@
-# lancemaster needs Go and make to build, and Python to test and run the demo. docs/contributing.md says which of these
+# lancemaster needs Go and make to build, and Python to test and run the demo. docs/contributing/README.md says which of these
 # targets to use when; in brackets stands what a target wants besides.
 
 SHELL := bash
@@ -256,7 +256,7 @@ interop: build ## Test master and backend against Python's Thrift (thrift-compil
 
 .PHONY: model
 model: ## Check the models of the dispatch protocol and of the commit (spin, gcc)
-	@bash docs/model/run.sh
+	@bash docs/contributing/model/run.sh
 
 .PHONY: readme
 readme: ## Run the commands of the README, getting started and the API page as they stand
@@ -274,7 +274,7 @@ generate: ## Regenerate gen-go/ from idl/ (thrift-compiler 0.17.0)
 docs-generate: build ## Rewrite what the documentation takes from the programs: reference, keys, outputs
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
-	$(GO) run ./.ci/docs -rewrite docs/getting-started.md
+	$(GO) run ./.ci/docs -rewrite docs/quick-start.md
 
 .PHONY: release
 release: $(BIN)/tools/cyclonedx-gomod ## Make the release archives, their sums and lists of parts, in dist/

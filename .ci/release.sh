@@ -93,7 +93,7 @@ check() {
   for target in "${targets[@]}"; do
     name=lancemaster-$version-$target
     list=$(tar -t -z -f "$out/$name.tar.gz")
-    for path in bin/lancemaster bin/lanceworker-stub LICENSE README.md CHANGELOG.md docs/getting-started.md docs/cli/README.md \
+    for path in bin/lancemaster bin/lanceworker-stub LICENSE README.md CHANGELOG.md docs/quick-start.md docs/reference/cli/README.md \
       deploy/systemd/lancemaster.service share/man/man1/lancemaster.1 share/man/man1/lanceworker-stub.1 \
       share/completions/lancemaster.bash share/completions/_lancemaster share/completions/lancemaster.fish; do
       grep -qxF "$name/$path" <<<"$list" || { echo "release: $name.tar.gz lacks $path" >&2; return 1; }

@@ -5,7 +5,7 @@
  * for programs and text that says what was refused, why, and what to do next.
  *
  * This is the contract of release 0d1a8c6. Masters serve it where admin.listen
- * is set; new programs use the HTTP API. docs/upgrade.md says what differs now.
+ * is set; new programs use the HTTP API. docs/reference/compatibility.md says what differs now.
  *
  * Times are UTC milliseconds; 0 means that it has not happened. Durations are
  * milliseconds.

@@ -34,7 +34,7 @@ struct TLanceIndexJobReport {
   20006: optional i64 amount
   /** The size of files that a lost commit has left. They go after 7 days. */
   20007: optional i64 wasted_bytes
-  /** What happened, in the words of docs/jobs.md. result_code follows from it. */
+  /** What happened, in the words of docs/reference/jobs.md. result_code follows from it. */
   20008: optional string outcome
   /** What the job has measured: at most 16 numbers, with names of at most 32 bytes. */
   20009: optional map<string, i64> figures

@@ -9,7 +9,7 @@ namespace go shared
 
 /**
  * The status codes this contract knows by name. The origin also uses other
- * numbers; docs/backend-authors.md lists which of them count as a complete
+ * numbers; docs/backends/writing.md lists which of them count as a complete
  * refusal. A number outside that list is treated as ambiguous.
  */
 enum TStatusCode {

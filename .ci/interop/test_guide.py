@@ -1,4 +1,4 @@
-"""The examples of docs/backend-authors.md, as they stand there, against a real master."""
+"""The examples of docs/backends/writing.md, as they stand there, against a real master."""
 
 import os
 import re
@@ -8,7 +8,7 @@ import unittest
 
 from harness import DATASET, ROOT, WORK, Example, Master, free_ports
 
-GUIDE = ROOT / "docs" / "backend-authors.md"
+GUIDE = ROOT / "docs" / "backends" / "writing.md"
 WORKS = ["sh", "-c", 'cat >"$0"']  # keeps the dispatch in a file, the next argument
 FAILS = ["sh", "-c", "exit 7"]
 

@@ -3,5 +3,5 @@
 # in deploy/config/lancemaster.yaml.
 data_dir: /var/lib/lancemaster/data
 # The API stays on the container's own loopback, where `docker exec` reaches it, until it has certificates; see
-# docs/security.md.
+# docs/reference/security.md.
 log: {format: json}

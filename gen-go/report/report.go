@@ -40,7 +40,7 @@ var _ = shared.GoUnusedProtection__
 //   - HandedBack: The worker stopped before it committed anything. The attempt does not count.
 //   - Amount: What upkeep has done: rows indexed, fragments rewritten, or bytes freed.
 //   - WastedBytes: The size of files that a lost commit has left. They go after 7 days.
-//   - Outcome: What happened, in the words of docs/jobs.md. result_code follows from it.
+//   - Outcome: What happened, in the words of docs/reference/jobs.md. result_code follows from it.
 //   - Figures: What the job has measured: at most 16 numbers, with names of at most 32 bytes.
 //   - MeasurementsJSON: What queries of the index have shown: a JSON list, as result.measurements in the API.
 type TLanceIndexJobReport struct {

@@ -21,7 +21,7 @@ var _ = time.Now
 var _ = bytes.Equal
 
 // The status codes this contract knows by name. The origin also uses other
-// numbers; docs/backend-authors.md lists which of them count as a complete
+// numbers; docs/backends/writing.md lists which of them count as a complete
 // refusal. A number outside that list is treated as ambiguous.
 type TStatusCode int64
 

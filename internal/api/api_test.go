@@ -16,11 +16,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/openapi.json instead of checking it")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/openapi.json instead of checking it")
 
 // TestDocumentIsCurrent compares the checked-in OpenAPI document with what is served.
 func TestDocumentIsCurrent(t *testing.T) {
-	const file = "../../docs/openapi.json"
+	const file = "../../docs/reference/openapi.json"
 	address := apitest.New(t).Serve(t)
 	status, text := ask(t, http.MethodGet, "http://"+address+api.Prefix+"/openapi.json", "")
 	if status != http.StatusOK {

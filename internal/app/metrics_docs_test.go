@@ -23,7 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/metrics.md from the metrics that there are")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md from the metrics that there are")
 
 // family is one metric as its definition has it.
 type family struct{ name, kind, help, labels string }
@@ -137,7 +137,7 @@ func read(t *testing.T, path string) string {
 	return string(raw)
 }
 
-// docs/metrics.md lists exactly the metrics that exist, with their help.
+// docs/reference/metrics.md lists exactly the metrics that exist, with their help.
 func TestMetricsPageIsCurrent(t *testing.T) {
 	t.Parallel()
 	all := families(t)
@@ -147,20 +147,20 @@ func TestMetricsPageIsCurrent(t *testing.T) {
 		f := all[name]
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", f.name, f.kind, f.labels, strings.ReplaceAll(f.help, "|", `\|`))
 	}
-	page := read(t, "docs/metrics.md")
+	page := read(t, "docs/reference/metrics.md")
 	before, rest, ok := strings.Cut(page, begin)
 	_, after, closed := strings.Cut(rest, end)
 	if !ok || !closed {
-		t.Fatal("docs/metrics.md has lost the lines between which it is generated")
+		t.Fatal("docs/reference/metrics.md has lost the lines between which it is generated")
 	}
 	want := before + begin + table.String() + end + after
 	if page == want {
 		return
 	}
 	if !*rewrite {
-		t.Fatal("docs/metrics.md is not what the metrics are now; run: go test ./internal/app -run TestMetricsPageIsCurrent -rewrite")
+		t.Fatal("docs/reference/metrics.md is not what the metrics are now; run: go test ./internal/app -run TestMetricsPageIsCurrent -rewrite")
 	}
-	if err := os.WriteFile(filepath.Join(repository, "docs/metrics.md"), []byte(want), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(repository, "docs/reference/metrics.md"), []byte(want), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -212,7 +212,7 @@ func TestRulesAndDashboardNameWhatExists(t *testing.T) {
 					continue
 				}
 				alerts[r.Alert] = true
-				if want := "docs/operations.md#" + strings.ToLower(r.Alert); r.Annotations["runbook_url"] != want {
+				if want := "docs/runbooks/alerts.md#" + strings.ToLower(r.Alert); r.Annotations["runbook_url"] != want {
 					t.Errorf("%s: runbook_url is %q, not %q", r.Alert, r.Annotations["runbook_url"], want)
 				}
 				if r.Annotations["summary"] == "" || r.Annotations["description"] == "" || r.Labels["severity"] == "" {
@@ -232,12 +232,12 @@ func TestRulesAndDashboardNameWhatExists(t *testing.T) {
 		}
 	}
 	runbooks := make(map[string]bool)
-	for _, m := range runbookOf.FindAllStringSubmatch(read(t, "docs/operations.md"), -1) {
+	for _, m := range runbookOf.FindAllStringSubmatch(read(t, "docs/runbooks/alerts.md"), -1) {
 		runbooks[m[1]] = true
 	}
 	for alert := range alerts {
 		if !runbooks[alert] {
-			t.Errorf("docs/operations.md has no runbook of %s", alert)
+			t.Errorf("docs/runbooks/alerts.md has no runbook of %s", alert)
 		}
 		if !strings.Contains(read(t, "deploy/prometheus/tests/alerts.yml"), "alertname: "+alert+"\n") {
 			t.Errorf("deploy/prometheus/tests/alerts.yml does not test %s", alert)
@@ -245,7 +245,7 @@ func TestRulesAndDashboardNameWhatExists(t *testing.T) {
 	}
 	for runbook := range runbooks {
 		if !alerts[runbook] {
-			t.Errorf("docs/operations.md has a runbook of %s, which is no alert", runbook)
+			t.Errorf("docs/runbooks/alerts.md has a runbook of %s, which is no alert", runbook)
 		}
 	}
 	if len(alerts) < 20 {

@@ -107,7 +107,7 @@ func TestTheDocumentsCommandsAreRunOrMarked(t *testing.T) {
 		t.Fatal(err)
 	}
 	marked := 0
-	for _, path := range append(pages, "../../README.md", "../../docs/model/README.md") {
+	for _, path := range append(pages, "../../README.md", "../../docs/contributing/model/README.md") {
 		page, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

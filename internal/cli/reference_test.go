@@ -11,7 +11,7 @@ import (
 // The reference pages match the commands' help. Each top-level command has a page, and no page is left from a removed
 // command.
 func TestTheReferenceIsCurrent(t *testing.T) {
-	const dir = "../../docs/cli"
+	const dir = "../../docs/reference/cli"
 	root := Command()
 	want := map[string]string{"README.md": clidocs.Overview(root)}
 	for _, top := range root.Commands() {

@@ -18,7 +18,7 @@ func (a *cli) snapshotCmd() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Save, inspect and restore all that the masters know",
 		Long: `Save, inspect and restore all that the masters know: jobs and their history, catalogs, workers,
-settings, members. No secret is in a snapshot. docs/backup.md goes through a backup and a restore.`,
+settings, members. No secret is in a snapshot. docs/runbooks/restore.md goes through a backup and a restore.`,
 		Example: `  lancemaster snapshot save backup.lms
   lancemaster snapshot inspect backup.lms`,
 	}, a.snapshotSaveCmd(), a.snapshotInspectCmd(), a.snapshotRestoreCmd())

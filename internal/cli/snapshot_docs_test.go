@@ -10,7 +10,7 @@ import (
 // TestTheBackupPageIsOfThisBuild: each command on the page is there, with its flags. What they do is
 // gone through by TestABackupIsRestored.
 func TestTheBackupPageIsOfThisBuild(t *testing.T) {
-	text, err := os.ReadFile("../../docs/backup.md")
+	text, err := os.ReadFile("../../docs/runbooks/restore.md")
 	if err != nil {
 		t.Fatal(err)
 	}

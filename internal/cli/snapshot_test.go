@@ -158,7 +158,7 @@ func wantQuarantine(t *testing.T, s *session, incarnation int64, unsettled job.I
 	refused(t, s, exitFailed, "TOO_EARLY", "cluster", "reopen", "--note", "test", "--masters-stopped", "--backends-restarted")
 }
 
-// TestABackupIsRestored goes through what docs/backup.md says, on one node.
+// TestABackupIsRestored goes through what docs/runbooks/restore.md says, on one node.
 func TestABackupIsRestored(t *testing.T) {
 	dir, file := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "backup.lms")
 	m := serve(t, dir)

@@ -26,7 +26,7 @@ func (a *cli) tlsCmd() *cobra.Command {
 		Use:   "tls",
 		Short: "Make a certificate authority and certificates for masters, workers and people",
 		Long: `Make a certificate authority of your own, and certificates that it signs. No master is asked. If you
-have a PKI, use that: docs/security.md says what a certificate must have.`,
+have a PKI, use that: docs/reference/security.md says what a certificate must have.`,
 		Example: `  lancemaster tls ca --out pki
   lancemaster tls cert --ca pki --out m1 --name m1 --role master --node m1 --host 10.0.0.1,m1.example.com`,
 	}, a.tlsCACmd(), a.tlsCertCmd())

@@ -73,7 +73,7 @@ After a reload, the keys marked "reload" count at once, and so do new certificat
 file with a fault changes nothing.
 
 A misspelt variable is an error. Other unknown variables with our prefix get a warning, and so do
-[those of the first release](upgrade.md#configuration).
+[those of the first release](compatibility.md#configuration).
 
 Secrets are given as references, ` + "`file:/absolute/path`" + ` or ` + "`env:NAME`" + `. [Values](values.md) says how durations and numbers are written.
 

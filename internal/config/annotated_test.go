@@ -16,7 +16,7 @@ var rewrite = flag.Bool("rewrite", false, "write the files that are made from th
 func TestTheFilesMadeFromTheKeysAreCurrent(t *testing.T) {
 	for path, want := range map[string]string{
 		"../../deploy/config/lancemaster.yaml": config.Annotated(),
-		"../../docs/configuration.md":          config.Reference(),
+		"../../docs/reference/configuration.md":          config.Reference(),
 	} {
 		if *rewrite {
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

@@ -111,7 +111,7 @@ type service struct {
 // A master starts with the certificate settings of the documentation. It advertises only addresses that others can
 // reach.
 func TestDeployedWithCertificates(t *testing.T) {
-	text, err := os.ReadFile("../../docs/security.md")
+	text, err := os.ReadFile("../../docs/reference/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ var (
 	anyVectors   = []ColumnKind{doubleVectors, multivectors, bitVectors}
 )
 
-// indexTypes is the one table of index types. Validation, help texts and docs/index-types.md come from it. To add a
+// indexTypes is the one table of index types. Validation, help texts and docs/reference/index-types.md come from it. To add a
 // type, add a row and its test. A request that names no type gets the first one that takes its column and that every
 // backend builds. That is IVF_PQ for vectors, BITMAP for booleans, and BTREE for all others but lists, which only
 // LABEL_LIST takes.

@@ -14,7 +14,7 @@ import (
 
 // The page is made from the table: go test ./internal/job -run TestIndexTypesPage -rewrite
 func TestIndexTypesPage(t *testing.T) {
-	const file = "../../docs/index-types.md"
+	const file = "../../docs/reference/index-types.md"
 	var b strings.Builder
 	b.WriteString("# Index types\n\nThis page is made from the table that the master checks requests against, `internal/job/indextypes.go`.\n\n" +
 		"| type | good for | columns | rows at least | oldest Lance | who builds it |\n|---|---|---|---|---|---|\n")
@@ -63,7 +63,7 @@ func TestIndexTypesPage(t *testing.T) {
 const pageNotes = `
 † needs feature level 2 and a worker of this release. Other backends never get such a job.
 
-If you name no type, the worker [chooses one](recall.md). Other backends get the first one that takes the column.
+If you name no type, the worker [chooses one](../indexes.md). Other backends get the first one that takes the column.
 
 "Oldest Lance" is the oldest that searches, writes and optimizes a table with such an index. The build is refused for a
 table that [an older application uses](safety.md). Some columns and properties need a newer one:

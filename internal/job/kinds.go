@@ -30,7 +30,7 @@ const (
 	LockOwnKind                  // only jobs of the same kind on the table
 )
 
-// Kind is all that the master knows of one kind of job. docs/contributing.md says how to add one.
+// Kind is all that the master knows of one kind of job. docs/contributing/README.md says how to add one.
 type Kind struct {
 	Mutation Mutation
 	Name     string

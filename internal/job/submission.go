@@ -28,7 +28,7 @@ type Submission struct {
 	Database        string `json:"database,omitempty" doc:"the database's name for the catalog's refresher; default: from the table"`
 	Name            string `json:"name,omitempty" doc:"the table's name for the catalog's refresher; default: from the table"`
 	DatasetVersion  int64  `json:"dataset_version,omitempty" doc:"the version you looked at, if the master cannot read the table"`
-	SchemaContract  string `json:"schema_contract,omitempty" doc:"the column at that version, see docs/schema-contract.md"`
+	SchemaContract  string `json:"schema_contract,omitempty" doc:"the column at that version, see docs/backends/schema-contract.md"`
 	StoredIndexName string `json:"stored_index_name,omitempty" doc:"REPLACE and DROP: the index's name in its stored spelling"`
 }
 

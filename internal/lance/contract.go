@@ -16,7 +16,7 @@ const ContractVersion = 1
 // Multivector is the type of a list of vectors in a contract.
 const Multivector = "multivector"
 
-// Contract is a schema contract: what a backend holds a column against before it builds on it. docs/schema-contract.md
+// Contract is a schema contract: what a backend holds a column against before it builds on it. docs/backends/schema-contract.md
 // describes it. Its bytes are compared and journaled, so the order of its keys is fixed.
 type Contract struct {
 	Version int             `json:"scv"`

@@ -1,5 +1,5 @@
 # Alerts. Those that look at `up` want the scrape job to be named lancemaster, and all want each cluster
-# to have a label cluster of its own, as in ../prometheus.yml. Each one's runbook is the section of its name in docs/operations.md: put the place where you
+# to have a label cluster of its own, as in ../prometheus.yml. Each one's runbook is the section of its name in docs/runbooks/alerts.md: put the place where you
 # publish the documentation in front of runbook_url.
 #
 # critical: jobs are not served, or soon will not be. warning: somebody should look today.
@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: Prometheus has no target of lancemaster{{ with $labels.cluster }} in cluster {{ . }}{{ end }}.
           description: For 5 minutes there has been no target of job lancemaster, up or down, where one was or should be. Nothing watches these masters.
-          runbook_url: docs/operations.md#lancemasterabsent
+          runbook_url: docs/runbooks/alerts.md#lancemasterabsent
 
       - alert: LancemasterClusterDown
         expr: max by (job, cluster) (up{job="lancemaster"}) == 0
@@ -27,7 +27,7 @@ groups:
         annotations:
           summary: No master can be scraped.
           description: None of the masters has answered Prometheus for 2 minutes. Either all are down, or it cannot reach them.
-          runbook_url: docs/operations.md#lancemasterclusterdown
+          runbook_url: docs/runbooks/alerts.md#lancemasterclusterdown
 
       - alert: LancemasterTargetDown
         expr: up{job="lancemaster"} == 0
@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: Master {{ $labels.instance }} cannot be scraped.
           description: It has not answered Prometheus for 3 minutes. It is down, or its http.listen cannot be reached.
-          runbook_url: docs/operations.md#lancemastertargetdown
+          runbook_url: docs/runbooks/alerts.md#lancemastertargetdown
 
       - alert: LancemasterNotAllScraped
         expr: |
@@ -47,7 +47,7 @@ groups:
         annotations:
           summary: Prometheus does not know all masters.
           description: It has {{ $value }} targets, and the cluster has more members. Alerts are blind to what only the others could tell.
-          runbook_url: docs/operations.md#lancemasternotallscraped
+          runbook_url: docs/runbooks/alerts.md#lancemasternotallscraped
 
       # If not all members are scraped the one that leads may be one of the others: a follower's word that
       # there is one counts then, unless it is a scraped one that leads and does not serve.
@@ -66,7 +66,7 @@ groups:
         annotations:
           summary: No master leads.
           description: No master has led and served for a minute. Nothing is admitted or dispatched, and reports of backends are not taken.
-          runbook_url: docs/operations.md#lancemasternoleader
+          runbook_url: docs/runbooks/alerts.md#lancemasternoleader
 
       - alert: LancemasterLeaderFlapping
         expr: max by (job, cluster) (increase(lancemaster_raft_leader_changes_total[15m])) > 4
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: The leader changes again and again.
           description: There were {{ $value | printf "%.0f" }} elections within 15 minutes.
-          runbook_url: docs/operations.md#lancemasterleaderflapping
+          runbook_url: docs/runbooks/alerts.md#lancemasterleaderflapping
 
       - alert: LancemasterMemberDown
         expr: max by (job, cluster, member) (lancemaster_member_up) == 0
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: Master {{ $labels.member }} does not answer.
           description: No other master has reached {{ $labels.member }} for 2 minutes.
-          runbook_url: docs/operations.md#lancemastermemberdown
+          runbook_url: docs/runbooks/alerts.md#lancemastermemberdown
 
       - alert: LancemasterQuorumAtRisk
         expr: |
@@ -95,7 +95,7 @@ groups:
         annotations:
           summary: One more failure stops the cluster.
           description: Only {{ $value }} voters answer the leader. If one more fails there is no majority, and nothing is served.
-          runbook_url: docs/operations.md#lancemasterquorumatrisk
+          runbook_url: docs/runbooks/alerts.md#lancemasterquorumatrisk
 
       - alert: LancemasterFollowerBehind
         expr: lancemaster:raft_apply_lag_entries > 1000
@@ -104,7 +104,7 @@ groups:
         annotations:
           summary: Master {{ $labels.instance }} lags behind.
           description: It has {{ $value }} committed entries yet to apply. Should it have to lead it serves late, and it is little help for a quorum.
-          runbook_url: docs/operations.md#lancemasterfollowerbehind
+          runbook_url: docs/runbooks/alerts.md#lancemasterfollowerbehind
 
       - alert: LancemasterClockDisagrees
         expr: max by (job, cluster, member) (abs(lancemaster_member_clock_offset_seconds)) > 10
@@ -113,7 +113,7 @@ groups:
         annotations:
           summary: The clock of {{ $labels.member }} is off.
           description: It differs from another master's by {{ $value | humanizeDuration }}. From a minute on, old jobs are not removed and a new leader waits out full deadlines.
-          runbook_url: docs/operations.md#lancemasterclockdisagrees
+          runbook_url: docs/runbooks/alerts.md#lancemasterclockdisagrees
 
       - alert: LancemasterWaitingForCluster
         expr: lancemaster_cluster_waiting == 1
@@ -122,7 +122,7 @@ groups:
         annotations:
           summary: Master {{ $labels.instance }} waits to form or join a cluster.
           description: It has waited for 10 minutes and serves nothing meanwhile.
-          runbook_url: docs/operations.md#lancemasterwaitingforcluster
+          runbook_url: docs/runbooks/alerts.md#lancemasterwaitingforcluster
 
       - alert: LancemasterQuarantined
         expr: max by (job, cluster) (lancemaster_quarantined) == 1
@@ -130,7 +130,7 @@ groups:
         annotations:
           summary: The cluster is quarantined after a restore or a recovery.
           description: Nothing is admitted or dispatched until an operator reopens it.
-          runbook_url: docs/operations.md#lancemasterquarantined
+          runbook_url: docs/runbooks/alerts.md#lancemasterquarantined
 
   - name: lancemaster-jobs
     rules:
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: UNKNOWN jobs wait for an operator.
           description: "{{ $value }} jobs ended without a trusted outcome. Each holds its index name until an operator force releases it."
-          runbook_url: docs/operations.md#lancemasterunknownjobs
+          runbook_url: docs/runbooks/alerts.md#lancemasterunknownjobs
 
       - alert: LancemasterPendingTooOld
         expr: lancemaster:oldest_job_age_seconds:max{state="PENDING"} > 900
@@ -150,7 +150,7 @@ groups:
         annotations:
           summary: A job has been PENDING for long.
           description: The oldest PENDING job was admitted {{ $value | humanizeDuration }} ago and has not been sent.
-          runbook_url: docs/operations.md#lancemasterpendingtooold
+          runbook_url: docs/runbooks/alerts.md#lancemasterpendingtooold
 
       - alert: LancemasterRunningPastDeadline
         expr: max by (job, cluster) (lancemaster_jobs_past_deadline) > 0
@@ -159,7 +159,7 @@ groups:
         annotations:
           summary: RUNNING jobs are past their deadline.
           description: The deadline of {{ $value }} RUNNING jobs passed at least 10 minutes ago, and they have not ended.
-          runbook_url: docs/operations.md#lancemasterrunningpastdeadline
+          runbook_url: docs/runbooks/alerts.md#lancemasterrunningpastdeadline
 
       - alert: LancemasterRefreshFailing
         expr: max by (job, cluster) (lancemaster_oldest_refresh_age_seconds) > 1800
@@ -168,7 +168,7 @@ groups:
         annotations:
           summary: A metadata refresh is long overdue.
           description: A job has had its outcome for {{ $value | humanizeDuration }}, and its catalog has not been refreshed. Readers may not see the index as it is, and the job holds its name.
-          runbook_url: docs/operations.md#lancemasterrefreshfailing
+          runbook_url: docs/runbooks/alerts.md#lancemasterrefreshfailing
 
       - alert: LancemasterQuotaNearlyFull
         expr: lancemaster:quota_usage_ratio:max > 0.9
@@ -177,7 +177,7 @@ groups:
         annotations:
           summary: The quota of unresolved jobs is nearly full ({{ $labels.scope }}).
           description: "{{ $value | humanizePercentage }} of it is used; at 100% submissions are refused."
-          runbook_url: docs/operations.md#lancemasterquotanearlyfull
+          runbook_url: docs/runbooks/alerts.md#lancemasterquotanearlyfull
 
       - alert: LancemasterRefusedByQuota
         expr: sum by (job, cluster, code) (increase(lancemaster_submission_refusals_total{code=~"QUOTA_.*"}[15m])) > 10
@@ -185,7 +185,7 @@ groups:
         annotations:
           summary: Submissions are refused because a quota is full ({{ $labels.code }}).
           description: "{{ $value | printf \"%.0f\" }} submissions were refused within 15 minutes."
-          runbook_url: docs/operations.md#lancemasterrefusedbyquota
+          runbook_url: docs/runbooks/alerts.md#lancemasterrefusedbyquota
 
       - alert: LancemasterDispatchPaused
         expr: |
@@ -196,7 +196,7 @@ groups:
         annotations:
           summary: Dispatch is paused and jobs wait.
           description: Setting dispatch.paused has been true for an hour while jobs are PENDING.
-          runbook_url: docs/operations.md#lancemasterdispatchpaused
+          runbook_url: docs/runbooks/alerts.md#lancemasterdispatchpaused
 
       - alert: LancemasterDispatcherStuck
         expr: max by (job, cluster) (lancemaster_dispatch_last_round_age_seconds) > 180
@@ -205,7 +205,7 @@ groups:
         annotations:
           summary: The leader's dispatcher does not move.
           description: No round has ended for {{ $value | humanizeDuration }}; one is due each dispatch.interval (default 10s).
-          runbook_url: docs/operations.md#lancemasterdispatcherstuck
+          runbook_url: docs/runbooks/alerts.md#lancemasterdispatcherstuck
 
   - name: lancemaster-backends
     rules:
@@ -216,7 +216,7 @@ groups:
         annotations:
           summary: Backend {{ $labels.backend_id }} does not answer heartbeats.
           description: It gets no jobs while it does not answer.
-          runbook_url: docs/operations.md#lancemasterbackenddown
+          runbook_url: docs/runbooks/alerts.md#lancemasterbackenddown
 
       - alert: LancemasterNoBackendUp
         expr: max by (job, cluster) (lancemaster_backend_up) == 0
@@ -225,7 +225,7 @@ groups:
         annotations:
           summary: No backend answers heartbeats.
           description: Jobs are admitted and none can be sent.
-          runbook_url: docs/operations.md#lancemasternobackendup
+          runbook_url: docs/runbooks/alerts.md#lancemasternobackendup
 
       - alert: LancemasterSlotsOnDeadBackend
         expr: |
@@ -238,7 +238,7 @@ groups:
         annotations:
           summary: Backend {{ $labels.backend_id }} is gone and holds slots.
           description: Jobs hold {{ $value }} slots on it. They stay held until its process is proven gone or an operator releases them.
-          runbook_url: docs/operations.md#lancemasterslotsondeadbackend
+          runbook_url: docs/runbooks/alerts.md#lancemasterslotsondeadbackend
 
       - alert: LancemasterReportsUnauthenticated
         expr: sum by (job, cluster) (increase(lancemaster_reports_total{result="unauthenticated"}[15m])) > 5
@@ -246,7 +246,7 @@ groups:
         annotations:
           summary: Reports without the right secret are dropped.
           description: "{{ $value | printf \"%.0f\" }} reports within 15 minutes did not carry the secret of their invocation."
-          runbook_url: docs/operations.md#lancemasterreportsunauthenticated
+          runbook_url: docs/runbooks/alerts.md#lancemasterreportsunauthenticated
 
       - alert: LancemasterReportsNotRecorded
         expr: sum by (job, cluster) (increase(lancemaster_reports_total{result="unavailable"}[15m])) > 5
@@ -254,7 +254,7 @@ groups:
         annotations:
           summary: Reports of backends could not be recorded.
           description: "{{ $value | printf \"%.0f\" }} calls failed within 15 minutes. Workers try again for a day, other backends three times."
-          runbook_url: docs/operations.md#lancemasterreportsnotrecorded
+          runbook_url: docs/runbooks/alerts.md#lancemasterreportsnotrecorded
 
   - name: lancemaster-node
     rules:
@@ -265,7 +265,7 @@ groups:
         annotations:
           summary: The journal is slow.
           description: One command in a hundred takes more than {{ $value | humanizeDuration }} to be applied.
-          runbook_url: docs/operations.md#lancemasterjournalslow
+          runbook_url: docs/runbooks/alerts.md#lancemasterjournalslow
 
       - alert: LancemasterDiskNearlyFull
         expr: lancemaster:data_filesystem_avail:ratio < 0.1
@@ -274,7 +274,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full.
           description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write ends."
-          runbook_url: docs/operations.md#lancemasterdisknearlyfull
+          runbook_url: docs/runbooks/alerts.md#lancemasterdisknearlyfull
 
       - alert: LancemasterDiskFull
         expr: lancemaster:data_filesystem_avail:ratio < 0.03
@@ -283,7 +283,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is full.
           description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write ends."
-          runbook_url: docs/operations.md#lancemasterdiskfull
+          runbook_url: docs/runbooks/alerts.md#lancemasterdiskfull
 
       - alert: LancemasterLogGrowing
         expr: lancemaster_raft_last_log_index - lancemaster_raft_snapshot_index > 100000
@@ -292,7 +292,7 @@ groups:
         annotations:
           summary: The log of {{ $labels.instance }} grows.
           description: "{{ $value }} entries follow its newest snapshot; one is due every raft.snapshot_threshold (default 8192)."
-          runbook_url: docs/operations.md#lancemasterloggrowing
+          runbook_url: docs/runbooks/alerts.md#lancemasterloggrowing
 
       - alert: LancemasterUpkeepStopped
         expr: max by (job, cluster) (lancemaster_upkeep_stalled_seconds) > 900
@@ -301,7 +301,7 @@ groups:
         annotations:
           summary: Nothing is done for the tables that rules keep.
           description: "Tables are due for a look, or work waits, and nothing has happened for {{ $value | humanizeDuration }}."
-          runbook_url: docs/operations.md#lancemasterupkeepstopped
+          runbook_url: docs/runbooks/alerts.md#lancemasterupkeepstopped
 
       - alert: LancemasterIndexesLag
         expr: max by (job, cluster) (lancemaster_upkeep_overdue_seconds) > 600
@@ -310,7 +310,7 @@ groups:
         annotations:
           summary: An index lags behind its table for longer than its rule allows.
           description: "It is {{ $value | humanizeDuration }} over. Queries read the new rows one by one meanwhile."
-          runbook_url: docs/operations.md#lancemasterindexeslag
+          runbook_url: docs/runbooks/alerts.md#lancemasterindexeslag
 
       # A rebuild usually follows by itself, and gets two hours.
       - alert: LancemasterRecallLow
@@ -320,7 +320,7 @@ groups:
         annotations:
           summary: Searches miss results, because an index has a low recall or gives wrong rows.
           description: "Indexes below their target, or clearly below what they had: {{ $value }}."
-          runbook_url: docs/operations.md#lancemasterrecalllow
+          runbook_url: docs/runbooks/alerts.md#lancemasterrecalllow
 
       - alert: LancemasterWebhookFailing
         expr: max by (job, cluster) (lancemaster_webhook_failing_seconds) > 900
@@ -329,7 +329,7 @@ groups:
         annotations:
           summary: The webhook does not accept what it is told.
           description: "Events have not been accepted for {{ $value | humanizeDuration }}. Whoever relies on it does not know what happens."
-          runbook_url: docs/operations.md#lancemasterwebhookfailing
+          runbook_url: docs/runbooks/alerts.md#lancemasterwebhookfailing
 
       - alert: LancemasterTablesUnreadable
         expr: max by (job, cluster) (lancemaster_upkeep_unreadable_tables) > 0
@@ -338,7 +338,7 @@ groups:
         annotations:
           summary: Tables that rules keep cannot be read.
           description: "{{ $value }} could not be looked at the last time."
-          runbook_url: docs/operations.md#lancemastertablesunreadable
+          runbook_url: docs/runbooks/alerts.md#lancemastertablesunreadable
 
       - alert: LancemasterTablesNeedAttention
         expr: max by (job, cluster) (lancemaster_upkeep_wrong_tables) > 0
@@ -347,7 +347,7 @@ groups:
         annotations:
           summary: Tables need attention.
           description: "Tables that cannot be maintained as their rule says until somebody changes something: {{ $value }}."
-          runbook_url: docs/operations.md#lancemastertablesneedattention
+          runbook_url: docs/runbooks/alerts.md#lancemastertablesneedattention
 
       - alert: LancemasterCertificateExpiring
         expr: lancemaster_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -356,7 +356,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.instance }} expires soon ({{ $labels.use }}).
           description: "{{ $value | humanizeDuration }} are left."
-          runbook_url: docs/operations.md#lancemastercertificateexpiring
+          runbook_url: docs/runbooks/alerts.md#lancemastercertificateexpiring
 
       - alert: LancemasterCertificateExpired
         expr: lancemaster_tls_certificate_expiry_timestamp_seconds - time() < 86400
@@ -364,7 +364,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.instance }} has expired or expires within a day ({{ $labels.use }}).
           description: New connections fail once it has expired.
-          runbook_url: docs/operations.md#lancemastercertificateexpired
+          runbook_url: docs/runbooks/alerts.md#lancemastercertificateexpired
 
       - alert: LancemasterCertificateReloadFailed
         expr: lancemaster_tls_reload_success == 0
@@ -373,7 +373,7 @@ groups:
         annotations:
           summary: Certificate files of {{ $labels.instance }} cannot be used ({{ $labels.use }}).
           description: The certificates that were loaded before stay in use until they expire, or until the process starts anew and fails.
-          runbook_url: docs/operations.md#lancemastercertificatereloadfailed
+          runbook_url: docs/runbooks/alerts.md#lancemastercertificatereloadfailed
 
       - alert: LancemasterTokensFileReloadFailed
         expr: lancemaster_tokens_file_reload_success == 0
@@ -382,7 +382,7 @@ groups:
         annotations:
           summary: The tokens file of {{ $labels.instance }} cannot be used.
           description: The tokens that were in it before stay valid there, those taken out of it since too.
-          runbook_url: docs/operations.md#lancemastertokensfilereloadfailed
+          runbook_url: docs/runbooks/alerts.md#lancemastertokensfilereloadfailed
 
       - alert: LancemasterConfigReloadFailed
         expr: lancemaster_config_last_reload_successful == 0
@@ -391,7 +391,7 @@ groups:
         annotations:
           summary: The configuration of {{ $labels.instance }} is faulty.
           description: It was not reloaded. The node runs on with the one before, and would not start with this one.
-          runbook_url: docs/operations.md#lancemasterconfigreloadfailed
+          runbook_url: docs/runbooks/alerts.md#lancemasterconfigreloadfailed
 
       - alert: LancemasterPanics
         expr: sum by (job, cluster, instance) (increase(lancemaster_report_incidents_total{kind="panic"}[15m])) > 0
@@ -399,7 +399,7 @@ groups:
         annotations:
           summary: A report made {{ $labels.instance }} panic.
           description: The connection was closed and the process went on. This is a defect.
-          runbook_url: docs/operations.md#lancemasterpanics
+          runbook_url: docs/runbooks/alerts.md#lancemasterpanics
 
       - alert: LancemasterAuthFailures
         expr: sum by (job, cluster, instance) (increase(lancemaster_auth_failures_total[15m])) > 50
@@ -407,4 +407,4 @@ groups:
         annotations:
           summary: Many callers of {{ $labels.instance }} are not let in.
           description: "{{ $value | printf \"%.0f\" }} calls within 15 minutes had no valid credentials."
-          runbook_url: docs/operations.md#lancemasterauthfailures
+          runbook_url: docs/runbooks/alerts.md#lancemasterauthfailures

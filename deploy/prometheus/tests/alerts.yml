@@ -30,7 +30,7 @@ tests:
             exp_annotations:
               summary: "The webhook does not accept what it is told."
               description: "Events have not been accepted for 21m 0s. Whoever relies on it does not know what happens."
-              runbook_url: "docs/operations.md#lancemasterwebhookfailing"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterwebhookfailing"
 
   - name: "a rebuild restores one recall within the hour, and another stays low"
     interval: 1m
@@ -48,7 +48,7 @@ tests:
             exp_annotations:
               summary: "Searches miss results, because an index has a low recall or gives wrong rows."
               description: "Indexes below their target, or clearly below what they had: 1."
-              runbook_url: "docs/operations.md#lancemasterrecalllow"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterrecalllow"
 
   - name: "upkeep stands still, an index lags, and two tables cannot be read"
     interval: 1m
@@ -70,7 +70,7 @@ tests:
             exp_annotations:
               summary: "Nothing is done for the tables that rules keep."
               description: "Tables are due for a look, or work waits, and nothing has happened for 21m 0s."
-              runbook_url: "docs/operations.md#lancemasterupkeepstopped"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterupkeepstopped"
       - eval_time: 40m
         alertname: LancemasterIndexesLag
         exp_alerts: []
@@ -81,7 +81,7 @@ tests:
             exp_annotations:
               summary: "An index lags behind its table for longer than its rule allows."
               description: "It is 30m 0s over. Queries read the new rows one by one meanwhile."
-              runbook_url: "docs/operations.md#lancemasterindexeslag"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterindexeslag"
       - eval_time: 30m
         alertname: LancemasterTablesUnreadable
         exp_alerts:
@@ -89,7 +89,7 @@ tests:
             exp_annotations:
               summary: "Tables that rules keep cannot be read."
               description: "2 could not be looked at the last time."
-              runbook_url: "docs/operations.md#lancemastertablesunreadable"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertablesunreadable"
   - name: "LancemasterTablesNeedAttention: c needs it across a change of the leader, until it is repaired; d only briefly"
     interval: 1m
     input_series:
@@ -110,7 +110,7 @@ tests:
             exp_annotations:
               summary: "Tables need attention."
               description: "Tables that cannot be maintained as their rule says until somebody changes something: 2."
-              runbook_url: "docs/operations.md#lancemastertablesneedattention"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertablesneedattention"
       - eval_time: 41m
         alertname: LancemasterTablesNeedAttention
         exp_alerts: []
@@ -130,7 +130,7 @@ tests:
             exp_annotations:
               summary: "Prometheus has no target of lancemaster."
               description: "For 5 minutes there has been no target of job lancemaster, up or down, where one was or should be. Nothing watches these masters."
-              runbook_url: "docs/operations.md#lancemasterabsent"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterabsent"
   - name: "a cluster loses its targets at minute 5 while another is well"
     interval: 1m
     input_series:
@@ -186,7 +186,7 @@ tests:
             exp_annotations:
               summary: "Prometheus has no target of lancemaster in cluster c."
               description: "For 5 minutes there has been no target of job lancemaster, up or down, where one was or should be. Nothing watches these masters."
-              runbook_url: "docs/operations.md#lancemasterabsent"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterabsent"
       - eval_time: 20m
         alertname: LancemasterClusterDown
         exp_alerts: []
@@ -273,7 +273,7 @@ tests:
             exp_annotations:
               summary: "No master can be scraped."
               description: "None of the masters has answered Prometheus for 2 minutes. Either all are down, or it cannot reach them."
-              runbook_url: "docs/operations.md#lancemasterclusterdown"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterclusterdown"
       - eval_time: 7m
         alertname: LancemasterTargetDown
         exp_alerts: []
@@ -284,12 +284,12 @@ tests:
             exp_annotations:
               summary: "Master m1:8030 cannot be scraped."
               description: "It has not answered Prometheus for 3 minutes. It is down, or its http.listen cannot be reached."
-              runbook_url: "docs/operations.md#lancemastertargetdown"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertargetdown"
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", instance: "m2:8030"}
             exp_annotations:
               summary: "Master m2:8030 cannot be scraped."
               description: "It has not answered Prometheus for 3 minutes. It is down, or its http.listen cannot be reached."
-              runbook_url: "docs/operations.md#lancemastertargetdown"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertargetdown"
       - eval_time: 20m
         alertname: LancemasterAbsent
         exp_alerts: []
@@ -487,7 +487,7 @@ tests:
             exp_annotations:
               summary: "Master c3:8030 cannot be scraped."
               description: "It has not answered Prometheus for 3 minutes. It is down, or its http.listen cannot be reached."
-              runbook_url: "docs/operations.md#lancemastertargetdown"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertargetdown"
       - eval_time: 30m
         alertname: LancemasterAbsent
         exp_alerts: []
@@ -650,7 +650,7 @@ tests:
             exp_annotations:
               summary: "Prometheus does not know all masters."
               description: "It has 2 targets, and the cluster has more members. Alerts are blind to what only the others could tell."
-              runbook_url: "docs/operations.md#lancemasternotallscraped"
+              runbook_url: "docs/runbooks/alerts.md#lancemasternotallscraped"
   - name: "only followers are scraped, and at minute 5 they have no leader"
     interval: 1m
     input_series:
@@ -689,7 +689,7 @@ tests:
             exp_annotations:
               summary: "No master leads."
               description: "No master has led and served for a minute. Nothing is admitted or dispatched, and reports of backends are not taken."
-              runbook_url: "docs/operations.md#lancemasternoleader"
+              runbook_url: "docs/runbooks/alerts.md#lancemasternoleader"
   - name: "the leader of Raft does not get to serve, with one member that is not scraped"
     interval: 1m
     input_series:
@@ -728,7 +728,7 @@ tests:
             exp_annotations:
               summary: "No master leads."
               description: "No master has led and served for a minute. Nothing is admitted or dispatched, and reports of backends are not taken."
-              runbook_url: "docs/operations.md#lancemasternoleader"
+              runbook_url: "docs/runbooks/alerts.md#lancemasternoleader"
   - name: "the only leader is lost at minute 5, and what others think of it differs; a cluster with a leader is quiet"
     interval: 1m
     input_series:
@@ -818,7 +818,7 @@ tests:
             exp_annotations:
               summary: "No master leads."
               description: "No master has led and served for a minute. Nothing is admitted or dispatched, and reports of backends are not taken."
-              runbook_url: "docs/operations.md#lancemasternoleader"
+              runbook_url: "docs/runbooks/alerts.md#lancemasternoleader"
   - name: "LancemasterLeaderFlapping: one election each two minutes"
     interval: 1m
     input_series:
@@ -838,7 +838,7 @@ tests:
             exp_annotations:
               summary: "The leader changes again and again."
               description: "There were 8 elections within 15 minutes."
-              runbook_url: "docs/operations.md#lancemasterleaderflapping"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterleaderflapping"
   - name: "LancemasterMemberDown: b is reached by nobody, c by one of two"
     interval: 1m
     input_series:
@@ -861,7 +861,7 @@ tests:
             exp_annotations:
               summary: "Master b does not answer."
               description: "No other master has reached b for 2 minutes."
-              runbook_url: "docs/operations.md#lancemastermemberdown"
+              runbook_url: "docs/runbooks/alerts.md#lancemastermemberdown"
   - name: "LancemasterQuorumAtRisk: one of three does not answer"
     interval: 1m
     input_series:
@@ -889,7 +889,7 @@ tests:
             exp_annotations:
               summary: "One more failure stops the cluster."
               description: "Only 2 voters answer the leader. If one more fails there is no majority, and nothing is served."
-              runbook_url: "docs/operations.md#lancemasterquorumatrisk"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterquorumatrisk"
   - name: "LancemasterFollowerBehind: the second master stops applying"
     interval: 1m
     input_series:
@@ -915,7 +915,7 @@ tests:
             exp_annotations:
               summary: "Master m2:8030 lags behind."
               description: "It has 5500 committed entries yet to apply. Should it have to lead it serves late, and it is little help for a quorum."
-              runbook_url: "docs/operations.md#lancemasterfollowerbehind"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterfollowerbehind"
   - name: "LancemasterClockDisagrees: b is 40 seconds behind, for a while"
     interval: 1m
     input_series:
@@ -937,7 +937,7 @@ tests:
             exp_annotations:
               summary: "The clock of b is off."
               description: "It differs from another master's by 40s. From a minute on, old jobs are not removed and a new leader waits out full deadlines."
-              runbook_url: "docs/operations.md#lancemasterclockdisagrees"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterclockdisagrees"
   - name: "LancemasterWaitingForCluster: a master that waits from the start"
     interval: 1m
     input_series:
@@ -956,7 +956,7 @@ tests:
             exp_annotations:
               summary: "Master m1:8030 waits to form or join a cluster."
               description: "It has waited for 10 minutes and serves nothing meanwhile."
-              runbook_url: "docs/operations.md#lancemasterwaitingforcluster"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterwaitingforcluster"
   - name: "LancemasterQuarantined: a restored cluster"
     interval: 1m
     input_series:
@@ -975,7 +975,7 @@ tests:
             exp_annotations:
               summary: "The cluster is quarantined after a restore or a recovery."
               description: "Nothing is admitted or dispatched until an operator reopens it."
-              runbook_url: "docs/operations.md#lancemasterquarantined"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterquarantined"
   - name: "LancemasterUnknownJobs: two jobs become UNKNOWN at minute 5; PENDING ones do not count"
     interval: 1m
     input_series:
@@ -999,7 +999,7 @@ tests:
             exp_annotations:
               summary: "UNKNOWN jobs wait for an operator."
               description: "2 jobs ended without a trusted outcome. Each holds its index name until an operator force releases it."
-              runbook_url: "docs/operations.md#lancemasterunknownjobs"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterunknownjobs"
   - name: "LancemasterPendingTooOld: a job that nothing takes"
     interval: 1m
     input_series:
@@ -1021,7 +1021,7 @@ tests:
             exp_annotations:
               summary: "A job has been PENDING for long."
               description: "The oldest PENDING job was admitted 30m 0s ago and has not been sent."
-              runbook_url: "docs/operations.md#lancemasterpendingtooold"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterpendingtooold"
   - name: "LancemasterRunningPastDeadline: one job"
     interval: 1m
     input_series:
@@ -1041,7 +1041,7 @@ tests:
             exp_annotations:
               summary: "RUNNING jobs are past their deadline."
               description: "The deadline of 1 RUNNING jobs passed at least 10 minutes ago, and they have not ended."
-              runbook_url: "docs/operations.md#lancemasterrunningpastdeadline"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterrunningpastdeadline"
   - name: "LancemasterRefreshFailing: a refresher that is down"
     interval: 1m
     input_series:
@@ -1061,7 +1061,7 @@ tests:
             exp_annotations:
               summary: "A metadata refresh is long overdue."
               description: "A job has had its outcome for 45m 0s, and its catalog has not been refreshed. Readers may not see the index as it is, and the job holds its name."
-              runbook_url: "docs/operations.md#lancemasterrefreshfailing"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterrefreshfailing"
   - name: "LancemasterQuotaNearlyFull: the fullest table"
     interval: 1m
     input_series:
@@ -1083,7 +1083,7 @@ tests:
             exp_annotations:
               summary: "The quota of unresolved jobs is nearly full (table)."
               description: "100% of it is used; at 100% submissions are refused."
-              runbook_url: "docs/operations.md#lancemasterquotanearlyfull"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterquotanearlyfull"
   - name: "LancemasterRefusedByQuota: two refusals a minute; other codes do not count"
     interval: 1m
     input_series:
@@ -1102,7 +1102,7 @@ tests:
             exp_annotations:
               summary: "Submissions are refused because a quota is full (QUOTA_TABLE)."
               description: "30 submissions were refused within 15 minutes."
-              runbook_url: "docs/operations.md#lancemasterrefusedbyquota"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterrefusedbyquota"
   - name: "LancemasterDispatchPaused: paused, with jobs that wait"
     interval: 1m
     input_series:
@@ -1124,7 +1124,7 @@ tests:
             exp_annotations:
               summary: "Dispatch is paused and jobs wait."
               description: "Setting dispatch.paused has been true for an hour while jobs are PENDING."
-              runbook_url: "docs/operations.md#lancemasterdispatchpaused"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterdispatchpaused"
   - name: "LancemasterDispatcherStuck: no round ends any more"
     interval: 1m
     input_series:
@@ -1146,7 +1146,7 @@ tests:
             exp_annotations:
               summary: "The leader's dispatcher does not move."
               description: "No round has ended for 8m 0s; one is due each dispatch.interval (default 10s)."
-              runbook_url: "docs/operations.md#lancemasterdispatcherstuck"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterdispatcherstuck"
   - name: "LancemasterBackendDown: one of two, as only the leader tells"
     interval: 1m
     input_series:
@@ -1168,7 +1168,7 @@ tests:
             exp_annotations:
               summary: "Backend 2 does not answer heartbeats."
               description: "It gets no jobs while it does not answer."
-              runbook_url: "docs/operations.md#lancemasterbackenddown"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterbackenddown"
   - name: "LancemasterNoBackendUp: both"
     interval: 1m
     input_series:
@@ -1190,7 +1190,7 @@ tests:
             exp_annotations:
               summary: "No backend answers heartbeats."
               description: "Jobs are admitted and none can be sent."
-              runbook_url: "docs/operations.md#lancemasternobackendup"
+              runbook_url: "docs/runbooks/alerts.md#lancemasternobackendup"
   - name: "LancemasterSlotsOnDeadBackend: backend 2 is down with a slot, 1 is up with two, 3 is down without; a follower tells of slots only"
     interval: 1m
     input_series:
@@ -1219,7 +1219,7 @@ tests:
             exp_annotations:
               summary: "Backend 2 is gone and holds slots."
               description: "Jobs hold 1 slots on it. They stay held until its process is proven gone or an operator releases them."
-              runbook_url: "docs/operations.md#lancemasterslotsondeadbackend"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterslotsondeadbackend"
   - name: "LancemasterReportsUnauthenticated: one a minute; stale ones do not count"
     interval: 1m
     input_series:
@@ -1238,7 +1238,7 @@ tests:
             exp_annotations:
               summary: "Reports without the right secret are dropped."
               description: "15 reports within 15 minutes did not carry the secret of their invocation."
-              runbook_url: "docs/operations.md#lancemasterreportsunauthenticated"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterreportsunauthenticated"
   - name: "LancemasterReportsNotRecorded: two a minute"
     interval: 1m
     input_series:
@@ -1257,7 +1257,7 @@ tests:
             exp_annotations:
               summary: "Reports of backends could not be recorded."
               description: "30 calls failed within 15 minutes. Workers try again for a day, other backends three times."
-              runbook_url: "docs/operations.md#lancemasterreportsnotrecorded"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterreportsnotrecorded"
   - name: "LancemasterJournalSlow: all commands take more than a second"
     interval: 1m
     input_series:
@@ -1278,7 +1278,7 @@ tests:
             exp_annotations:
               summary: "The journal is slow."
               description: "One command in a hundred takes more than 1.99s to be applied."
-              runbook_url: "docs/operations.md#lancemasterjournalslow"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterjournalslow"
   - name: "LancemasterDiskNearlyFull: 8% left on one of two"
     interval: 1m
     input_series:
@@ -1304,7 +1304,7 @@ tests:
             exp_annotations:
               summary: "The disk of m1:8030 is nearly full."
               description: "8% of the data directory's file system is left. A master that cannot write ends."
-              runbook_url: "docs/operations.md#lancemasterdisknearlyfull"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterdisknearlyfull"
   - name: "LancemasterDiskFull: 2% left; 5% is not yet full"
     interval: 1m
     input_series:
@@ -1323,7 +1323,7 @@ tests:
             exp_annotations:
               summary: "The disk of m1:8030 is full."
               description: "2% of the data directory's file system is left. A master that cannot write ends."
-              runbook_url: "docs/operations.md#lancemasterdiskfull"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterdiskfull"
   - name: "LancemasterLogGrowing: no snapshot is taken"
     interval: 1m
     input_series:
@@ -1345,7 +1345,7 @@ tests:
             exp_annotations:
               summary: "The log of m1:8030 grows."
               description: "600000 entries follow its newest snapshot; one is due every raft.snapshot_threshold (default 8192)."
-              runbook_url: "docs/operations.md#lancemasterloggrowing"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterloggrowing"
   - name: "LancemasterCertificateExpiring: ten days left on one, a year on the other"
     interval: 1m
     input_series:
@@ -1364,7 +1364,7 @@ tests:
             exp_annotations:
               summary: "A certificate of m1:8030 expires soon (raft)."
               description: "9d 22h 50m 0s are left."
-              runbook_url: "docs/operations.md#lancemastercertificateexpiring"
+              runbook_url: "docs/runbooks/alerts.md#lancemastercertificateexpiring"
   - name: "LancemasterCertificateExpired: two hours left"
     interval: 1m
     input_series:
@@ -1383,7 +1383,7 @@ tests:
             exp_annotations:
               summary: "A certificate of m1:8030 has expired or expires within a day (raft)."
               description: "New connections fail once it has expired."
-              runbook_url: "docs/operations.md#lancemastercertificateexpired"
+              runbook_url: "docs/runbooks/alerts.md#lancemastercertificateexpired"
   - name: "LancemasterCertificateReloadFailed: a faulty file"
     interval: 1m
     input_series:
@@ -1405,7 +1405,7 @@ tests:
             exp_annotations:
               summary: "Certificate files of m1:8030 cannot be used (http)."
               description: "The certificates that were loaded before stay in use until they expire, or until the process starts anew and fails."
-              runbook_url: "docs/operations.md#lancemastercertificatereloadfailed"
+              runbook_url: "docs/runbooks/alerts.md#lancemastercertificatereloadfailed"
   - name: "LancemasterTokensFileReloadFailed: a faulty file on one"
     interval: 1m
     input_series:
@@ -1427,7 +1427,7 @@ tests:
             exp_annotations:
               summary: "The tokens file of m1:8030 cannot be used."
               description: "The tokens that were in it before stay valid there, those taken out of it since too."
-              runbook_url: "docs/operations.md#lancemastertokensfilereloadfailed"
+              runbook_url: "docs/runbooks/alerts.md#lancemastertokensfilereloadfailed"
   - name: "LancemasterConfigReloadFailed: a faulty file on one"
     interval: 1m
     input_series:
@@ -1449,7 +1449,7 @@ tests:
             exp_annotations:
               summary: "The configuration of m1:8030 is faulty."
               description: "It was not reloaded. The node runs on with the one before, and would not start with this one."
-              runbook_url: "docs/operations.md#lancemasterconfigreloadfailed"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterconfigreloadfailed"
   - name: "LancemasterPanics: one panic; other incidents do not count"
     interval: 1m
     input_series:
@@ -1471,7 +1471,7 @@ tests:
             exp_annotations:
               summary: "A report made m1:8030 panic."
               description: "The connection was closed and the process went on. This is a defect."
-              runbook_url: "docs/operations.md#lancemasterpanics"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterpanics"
   - name: "LancemasterAuthFailures: ten a minute at one"
     interval: 1m
     input_series:
@@ -1490,7 +1490,7 @@ tests:
             exp_annotations:
               summary: "Many callers of m1:8030 are not let in."
               description: "150 calls within 15 minutes had no valid credentials."
-              runbook_url: "docs/operations.md#lancemasterauthfailures"
+              runbook_url: "docs/runbooks/alerts.md#lancemasterauthfailures"
 
   - name: "the recorded values"
     interval: 1m

@@ -1,5 +1,5 @@
 // Package backup makes snapshot files from a running master. It also restores a stopped master's data directory, from
-// such a file or from its own disk. See docs/backup.md.
+// such a file or from its own disk. See docs/runbooks/restore.md.
 package backup
 
 import (

@@ -12,7 +12,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the reference page from what the command says")
 
 func TestTheReferenceIsCurrent(t *testing.T) {
-	const path = "../../../docs/cli/lanceworker-stub.md"
+	const path = "../../../docs/reference/cli/lanceworker-stub.md"
 	want := clidocs.Page(Command(io.Discard, io.Discard))
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {

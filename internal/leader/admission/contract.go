@@ -52,7 +52,7 @@ func parseContract(text string) (lance.Contract, error) {
 		if spelling := lance.ParseLogicalType(f.Type).Spelling(); spelling != "" {
 			next = fmt.Sprintf("write %s: that is how a contract spells what the manifest calls %s", spelling, f.Type)
 		} else {
-			next = "docs/schema-contract.md has the types, such as int64, utf8 and timestamp<us,tz=\"UTC\">"
+			next = "docs/backends/schema-contract.md has the types, such as int64, utf8 and timestamp<us,tz=\"UTC\">"
 		}
 		return refuse("nt %q is no type of a contract", f.Type)
 	}

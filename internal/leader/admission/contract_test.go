@@ -14,7 +14,7 @@ import (
 // The page tells callers how to write a contract, so its examples must be valid contracts. Its table must give each
 // type's name in the manifest and the indexes that may be built on it.
 func TestThePageOnContractsIsTrue(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/schema-contract.md")
+	page, err := os.ReadFile("../../../docs/backends/schema-contract.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestThePageOnContractsIsTrue(t *testing.T) {
 func TestATypeThatNoContractHas(t *testing.T) {
 	for nt, next := range map[string]string{
 		"string": "write utf8", "double": "write float64", "timestamp:us:-": `write timestamp<us,tz="">`, "date32:day": "write date<day>",
-		"timestamp[us]": "docs/schema-contract.md", "Int64": "docs/schema-contract.md", "": "docs/schema-contract.md",
+		"timestamp[us]": "docs/backends/schema-contract.md", "Int64": "docs/backends/schema-contract.md", "": "docs/backends/schema-contract.md",
 	} {
 		_, err := parseContract(`{"scv":1,"flds":[{"fid":0,"nn":"x","nt":"` + nt + `","nul":false}]}`)
 		refusal, ok := err.(*job.Refusal) //nolint:errorlint // it is not wrapped

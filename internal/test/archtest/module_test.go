@@ -51,7 +51,7 @@ func checkProduct(m goMod, want map[string]string) []string {
 	}
 	for _, path := range slices.Sorted(maps.Keys(want)) {
 		if have[path] != want[path] {
-			faults = append(faults, fmt.Sprintf("go.mod has %s at %q; docs/design.md decides for %s", path, have[path], want[path]))
+			faults = append(faults, fmt.Sprintf("go.mod has %s at %q; docs/contributing/design.md decides for %s", path, have[path], want[path]))
 		}
 	}
 	return faults

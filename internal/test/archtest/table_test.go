@@ -28,7 +28,7 @@ var deterministic = []string{"value", "job", "state"}
 // generated are the folders that may import gen-go, the code made from idl/.
 var generated = []string{"thrift", "worker", "test"}
 
-// pinned are modules that were checked in exactly this version. docs/design.md gives the reasons; change it first.
+// pinned are modules that were checked in exactly this version. docs/contributing/design.md gives the reasons; change it first.
 var pinned = map[string]string{
 	"github.com/apache/thrift":            "v0.25.0",
 	"github.com/hashicorp/raft":           "v1.7.3",

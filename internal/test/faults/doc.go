@@ -1,5 +1,5 @@
 // Package faults runs clusters of the real programs under faults. Masters are killed and stopped under load. Disks fill
-// up, fail or hang, and networks are cut. Addresses change, and builds are upgraded one by one. docs/testing.md lists
+// up, fail or hang, and networks are cut. Addresses change, and builds are upgraded one by one. docs/contributing/testing.md lists
 // the tests.
 //
 // Its files have the build tag faults. `make faults` builds the programs and runs a short mix, and `make faults FOR=2h`

@@ -1,5 +1,5 @@
 // Package oracle judges a run of a cluster under faults. The masters may be real processes, or run inside one process.
-// From recorded facts it finds what breaks the promise of docs/design.md:
+// From recorded facts it finds what breaks the promise of docs/contributing/design.md:
 //
 //   - A job was sent at most once, and as its record says. So was each invocation.
 //   - Every acknowledged submission is there afterwards, once, as the client asked for it.

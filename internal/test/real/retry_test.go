@@ -40,7 +40,7 @@ func TestRetryOnAWorkerWithTLS(t *testing.T) {
 	}
 }
 
-// secureCluster starts a master and a worker that speak only TLS, as docs/clusters.md has them.
+// secureCluster starts a master and a worker that speak only TLS, as docs/deploy.md has them.
 func (tb *table) secureCluster() {
 	t, dir, at := tb.t, tb.t.TempDir(), programs.FreeAddresses(tb.t, 2)
 	t.Helper()

@@ -53,7 +53,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 // isFirst reports whether a release is the first one, which had neither an HTTP API nor maintenance.
 func isFirst(pinned string) bool { return filepath.Base(pinned) == "0d1a8c6" }
 
-// withoutConflicts drops from an answer of the first release what dc7a447 prints otherwise. docs/upgrade.md lists it.
+// withoutConflicts drops from an answer of the first release what dc7a447 prints otherwise. docs/reference/compatibility.md lists it.
 func withoutConflicts(pinned string, a answer) answer {
 	if !isFirst(pinned) {
 		return a

@@ -25,7 +25,7 @@ var (
 	source   = flag.String("source", "", "for record.sh: their source tree")
 )
 
-// overruled are the interfaces of 0d1a8c6 that conflict with those of dc7a447, which wins. docs/upgrade.md lists them.
+// overruled are the interfaces of 0d1a8c6 that conflict with those of dc7a447, which wins. docs/reference/compatibility.md lists them.
 var overruled = []string{"metric lancemaster_auth_failures_total label service"}
 
 func TestInterfaces(t *testing.T) {
@@ -97,9 +97,13 @@ func accepts(root *cobra.Command, usage string) bool {
 // declared lists the interfaces of a source tree. Other tests keep these files in step with the code.
 func declared(t *testing.T, tree string) []string {
 	t.Helper()
-	lines := metrics(read(t, tree, "docs/metrics.md"))
-	if _, err := os.Stat(filepath.Join(tree, "docs/openapi.json")); err == nil { // 0d1a8c6 had no HTTP API
-		lines = append(lines, openAPI(t, read(t, tree, "docs/openapi.json"))...)
+	reference := filepath.Join(tree, "docs/reference")
+	if _, err := os.Stat(reference); err != nil { // 0d1a8c6 and dc7a447 have no such folder
+		reference = filepath.Dir(reference)
+	}
+	lines := metrics(read(t, reference, "metrics.md"))
+	if _, err := os.Stat(filepath.Join(reference, "openapi.json")); err == nil { // 0d1a8c6 had no HTTP API
+		lines = append(lines, openAPI(t, read(t, reference, "openapi.json"))...)
 	}
 	files, err := filepath.Glob(filepath.Join(tree, "idl/*.thrift"))
 	check(t, err)

@@ -1,4 +1,4 @@
-"""Checks that no table is worse off under lancemaster than its untouched twin. docs/testing.md describes the run."""
+"""Checks that no table is worse off under lancemaster than its untouched twin. docs/contributing/testing.md describes the run."""
 
 from __future__ import annotations
 
