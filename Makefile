@@ -258,9 +258,13 @@ interop: build ## Test master and backend against Python's Thrift (thrift-compil
 model: ## Check the models of the dispatch protocol and of the commit (spin, gcc)
 	@bash docs/contributing/model/run.sh
 
-.PHONY: readme
-readme: ## Run the commands of the README, getting started and the API page as they stand
-	@GO='$(GO)' bash .ci/readme.sh
+# The runner is built, since `go run` would change the PATH of the examples. With the caller's PATH and TMPDIR the Go tool
+# knows the results of a `make test` that has just been run, and the README does not run the tests again.
+.PHONY: docs-test readme
+docs-test: build pylance $(BIN)/tools/versitygw ## Run the examples of the README and the manual; PAGES=files, REWRITE=1 (curl)
+	$(GO) build -o '$(BIN)/docs' ./internal/test/docs
+	'$(BIN)/docs' -tmp "$${TMPDIR:-}" $(if $(REWRITE),-rewrite) $(PAGES)
+readme: docs-test
 
 .PHONY: nightly
 nightly: ## Run what CI has no time for: release, images, long fault runs; 90 minutes (root on Debian)
@@ -271,10 +275,9 @@ generate: ## Regenerate gen-go/ from idl/ (thrift-compiler 0.17.0)
 	@GO='$(GO)' bash .ci/generate.sh write
 
 .PHONY: docs-generate
-docs-generate: build ## Rewrite what the documentation takes from the programs: reference, keys, outputs
+docs-generate: build ## Rewrite what the documentation takes from the programs: commands and configuration keys
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
-	$(GO) run ./.ci/docs -rewrite docs/quick-start.md
 
 .PHONY: release
 release: $(BIN)/tools/cyclonedx-gomod ## Make the release archives, their sums and lists of parts, in dist/

@@ -15,8 +15,8 @@ var rewrite = flag.Bool("rewrite", false, "write the files that are made from th
 // The example file and the reference page are made from the keys, so that they cannot lie.
 func TestTheFilesMadeFromTheKeysAreCurrent(t *testing.T) {
 	for path, want := range map[string]string{
-		"../../deploy/config/lancemaster.yaml": config.Annotated(),
-		"../../docs/reference/configuration.md":          config.Reference(),
+		"../../deploy/config/lancemaster.yaml":  config.Annotated(),
+		"../../docs/reference/configuration.md": config.Reference(),
 	} {
 		if *rewrite {
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
