@@ -4,8 +4,8 @@
 version: "2"
 
 run:
-  timeout: 8m
-  build-tags: [bench, e2e, faults, programs]
+  timeout: 20m
+  build-tags: [bench, e2e, faults, programs, real]
   allow-parallel-runners: true # in several checkouts of one machine
   modules-download-mode: readonly
 
@@ -148,7 +148,7 @@ linters:
         # The wire, the journal and the keys carry signed numbers as unsigned ones of the same width
         # and back; their bounds are checked where a value enters. Narrowing is still reported.
         text: "G115: integer overflow conversion u?int(64)? -> u?int(64)?( |$)"
-      - path: ^\.ci/doristest/go\.mod$
+      - path: ^internal/test/doristest/go\.mod$
         # A module beside this one, of this very tree.
         linters: [gomoddirectives]
         text: local replacement

@@ -1,6 +1,7 @@
 # Runs steps one after another. .ci/run and .ci/nightly source it and list theirs:
 #
-#   step SECONDS COMMAND...
+#   setup SECONDS COMMAND...   always runs
+#   step SECONDS COMMAND...    runs if COMMAND matches the script's argument, a regular expression; without one, all do
 #
 # A step fails when its command does, takes longer than SECONDS, or leaves a process behind. The steps after it
 # run all the same. At the end it prints how each one went, and then "N passed, N failed".
@@ -11,7 +12,8 @@ TMPDIR=$(mktemp -d)
 export TMPDIR CI=true
 # In the environment of every process that a step starts, so that it is found wherever it went.
 readonly mark=CI_RUN=$TMPDIR
-passed=0 failed=0 report=''
+readonly only=${1:-}
+passed=0 failed=0 chosen=0 report=''
 
 left() { grep -lzsFx "$mark" /proc/[0-9]*/environ | cut -d / -f 3; }
 
@@ -30,7 +32,7 @@ end_left() {
   done
 }
 
-step() {
+run() {
   local limit=$1 start=$SECONDS code=0 result=ok
   shift
   printf '\n==> %s\n' "$*"
@@ -42,9 +44,21 @@ step() {
   report+=$(printf '%5d s  %-6s  %s' $((SECONDS - start)) "$result" "$*")$'\n'
 }
 
+setup() { run "$@"; }
+
+step() {
+  [[ -z $only || ${*:2} =~ $only ]] || return 0
+  chosen=$((chosen + 1))
+  run "$@"
+}
+
+# Node may come from elsewhere than Debian, whose packages conflict with it.
+setup_node() { setup 300 bash -c 'node --version && npm --version || bash .ci/install.sh nodejs npm'; }
+
 finish() {
   local code=$? pid
   trap - EXIT
+  if ((code == 0 && chosen == 0)); then echo "no step of $0 matches '$only'" >&2; code=1; fi
   for pid in $(left); do kill "$pid" 2>/dev/null || true; done # after a signal; they clean up
   end_left || true
   chmod -R u+w "$TMPDIR" && rm -rf "$TMPDIR" || true

@@ -1,4 +1,4 @@
-# Each alert fires when it should and is quiet when it should not. Run: bash .ci/alerts.sh
+# Each alert fires when it should and is quiet when it should not. Run: make alerts-test
 rule_files:
   - ../rules/recording.yml
   - ../rules/alerts.yml

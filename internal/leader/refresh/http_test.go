@@ -22,7 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	// A panic of the driver while it logs in leaves this goroutine behind, as the tests
 	// of it do; see (*Doris).rest. That none is left otherwise is checked with a real
-	// server of the protocol, in .ci/doristest.
+	// server of the protocol, in internal/test/doristest.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/go-sql-driver/mysql.(*mysqlConn).startWatcher.func1"))
 }
 

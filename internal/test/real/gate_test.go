@@ -3,7 +3,7 @@
 package real
 
 import (
-	"crypto/md5"
+	"crypto/md5" //nolint:gosec // S3 asks for this checksum of a customer key
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -62,7 +62,7 @@ func newGate(t testing.TB, d demands) *gate {
 func (d *demands) metBy(r *http.Request) bool {
 	has := func(demanded bool, header, value string) bool { return !demanded || r.Header.Get(header) == value }
 	key, _ := base64.StdEncoding.DecodeString(customerKey)
-	sum := md5.Sum(key)
+	sum := md5.Sum(key) //nolint:gosec // the protocol fixes the hash
 	content := d.customer && !r.URL.Query().Has("list-type") && r.Method != http.MethodDelete && r.Method != http.MethodPost
 	return has(d.token, "X-Amz-Security-Token", gateToken) && has(!d.token, "X-Amz-Security-Token", "") &&
 		has(d.payer, "X-Amz-Request-Payer", "requester") && has(d.header, "X-Tenant", "blue") &&

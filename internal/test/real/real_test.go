@@ -3,6 +3,7 @@
 package real
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ const committed = 0
 var python = os.Getenv("LANCEMASTER_PYTHON")
 
 func TestMain(m *testing.M) {
-	if out, err := exec.Command(python, "-c", "import lance").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(context.Background(), python, "-c", "import lance").CombinedOutput(); err != nil {
 		if os.Getenv("LANCEMASTER_NEED_PYLANCE") != "" {
 			fmt.Fprintf(os.Stderr, "real: %q has no pylance: %v: %s\n", python, err, out)
 			os.Exit(1)

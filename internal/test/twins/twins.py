@@ -1,4 +1,4 @@
-"""Checks that no table is worse off under lancemaster than its untouched twin. docs/contributing/testing.md describes the run."""
+"""Checks that no table is worse off under lancemaster than its untouched twin; see docs/contributing/testing.md."""
 
 from __future__ import annotations
 

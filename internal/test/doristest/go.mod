@@ -1,8 +1,8 @@
-module github.com/lancemaster/lancemaster/citest/doris
+module github.com/lancemaster/lancemaster/internal/test/doristest
 
 go 1.26.0
 
-replace github.com/lancemaster/lancemaster => ../..
+replace github.com/lancemaster/lancemaster => ../../..
 
 require (
 	github.com/dolthub/vitess v0.0.0-20250512224608-8fb9c6ea092c

@@ -26,7 +26,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const manifests = "../../deploy/kubernetes"
+const manifests = "../../../deploy/kubernetes"
 
 // objects decodes every document of every file strictly: a field that the API does not know fails.
 func objects(t *testing.T) map[string]any {

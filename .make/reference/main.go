@@ -1,6 +1,6 @@
 // Command reference writes the man pages and the completion scripts of both programs:
 //
-//	go run ./.ci/reference DIR
+//	go run ./.make/reference DIR
 //
 // makes DIR/man1 and DIR/completions. The man pages carry a date only when SOURCE_DATE_EPOCH gives it.
 package main

@@ -2,7 +2,7 @@
 # Runs the benchmarks of docs/performance.md one after another, and prints their figures: make bench. The argument is a
 # regular expression that chooses some by name.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 only=${1:-} log=$LANCEMASTER_BIN/bench.log failed=0
 : >"$log"
 

@@ -25,7 +25,7 @@ from backend.ttypes import TBackendInfo, THeartbeatResult
 from report import ReportService
 from shared.ttypes import TStatus, TStatusCode
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORK = pathlib.Path(os.environ["INTEROP_WORK"])
 DATASET = ROOT / "testdata" / "lance" / "typed.lance"
 PATIENCE = 30  # seconds; of every wait for what takes milliseconds on an idle machine

@@ -8,7 +8,7 @@ set -euo pipefail
 
 time=${1:-10s}
 go=${GO:-go}
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 

@@ -23,7 +23,7 @@ func TestTheScrapeConfigurationFindsThePods(t *testing.T) {
 			} `json:"relabel_configs"`
 		} `json:"scrape_configs"`
 	}
-	text, err := os.ReadFile("../../deploy/prometheus/prometheus-kubernetes.yml")
+	text, err := os.ReadFile("../../../deploy/prometheus/prometheus-kubernetes.yml")
 	if err != nil {
 		t.Fatal(err)
 	}

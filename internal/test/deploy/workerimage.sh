@@ -4,10 +4,10 @@
 set -euo pipefail
 
 context=$(cd "$1" && pwd)
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source .ci/lib.sh
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 if ! command -v buildah mmdebstrap >/dev/null || ((EUID != 0)); then
-  missing image "buildah, mmdebstrap and root are needed; on Debian, apt-get install buildah mmdebstrap"
+  echo "image: buildah, mmdebstrap and root are needed; on Debian, apt-get install buildah mmdebstrap" >&2
+  exit 1
 fi
 
 store=$(mktemp -d)

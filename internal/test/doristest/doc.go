@@ -2,5 +2,5 @@
 // protocol, which hands over each statement as it came.
 //
 // It is a module of its own because that listener needs many others, which are no
-// business of who depends on lancemaster. .ci/nightly runs it.
+// business of who depends on lancemaster. `make contracts` runs it.
 package doris

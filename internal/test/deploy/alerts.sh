@@ -3,7 +3,7 @@
 # package prometheus, and python3.
 set -euo pipefail
 
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 command -v promtool >/dev/null || {
   echo "alerts: promtool is needed; it is in Debian's package prometheus" >&2
   exit 1

@@ -3,7 +3,7 @@
 # the newest wheel for this machine in DIST, pip install ., pip install git+file://..., and go install.
 set -euo pipefail
 dist=$(cd "$1" && pwd)
-checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 go=$(command -v "${GO:-go}")
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

@@ -40,7 +40,7 @@ build() {
   rm -rf "$out"
   mkdir -p "$out"
   out=$(cd "$out" && pwd)
-  SOURCE_DATE_EPOCH=$epoch "$GO" run -trimpath -ldflags "$(stamp)" ./.ci/reference "$out/reference"
+  SOURCE_DATE_EPOCH=$epoch "$GO" run -trimpath -ldflags "$(stamp)" ./.make/reference "$out/reference"
   for target in "${targets[@]}"; do
     name=lancemaster-$version-$target
     tree=$out/$name
@@ -141,7 +141,7 @@ reproducible() {
     git clone -q --no-hardlinks "$root" "$work/$n/lancemaster"
     # The second build has a cache of its own, so that it does not get the first one's results.
     if [[ $n != one ]]; then export GOCACHE=$work/cache; fi
-    (cd "$work/$n/lancemaster" && VERSION='' RELEASE_TARGETS="${RELEASE_TARGETS:-$target}" bash .ci/release.sh build dist)
+    (cd "$work/$n/lancemaster" && VERSION='' RELEASE_TARGETS="${RELEASE_TARGETS:-$target}" bash .make/release.sh build dist)
   done
   if ! diff "$work/one/lancemaster/dist/SHA256SUMS" "$work/two/deeper/lancemaster/dist/SHA256SUMS"; then
     echo "release: two builds of the same commit differ" >&2

@@ -10,7 +10,7 @@ import (
 // volume or network that is used and not declared, or a duration it cannot read fails. What the masters in
 // it are configured with is tested in internal/config.
 func TestComposeFileIsValid(t *testing.T) {
-	options, err := cli.NewProjectOptions([]string{"../../deploy/compose/compose.yaml"}, cli.WithName("lancemaster"))
+	options, err := cli.NewProjectOptions([]string{"../../../deploy/compose/compose.yaml"}, cli.WithName("lancemaster"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,11 +4,11 @@
 set -euo pipefail
 
 bin=$(cd "$1" && pwd)
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source .ci/lib.sh
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
 if ! command -v systemd-analyze >/dev/null; then
-  missing systemd "systemd-analyze is not installed; on Debian, apt-get install systemd"
+  echo "systemd: systemd-analyze is not installed; on Debian, apt-get install systemd" >&2
+  exit 1
 fi
 
 units=$(mktemp -d)

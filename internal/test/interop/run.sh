@@ -4,7 +4,7 @@
 # The Python code is generated from idl/ into a temporary folder; the programs are those in bin/.
 set -euo pipefail
 
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 # Debian's, whatever else is first in PATH: its package python3-thrift belongs to this one.
 readonly python=/usr/bin/python3 thrift=${THRIFT:-thrift}
 # All of it ends within this many seconds, by SIGTERM, upon which the tests end what they started.
@@ -30,6 +30,6 @@ done
 
 code=0
 PYTHONPATH="$work/gen-py" PYTHONDONTWRITEBYTECODE=1 INTEROP_WORK="$work" GO="${GO:-go}" \
-  timeout --kill-after=20 "$limit" "$python" -m unittest discover -v -s .ci/interop -p 'test_*.py' || code=$?
+  timeout --kill-after=20 "$limit" "$python" -m unittest discover -v -s internal/test/interop -p 'test_*.py' || code=$?
 if ((code == 124)); then echo "interop: it did not end within ${limit}s" >&2; fi
 exit "$code"

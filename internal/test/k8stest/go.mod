@@ -1,4 +1,4 @@
-module github.com/lancemaster/lancemaster/.ci/k8stest
+module github.com/lancemaster/lancemaster/internal/test/k8stest
 
 go 1.26.0
 

@@ -11,7 +11,6 @@ set -euo pipefail
 readonly want="0.17.0"
 readonly prefix="github.com/lancemaster/lancemaster/gen-go/"
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source .ci/lib.sh
 
 # generate_into DIR writes the formatted code for every file of idl/ into the empty directory DIR.
 generate_into() {
@@ -44,7 +43,10 @@ fi
 have=$("${THRIFT:-thrift}" --version 2>/dev/null) || have='no compiler'
 if [[ $have != *" $want" ]]; then
   why="Thrift $want is needed, and here is $have; on Debian 12 install thrift-compiler, or set THRIFT=/path/to/thrift"
-  if [[ $mode == check ]]; then missing generate "$why"; fi
+  if [[ $mode == check && -z ${CI:-} ]]; then
+    echo "generate: SKIPPED: $why; CI runs it"
+    exit 0
+  fi
   echo "generate: $why" >&2
   exit 1
 fi

@@ -1,33 +1,14 @@
 #!/usr/bin/env bash
-# image.sh build CONTEXT [FILE TAG]
-# image.sh test CONTEXT
-#
-# build makes the image TAG, by default lancemaster:local, from the folder CONTEXT with docker, else buildah. test makes
-# it with buildah in a store of its own, which needs no daemon and no network, and runs its programs as
-# the image's user and as another one.
+# image.sh CONTEXT builds the master's image with buildah, in a store of its own, which needs no daemon and no network. Then
+# it runs the programs as the image's user and as another one.
 set -euo pipefail
 
-mode=$1 context=$(cd "$2" && pwd)
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-source .ci/lib.sh
-file=${3:-deploy/docker/Dockerfile} tag=${4:-lancemaster:local}
-
-case $mode in
-  build)
-    if command -v docker >/dev/null && docker info >/dev/null 2>&1; then
-      exec docker build -t "$tag" -f "$file" "$context"
-    elif command -v buildah >/dev/null; then
-      exec buildah build --isolation chroot -t "$tag" -f "$file" "$context"
-    fi
-    echo "image: neither a docker engine nor buildah is here; on Debian, apt-get install buildah" >&2
-    exit 1
-    ;;
-  test) ;;
-  *) echo "usage: image.sh build|test CONTEXT" >&2; exit 2 ;;
-esac
+context=$(cd "$1" && pwd)
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
 if ! command -v buildah >/dev/null || ((EUID != 0)); then
-  missing image "buildah and root are needed; on Debian, apt-get install buildah"
+  echo "image: buildah and root are needed; on Debian, apt-get install buildah" >&2
+  exit 1
 fi
 
 store=$(mktemp -d)
@@ -41,7 +22,7 @@ finish() {
 trap finish EXIT
 
 # docker's format, since the other one has no health check.
-b build --isolation chroot --format docker --quiet -t lancemaster:test -f "$file" "$context" >/dev/null
+b build --isolation chroot --format docker --quiet -t lancemaster:test -f deploy/docker/Dockerfile "$context" >/dev/null
 user=$(b inspect --type image --format '{{.Docker.Config.User}}' lancemaster:test)
 health=$(b inspect --type image --format '{{.Docker.Config.Healthcheck}}' lancemaster:test)
 [[ $user == 65532:65532 ]] || { echo "image: runs as user '$user', not 65532:65532" >&2; exit 1; }

@@ -1,0 +1,2 @@
+// The vendored uPlot comes without types.
+declare const uPlot: any;
