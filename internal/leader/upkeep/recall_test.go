@@ -316,6 +316,19 @@ func TestChecksKeepToTheirBudget(t *testing.T) {
 	})
 }
 
+func TestAnIndexIsNotCheckedBeforeItsBuildHasReported(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.reporting = 20 * time.Minute // so that a poll sees the index without its measurement
+		w.fill(20)
+		w.keep(aiming(0.95, "vec"))
+		w.expect(day, "check t", 0)
+		if _, measured := w.quality().Recall(); !measured {
+			t.Errorf("the table is %+v", w.show("t"))
+		}
+	})
+}
+
 func TestACheckThatMeasuresNothingMakesNoLoop(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w).mute = true

@@ -115,7 +115,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		s, kind := c.Submission(target, t.rule), slotFor(c.Mutation)
 		lock := target
 		lock.IndexName, lock.IndexKey = s.IndexName, job.FenceName(s.Mutation, s.IndexName)
-		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil {
+		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil || building(l, lock) {
 			continue
 		}
 		r.withdraw(t)
@@ -127,6 +127,14 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		return true
 	}
 	return false
+}
+
+// building reports whether a build of the target's index is under way. A check needs no lock on the index, and must wait all
+// the same: between the build's commit and its report, the index looks as if nobody had measured it.
+func building(l *job.Live, target job.Target) bool {
+	target.IndexKey = job.NormalizeIndexName(target.IndexName)
+	id, held := l.FenceOwner(target.Fence())
+	return held && l.Job(id).Spec.Mutation.Builds() && !l.Job(id).State.Terminal()
 }
 
 // hold puts a table aside until fewer of its catalog's jobs wait.
