@@ -20,6 +20,10 @@ func (a *cli) folderArg(arg string) (folder, error) {
 	if arg == "" { // a script's unset variable
 		return "", usagef("the folder is empty; name the one with your tables")
 	}
+	if strings.HasPrefix(strings.ToLower(strings.TrimSpace(arg)), "s3+ddb:") {
+		return "", usagef("DynamoDB is an option of the catalog here: start lancemaster up with the s3:// URI, and before you make a rule,"+
+			" run: lancemaster catalog update local --option %s=TABLE", job.OptionDynamoDB)
+	}
 	locator, err := scanLocator(arg)
 	if err != nil {
 		return "", err

@@ -95,6 +95,18 @@ func TestNoRunLosesAProtection(t *testing.T) {
 	}
 }
 
+// Advice to leave out the query would have maintenance commit past the lock of the table's writers.
+func TestADynamoDBURIIsRefusedWithTheSafeWay(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"run", "s3+ddb://lake/db?ddbTableName=commits"}, {"up", "S3+DDB://lake/db"}} {
+		var said bytes.Buffer
+		status := Run(t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &said, Err: &said})
+		if status != exitUsage || !strings.Contains(said.String(), "catalog update local --option ddbTableName=TABLE") {
+			t.Errorf("%q exits with %d: %s", args, status, &said)
+		}
+	}
+}
+
 func TestARunInDoubtIsRefused(t *testing.T) {
 	t.Parallel()
 	l, journal := newTableFolder(t), filepath.Join(t.TempDir(), "journal")
