@@ -56,34 +56,34 @@ func optionalFlag(name, help, standard string) Param {
 // Parameters of vector indexes.
 var (
 	metric = Param{
-		Name: "metric", Help: "how two vectors are compared; uint8 takes only hamming, and multivectors only cosine",
+		Name: "metric", Help: "distance metric; uint8 takes only hamming, and multivectors only cosine",
 		Words: []string{"l2", "cosine", "dot"}, MoreWords: []string{"hamming"}, Default: "l2",
 	}
 	codeBits = Param{
-		Name: "num_bits", Help: "bits of each sub-vector's code; 4 needs an even number of sub-vectors",
+		Name: "num_bits", Help: "bits per sub-vector code; 4 needs an even number of sub-vectors",
 		Min: 8, Max: 8, MoreWords: []string{"4"}, Default: "8",
 	}
-	dimensionBits = Param{Name: "num_bits", Help: "bits for each dimension; more are more exact and larger", Min: 1, Max: 9, Default: "5"}
+	dimensionBits = Param{Name: "num_bits", Help: "bits per dimension; more raise recall and size", Min: 1, Max: 9, Default: "5"}
 	numSubVectors = Param{
-		Name: "num_sub_vectors", Help: "pieces that a vector is cut into; more are more exact and larger",
+		Name: "num_sub_vectors", Help: "PQ sub-vectors per vector; more raise recall and size",
 		Min: 1, Setting: "admission.max_num_sub_vectors", Divides: true, Default: "dimension / 16, or the nearest divisor", derive: subVectorsFor,
 	}
 	neighbours = Param{
-		Name: "m", Help: "neighbours of each vector in the graph; more are more exact and larger",
+		Name: "m", Help: "graph neighbours per vector; more raise recall and size",
 		Min: 4, Max: leastEffort, MoreMin: 4, MoreMax: 512, Default: "20",
 	}
 	effort = Param{
-		Name: "ef_construction", Help: "how many candidates are compared to find them, at least m; more are more exact and slower",
+		Name: "ef_construction", Help: "beam width of the graph build, at least m; more raises recall and build time",
 		Min: leastEffort, Max: 4096, MoreMin: 4, MoreMax: 4096, Default: "150",
 	}
 	graphLevels   = optionalNumber("max_level", "layers of the graph", 1, 32, "7")
-	partitionSize = optionalNumber("target_partition_size", "rows of a partition; in place of num_partitions", 1, 1<<31-1, "none")
+	partitionSize = optionalNumber("target_partition_size", "rows per partition, instead of num_partitions", 1, 1<<31-1, "none")
 	training      = []Param{
-		optionalNumber("max_iterations", "rounds of k-means in training", 1, 10_000, "50"),
-		optionalNumber("sample_rate", "training rows for each partition or code", 1, 1<<20, "256"),
-		optionalNumber("streaming_sample_rate", "train on so many rows for each partition at a time, in less memory", 1, 1<<20, "all at once"),
-		optionalNumber("streaming_coreset_rate", "weighted centroids that such training keeps for each partition", 1, 1<<20, "Lance's choice"),
-		optionalNumber("streaming_refine_passes", "further passes of such training", 0, 100, "0"),
+		optionalNumber("max_iterations", "k-means iterations", 1, 10_000, "50"),
+		optionalNumber("sample_rate", "training rows per partition or code", 1, 1<<20, "256"),
+		optionalNumber("streaming_sample_rate", "rows per partition in each batch of streaming training, which saves memory", 1, 1<<20, "all at once"),
+		optionalNumber("streaming_coreset_rate", "coreset size per partition in streaming training", 1, 1<<20, "Lance's choice"),
+		optionalNumber("streaming_refine_passes", "refinement passes of streaming training", 0, 100, "0"),
 		partitionSize,
 	}
 )
@@ -101,7 +101,7 @@ const (
 // partitionsOf is the number of groups, each of about so many rows.
 func partitionsOf(rows int64) Param {
 	return Param{
-		Name: "num_partitions", Help: "groups of similar vectors; a search reads some of them",
+		Name: "num_partitions", Help: "IVF partitions, of which a query probes some",
 		Min: 1, Setting: "admission.max_num_partitions", Default: fmt.Sprintf("rows / %d, at most 4096", rows),
 		derive: func(c Column, most int64) int64 { return partitionsFor(c, rows, most) },
 	}
@@ -139,39 +139,39 @@ var (
 		"Portuguese", "Romanian", "Russian", "Spanish", "Swedish", "Tamil", "Turkish",
 	}
 	tokenizer = Param{
-		Name: "base_tokenizer", Help: "where a word ends; see below", Default: "simple",
+		Name: "base_tokenizer", Help: "tokenizer; see below", Default: "simple",
 		Words: []string{"simple", "whitespace", "raw"}, MoreWords: []string{"icu", "icu/split", "ngram", "code", AutoTokenizer},
 	}
 	stemming  = Param{Name: "stem", Help: "stemming: running finds run; off with ngram and code", Words: yesNo, Default: "true"}
-	stopWords = Param{Name: "remove_stop_words", Help: "leave out words such as the; off with ngram and code", Words: yesNo, Default: "true"}
+	stopWords = Param{Name: "remove_stop_words", Help: "drop stop words; off with ngram and code", Words: yesNo, Default: "true"}
 
 	codeOptions = []Param{
 		optionalFlag("index_operators", "code: index operators such as ->", "false"),
 		optionalFlag("preserve_original", "code: index a split identifier as a whole, too", "true"),
-		optionalFlag("split_identifiers", "code: user finds getUserName", "false"),
+		optionalFlag("split_identifiers", "code: split identifiers, so that user finds getUserName", "false"),
 		optionalFlag("split_on_numerics", "code: split identifiers at digits, too", "true"),
 	}
 	textParams = slices.Concat([]Param{
-		{Name: "ascii_folding", Help: "take é for e", Words: yesNo, Default: "true"},
+		{Name: "ascii_folding", Help: "fold accents: é matches e", Words: yesNo, Default: "true"},
 		tokenizer,
-		{Name: "language", Help: "of stems and stop words", Words: languages, Default: "English"},
-		{Name: "lower_case", Help: "take A for a", Words: yesNo, Default: "true"},
-		{Name: "max_token_length", Help: "leave out longer words", Min: 1, Max: 65536, Default: "40"},
+		{Name: "language", Help: "language of stemming and stop words", Words: languages, Default: "English"},
+		{Name: "lower_case", Help: "match case-insensitively", Words: yesNo, Default: "true"},
+		{Name: "max_token_length", Help: "drop longer tokens", Min: 1, Max: 65536, Default: "40"},
 		stopWords,
 		stemming,
-		{Name: "with_position", Help: "allow searches for phrases; the index grows", Words: yesNo, Default: "false"},
-		{Name: "block_size", Help: "documents in a compressed block", Words: []string{"128", "256"}, Default: "128", Optional: true},
+		{Name: "with_position", Help: "store positions for phrase queries; the index grows", Words: yesNo, Default: "false"},
+		{Name: "block_size", Help: "documents per posting block", Words: []string{"128", "256"}, Default: "128", Optional: true},
 		{
-			Name: customStopWords, Help: "in place of those of the language", Default: "none", Optional: true,
-			Form: "words with commas between them, or a JSON array", parse: wordList,
+			Name: customStopWords, Help: "stop words that replace the language's", Default: "none", Optional: true,
+			Form: "comma-separated words, or a JSON array", parse: wordList,
 		},
 		{
 			Name: "document_granularity", Help: "whether a row is a document, or each string of its list",
 			Words: []string{"row", "list_element"}, Default: "row", Optional: true,
 		},
-		optionalNumber("min_ngram_length", "ngram: characters of the shortest token", 1, 64, "3"),
-		optionalNumber("max_ngram_length", "ngram: characters of the longest token", 1, 64, "3"),
-		optionalFlag("prefix_only", "ngram: only tokens at the start of a text", "false"),
+		optionalNumber("min_ngram_length", "ngram: minimum token length", 1, 64, "3"),
+		optionalNumber("max_ngram_length", "ngram: maximum token length", 1, 64, "3"),
+		optionalFlag("prefix_only", "ngram: index only prefixes", "false"),
 	}, codeOptions)
 )
 
@@ -182,14 +182,14 @@ var (
 		Form: "a top-level key of letters, digits and _; Lance uses no index for a nested one", parse: topLevelKey,
 	}
 	bloomParams = []Param{
-		optionalNumber("number_of_items", "rows of a zone", 1, 1<<31-1, "8192"),
-		{Name: probability, Help: "of reading a zone in vain", Default: "0.00057", Optional: true, Form: "a number above 0 and below 1", parse: share},
+		optionalNumber("number_of_items", "rows per zone", 1, 1<<31-1, "8192"),
+		{Name: probability, Help: "false positive rate", Default: "0.00057", Optional: true, Form: "a number above 0 and below 1", parse: share},
 	}
 	minHashParams = []Param{
-		{Name: tokenizer.Name, Help: "where a word ends", Words: []string{"simple", "whitespace", "icu", "icu/split", "ngram"}, Default: "simple", Optional: true},
-		optionalNumber("num_bands", "a divisor of num_hashes; more find less similar texts", 1, 1024, "16"),
-		optionalNumber("num_hashes", "of each text; more are more exact and larger", 1, 4096, "128"),
-		optionalNumber("shingle_size", "words in a row that two texts must share", 1, 64, "3"),
+		{Name: tokenizer.Name, Help: "tokenizer", Words: []string{"simple", "whitespace", "icu", "icu/split", "ngram"}, Default: "simple", Optional: true},
+		optionalNumber("num_bands", "LSH bands, a divisor of num_hashes; more match less similar texts", 1, 1024, "16"),
+		optionalNumber("num_hashes", "hashes per text; more raise accuracy and size", 1, 4096, "128"),
+		optionalNumber("shingle_size", "tokens per shingle", 1, 64, "3"),
 	}
 )
 

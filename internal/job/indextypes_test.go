@@ -16,15 +16,15 @@ import (
 func TestIndexTypesPage(t *testing.T) {
 	const file = "../../docs/reference/index-types.md"
 	var b strings.Builder
-	b.WriteString("# Index types\n\nThis page is made from the table that the master checks requests against, `internal/job/indextypes.go`.\n\n" +
-		"| type | good for | columns | rows at least | oldest Lance | who builds it |\n|---|---|---|---|---|---|\n")
+	b.WriteString("# Index types\n\nThis page is generated from `internal/job/indextypes.go`, against which requests are validated.\n\n" +
+		"| type | use | columns | minimum rows | oldest Lance | built by |\n|---|---|---|---|---|---|\n")
 	for _, d := range job.IndexTypes() {
 		name, builders, columns := string(d.Name), "every backend", []string{}
 		for _, alias := range d.Aliases {
 			name += ", also " + alias
 		}
 		if d.Announced {
-			builders = "workers that announce it"
+			builders = "workers that support it"
 		}
 		for _, kind := range d.Columns {
 			columns = append(columns, kind.Name)
@@ -61,12 +61,12 @@ func TestIndexTypesPage(t *testing.T) {
 }
 
 const pageNotes = `
-† needs feature level 2 and a worker of this release. Other backends never get such a job.
+† requires feature level 2 and a worker of this release. Other backends never receive such a job.
 
-If you name no type, the worker [chooses one](../indexes.md). Other backends get the first one that takes the column.
+Without ` + "`--type`" + `, the worker [chooses one](builds.md#how-the-type-is-chosen). Other backends get the first that fits the column.
 
-"Oldest Lance" is the oldest that searches, writes and optimizes a table with such an index. The build is refused for a
-table that [an older application uses](safety.md). Some columns and properties need a newer one:
+"Oldest Lance" is the oldest version that can search, write and optimize a table with such an index. The build is refused if
+[an older application](../maintenance.md#older-applications) uses the table. Some columns and parameters need a newer one:
 
 | index | oldest Lance |
 |---|---|
@@ -79,21 +79,21 @@ const pageEnd = `
 |---|---|---|
 | simple | at spaces and punctuation | languages with spaces between words |
 | whitespace | at spaces | words with punctuation in them |
-| raw | nothing | whole values |
+| raw | not at all | exact values |
 | icu | by Unicode's rules and dictionaries | Chinese, Japanese, Thai and mixed text |
-| icu/split | the same, and at all punctuation | such text with paths or identifiers in it |
-| ngram | into all runs of some characters | parts of words |
+| icu/split | like icu, and at all punctuation | such text with paths or identifiers in it |
+| ngram | into n-grams | substrings |
 | code | into identifiers | source code |
-| auto | as the worker chooses, also in a rebuild | text that has changed; it may turn remove_stop_words off |
+| auto | as the worker chooses, also in a rebuild | text whose language has changed; it may turn remove_stop_words off |
 
-If you name none, a rebuild keeps the old one, and for a new index the worker reads a sample of the column. It takes
-simple, unless over 2 % of the texts have words without spaces between them. Then it takes icu, and keeps stop words. If
-the table's oldest reader is older than Lance 8 and most texts are such, it takes ngram with 1 to 2 characters. The job's
-result says so, and it warns of any tokenizer under which words of the sample would not be found.
+By default, a rebuild keeps the old tokenizer, and for a new index the worker samples the column. It chooses simple, unless
+over 2 % of the texts are in a script without spaces between words. Then it chooses icu and keeps stop words. If most texts are,
+and the table's oldest reader predates Lance 8, it chooses ngram with 1 to 2 characters. The job's result reports the choice,
+and warns if words of the sample would not be found.
 
-## What pylance 15 has and lancemaster does not take
+## Unsupported features of pylance 15
 
-| | why |
+| feature | reason |
 |---|---|
 `
 
@@ -120,7 +120,7 @@ func writeProperties(b *strings.Builder) {
 			title = "vector"
 			slices.Sort(rows)
 		}
-		fmt.Fprintf(b, "\n## Properties of %s indexes\n\nGive them as `--set NAME=VALUE`.\n\n| property | of | is | values | default |\n|---|---|---|---|---|\n", title)
+		fmt.Fprintf(b, "\n## Parameters of %s indexes\n\nSet them with `--set NAME=VALUE`.\n\n| parameter | types | meaning | values | default |\n|---|---|---|---|---|\n", title)
 		for _, row := range rows {
 			of := strings.Join(types[row], ", ")
 			if len(types[row]) == count {
