@@ -67,6 +67,17 @@ stage_up() {
   stage_await lancemaster health
 }
 
+stage_lags() { [[ $(lancemaster table list --state behind) == *local/items* ]]; }
+
+# stage_behind lets local/items fall behind its rule: the worker of stage_up is drained, and rows are appended.
+stage_behind() {
+  lancemaster run "$HOME/tables" --lag 10s
+  lancemaster worker drain 1
+  "$stage_python" -c 'import lance, sys; lance.write_dataset(lance.dataset(sys.argv[1]).head(300), sys.argv[1], mode="append")' \
+    "$HOME/tables/items.lance"
+  stage_await stage_lags
+}
+
 stage_online() { [[ $(lancemaster worker list) == *online* ]]; }
 
 # stage_cluster runs the masters m1, m2 and m3 and a worker, and lets them take jobs.
