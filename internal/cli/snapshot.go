@@ -16,9 +16,12 @@ import (
 func (a *cli) snapshotCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "snapshot",
-		Short: "Save, inspect and restore all that the masters know",
-		Long: `Save, inspect and restore all that the masters know: jobs and their history, catalogs, workers,
-settings, members. No secret is in a snapshot. docs/runbooks/restore.md goes through a backup and a restore.`,
+		Short: "Back up and restore the state of the cluster",
+		Long: `Back up and restore the state that the masters replicate: jobs and their history, catalogs, rules,
+each table's maintenance record and measurements, workers, settings, members and the hashes of tokens.
+
+A snapshot does not hold your tables, the masters' configuration files and certificates, or the secrets
+that file: and env: references name. See docs/operate.md#backup and docs/runbooks/restore.md.`,
 		Example: `  lancemaster snapshot save backup.lms
   lancemaster snapshot inspect backup.lms`,
 	}, a.snapshotSaveCmd(), a.snapshotInspectCmd(), a.snapshotRestoreCmd())
@@ -28,10 +31,11 @@ func (a *cli) snapshotSaveCmd() *cobra.Command {
 	var force bool
 	cmd := a.staleRead(a.leaf(&cobra.Command{
 		Use:   "save FILE",
-		Short: "Save all that the masters know to a file",
-		Long: `Save all that the masters know to a file. It has all that was acknowledged before. The file appears
-when it is whole, with mode 0600: it holds names, places and the hashes of access tokens. With
---stale it is one master's own state, which spares the leader.`,
+		Short: "Save the state of the cluster to a file",
+		Long: `Save the state of the cluster to a file, with every change that was acknowledged before. The file
+appears only when it is complete, with mode 0600: it holds names, URIs, catalog options, the hashes of
+tokens and the query vectors of unfinished checks. With --stale it is one master's own state, which
+spares the leader.`,
 		Example: `  lancemaster snapshot save backup.lms`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return a.withClient(func(c *client.Client) error {
@@ -59,7 +63,7 @@ func (a *cli) snapshotInspectCmd() *cobra.Command {
 		Short: "Check a snapshot file to its last byte, and show what it holds",
 		Long: `Check a snapshot file to its last byte, and show what it holds. No master is asked. It is unpacked
 in the directory for temporary files, which TMPDIR names. With -o json all members, catalogs,
-workers and changed settings are listed.`,
+rules, workers and changed settings are listed.`,
 		Example: `  lancemaster snapshot inspect backup.lms`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		v, err := backup.Inspect(ctx, args[0])
@@ -84,7 +88,8 @@ workers and changed settings are listed.`,
 			}
 			c.add("jobs", strings.Join(jobs, ", "))
 			c.add("members", strings.Join(members, ", "))
-			c.addf("also", "%d catalogs, %d workers, %d tokens, %d changed settings", len(v.Catalogs), len(v.Backends), v.Tokens, len(v.Settings))
+			c.addf("also", "%d catalogs, %d rules, %d workers, %d tokens, %d changed settings",
+				len(v.Catalogs), len(v.Rules), len(v.Backends), v.Tokens, len(v.Settings))
 			c.addf("sha256", "%s", v.FileSHA256)
 			c.end()
 		})
@@ -105,6 +110,8 @@ good.
   - What was journaled after the snapshot is lost, but may have been sent. Workers stop it, and find out how
     unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and no job is taken
     or sent until you run: lancemaster cluster reopen
+  - Rules, settings and tokens are those of the snapshot: a token that was revoked since is valid again,
+    and maintenance resumes under the older rules. Keep the workers stopped until you have checked them.
   - All older data directories are refused from then on.
 
 A directory with content is refused, unless it is this node's of this cluster and --replace is

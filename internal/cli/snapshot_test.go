@@ -164,6 +164,8 @@ func TestABackupIsRestored(t *testing.T) {
 	m := serve(t, dir)
 	run(t, m.session, nil, "catalog", "create", "lake", "--store", "s3")
 	run(t, m.session, nil, "settings", "set", "admission.enabled=true")
+	run(t, m.session, nil, "catalog", "create", "local", t.TempDir())
+	run(t, m.session, nil, "keep", "local/**", "--never", "cleanup")
 	first := drop(t, m.session, "one")
 	run(t, m.session, nil, "snapshot", "save", file)
 	if second := drop(t, m.session, "two"); second != first+1 {
@@ -171,7 +173,8 @@ func TestABackupIsRestored(t *testing.T) {
 	}
 	var saved backup.Content
 	run(t, m.session, &saved, "snapshot", "inspect", file)
-	if saved.ClusterID == 0 || saved.OpenJobs != 1 || len(saved.Catalogs) != 1 || saved.CreatedBy != "m1" ||
+	if saved.ClusterID == 0 || saved.OpenJobs != 1 || len(saved.Catalogs) != 2 || saved.CreatedBy != "m1" ||
+		len(saved.Rules) != 1 || saved.Rules[0].Tables != "local/**" ||
 		len(saved.Settings) != 1 || saved.Settings[0].Name != "admission.enabled" || saved.Settings[0].New != "true" {
 		t.Errorf("the content is %+v", saved)
 	}

@@ -34,6 +34,7 @@ type Content struct {
 	OpenJobs    int                 `json:"open_jobs"`
 	Members     []*job.Member       `json:"members"`
 	Catalogs    []*job.Catalog      `json:"catalogs"`
+	Rules       []*job.Rule         `json:"rules"`
 	Backends    []*job.Backend      `json:"backends"`
 	Settings    []job.SettingChange `json:"settings"`      // whose values differ from their defaults
 	Tokens      int                 `json:"access_tokens"` // their texts are in no snapshot
@@ -57,7 +58,8 @@ func Inspect(ctx context.Context, path string) (c *Content, err error) {
 	}
 	c = &Content{
 		File: path, SHA256: hex.EncodeToString(f.sum[:]), CreatedAt: f.CreatedAt, CreatedBy: f.NodeID, Version: f.Version,
-		Jobs: []store.StateCount{}, Members: []*job.Member{}, Catalogs: []*job.Catalog{}, Backends: []*job.Backend{}, Settings: []job.SettingChange{},
+		Jobs: []store.StateCount{}, Members: []*job.Member{}, Catalogs: []*job.Catalog{}, Rules: []*job.Rule{},
+		Backends: []*job.Backend{}, Settings: []job.SettingChange{},
 	}
 	if err := readState(dir, c.read); err != nil {
 		return nil, err
@@ -95,7 +97,7 @@ func (c *Content) readJobs(r *store.Reader) (err error) {
 }
 
 func (c *Content) readRegistries(r *store.Reader) error {
-	var faults [5]error
+	var faults [6]error
 	c.Members, faults[0] = r.Members()
 	c.Catalogs, faults[1] = r.Catalogs()
 	c.Backends, faults[2] = r.Backends()
@@ -103,6 +105,7 @@ func (c *Content) readRegistries(r *store.Reader) error {
 	c.Tokens, faults[3] = len(tokens), err
 	settings, err := r.Settings()
 	faults[4] = err
+	c.Rules, faults[5] = r.Rules()
 	for _, s := range settings {
 		if !slices.Contains(job.DefaultSettings(), job.SettingValue{Name: s.Name, Value: s.New}) {
 			c.Settings = append(c.Settings, s)
