@@ -87,6 +87,7 @@ generate: ## Regenerate gen-go/ from idl/ (thrift-compiler 0.17.0)
 docs-generate: build ## Regenerate the reference of commands and configuration keys
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
+	$(GO) test ./internal/job -run TestSettingsPage -count=1 -rewrite
 
 .PHONY: clean
 clean: ## Remove bin/ and dist/

@@ -7,7 +7,7 @@
 # http://127.0.0.1:8031 shows the same. It wants the token below.
 #
 # The containers reach each other without TLS on a network of their own; only what is published below
-# is reached from this machine. For production see docs/reference/security.md and deploy/kubernetes.
+# is reached from this machine. For production see docs/deploy.md and deploy/kubernetes.
 name: lancemaster
 
 x-master: &master
@@ -29,7 +29,7 @@ x-environment: &environment
   LANCEMASTER_CLUSTER_MEMBERS: m1=m1:9010,m2=m2:9010,m3=m3:9010
   LANCEMASTER_RAFT_LISTEN: 0.0.0.0:9010
   # Whoever is on the containers' network can act as a master. With certificates (lancemaster tls ca,
-  # lancemaster tls cert; see docs/reference/security.md) set LANCEMASTER_RAFT_TLS: mutual, LANCEMASTER_HTTP_TLS: server and
+  # lancemaster tls cert; see docs/deploy.md) set LANCEMASTER_RAFT_TLS: mutual, LANCEMASTER_HTTP_TLS: server and
   # the variables LANCEMASTER_TLS_CERT_FILE, LANCEMASTER_TLS_KEY_FILE and LANCEMASTER_TLS_CA_FILE instead.
   LANCEMASTER_TRUSTED_NETWORK: "true"
   LANCEMASTER_REPORT_LISTEN: 0.0.0.0:9020

@@ -4,7 +4,7 @@
 # which win over this file in that order. A key that is not known is an error. Check a change with
 #   lancemaster config check --config FILE
 # and look at what holds with "lancemaster config show". Keys marked "reload" change in a running node
-# on SIGHUP; all others count from the next start. Secrets are given by reference, file:/absolute/path
+# on SIGHUP; all others take effect at the next start. Secrets are given by reference, file:/absolute/path
 # or env:NAME, and never here.
 #
 # What all masters must agree on is not here but in the settings: lancemaster settings list.
@@ -71,10 +71,10 @@
 ## how long a candidate waits for votes; at least raft.heartbeat_timeout.
 #   election_timeout: 1s
 
-## how long a leader that reaches no majority goes on; at most raft.heartbeat_timeout.
+## how long a leader that reaches no quorum stays the leader; at most raft.heartbeat_timeout.
 #   leader_lease: 500ms
 
-## how often the node looks whether a snapshot is due.
+## how often the node checks whether a snapshot is due.
 #   snapshot_interval: 2m
 
 ## journal entries after which a snapshot is taken.
@@ -83,7 +83,7 @@
 ## journal entries kept behind a snapshot, so that a slow member need not be sent one.
 #   trailing_logs: 10240
 
-## a disk write that takes longer ends the process, so that a stuck leader does not keep its office.
+## a disk write that takes longer ends the process, so that a stuck leader is replaced.
 #   disk_stall_limit: 8s
 
 # cluster:
@@ -122,7 +122,7 @@
 ## the certificate's private key, PEM, mode 0600.
 #   key_file: ""
 
-## the CAs that others' certificates are held against, PEM.
+## the CAs that others' certificates are verified against, PEM.
 #   ca_file: ""
 
 # log:

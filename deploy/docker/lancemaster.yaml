@@ -3,5 +3,5 @@
 # in deploy/config/lancemaster.yaml.
 data_dir: /var/lib/lancemaster/data
 # The API stays on the container's own loopback, where `docker exec` reaches it, until it has certificates; see
-# docs/reference/security.md.
+# docs/deploy.md.
 log: {format: json}

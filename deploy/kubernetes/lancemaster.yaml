@@ -13,7 +13,7 @@
 # which stays when the pod moves. The volume belongs to the member for ever; if it is lost, the new one is
 # refused until `lancemaster cluster replace`.
 #
-# The folder certificates/ has ca.crt, and NODE.crt and NODE.key of each member; see docs/reference/security.md. A
+# The folder certificates/ has ca.crt, and NODE.crt and NODE.key of each member; see docs/deploy.md. A
 # member is dialled by two names: the other members use the short one, backends, which may be in other
 # namespaces, the one with the namespace. Its certificate has both:
 #

@@ -117,7 +117,7 @@ other members reach it. It must run with cluster.join and the cluster's id, on a
 directory. It votes once it has caught up.`,
 		Example: `  lancemaster cluster add master-4 10.0.0.4:9010`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return a.addMember(ctx, api.NewMember{NodeID: args[0], Address: args[1]}, "list it in cluster.members of every master: docs/deploy.md")
+		return a.addMember(ctx, api.NewMember{NodeID: args[0], Address: args[1]}, "list it in cluster.members of every master: docs/operate.md#members")
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 
 var (
 	inlineCommand = regexp.MustCompile("`(lancemaster [^`]*)`")
-	shellComment  = regexp.MustCompile(`\s+# .*$`)
+	shellComment  = regexp.MustCompile(`\s+[#|] .*$`) // or the rest of a pipeline
 	substitution  = regexp.MustCompile(`\$\([^)]*\)`)
 )
 

@@ -30,7 +30,10 @@ func (a *cli) jobCmd() *cobra.Command {
 
 A job is PENDING, then RUNNING, and ends COMMITTED (it succeeded), NOT_COMMITTED (it failed, was cancelled or had
 nothing to do) or, rarely, UNKNOWN. Until then, no other job can change the same index. If a worker is lost, its
-job goes to another one.`,
+job goes to another one.
+
+After NOT_COMMITTED a build or a drop has changed no index. Maintenance commits in steps, and the steps that it had
+committed stay.`,
 		Example: `  lancemaster job list --state failed
   lancemaster job explain 7
   lancemaster job retry 7 --wait`,

@@ -10,13 +10,17 @@ import (
 // TestTheBackupPageIsOfThisBuild: each command on the page is there, with its flags. What they do is
 // gone through by TestABackupIsRestored.
 func TestTheBackupPageIsOfThisBuild(t *testing.T) {
-	text, err := os.ReadFile("../../docs/runbooks/restore.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"restore.md", "lost-masters.md"} {
+		page, err := os.ReadFile("../../docs/runbooks/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	inside, command, seen := false, "", map[string]bool{}
 	for line := range strings.SplitSeq(string(text), "\n") {
-		line = strings.TrimSpace(line)
+		line, _, _ = strings.Cut(strings.TrimSpace(line), " # ")
 		switch {
 		case line == "```sh":
 			inside = true
@@ -50,7 +54,7 @@ func checkCommand(t *testing.T, line string) string {
 		t.Errorf("%q is another program's", line)
 		return ""
 	}
-	cmd, rest, err := a.root().Find(words(strings.ReplaceAll(args, "$(date -u +%Y%m%dT%H%M%SZ)", "now")))
+	cmd, rest, err := a.root().Find(words(args))
 	if err != nil || !cmd.Runnable() {
 		t.Errorf("%q is no command: %v", line, err)
 		return ""

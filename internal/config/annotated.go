@@ -18,7 +18,7 @@ func Annotated() string {
 # which win over this file in that order. A key that is not known is an error. Check a change with
 #   lancemaster config check --config FILE
 # and look at what holds with "lancemaster config show". Keys marked "reload" change in a running node
-# on SIGHUP; all others count from the next start. Secrets are given by reference, file:/absolute/path
+# on SIGHUP; all others take effect at the next start. Secrets are given by reference, file:/absolute/path
 # or env:NAME, and never here.
 #
 # What all masters must agree on is not here but in the settings: lancemaster settings list.
@@ -57,20 +57,20 @@ func Reference() string {
 	var out strings.Builder
 	out.WriteString(`# Configuration
 
-These are the keys of one master. What all masters share is in the settings: ` + "`lancemaster settings list`" + `.
+These are the keys of one master. What all masters share is in the [settings](jobs.md#settings).
 
 A key can be set in four places. A later one wins: the default, a YAML file (` + "`--config`" + `), the environment, a flag. The key
 ` + "`a.b_c`" + ` is the variable ` + "`LANCEMASTER_A_B_C`" + ` and the flag ` + "`--a-b-c`" + `. ` + "`deploy/config/lancemaster.yaml`" + ` is a file with all keys.
 
 <!-- example -->
 ` + "```" + `sh
-lancemaster config check --config /etc/lancemaster/lancemaster.yaml    # names every fault
+lancemaster config check --config /etc/lancemaster/lancemaster.yaml    # lists every error
 lancemaster config show --config /etc/lancemaster/lancemaster.yaml     # every value, and where it came from
 systemctl reload lancemaster                                           # reads the file again
 ` + "```" + `
 
-After a reload, the keys marked "reload" count at once, and so do new certificates. The others count from the next start. A
-file with a fault changes nothing.
+A reload (SIGHUP) applies the keys marked "reload" and new certificates. The other keys take effect at the next start. An
+invalid file changes nothing.
 
 A misspelt variable is an error. Other unknown variables with our prefix get a warning, and so do
 [those of the first release](compatibility.md#configuration).

@@ -111,11 +111,11 @@ type service struct {
 // A master starts with the certificate settings of the documentation. It advertises only addresses that others can
 // reach.
 func TestDeployedWithCertificates(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/security.md")
+	text, err := os.ReadFile("../../docs/deploy.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, _ := strings.Cut(string(text), "On master m1")
+	_, example, _ := strings.Cut(string(text), "### On real machines")
 	_, example, _ = strings.Cut(example, "```yaml\n")
 	example, _, found := strings.Cut(example, "```")
 	if !found {

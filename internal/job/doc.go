@@ -9,7 +9,7 @@
 //
 //	           MarkRunning            Complete
 //	PENDING ----------------> RUNNING ---------> COMMITTED      the dataset has changed
-//	   |                         |-------------> NOT_COMMITTED  the dataset has not changed
+//	   |                         |-------------> NOT_COMMITTED  it has not; maintenance keeps its finished steps
 //	   |                         '-------------> UNKNOWN        nobody can say
 //	   |--- Cancel, RejectBeforeDispatch ------> NOT_COMMITTED
 //	   '--- Quarantine (also from RUNNING) ----> UNKNOWN

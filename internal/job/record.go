@@ -53,7 +53,7 @@ type Record struct {
 	Snapshot Snapshot `cbor:"12,keyasint" json:"snapshot"`
 	Dispatch Dispatch `cbor:"13,keyasint,omitzero" json:"dispatch,omitzero"` // zero until RUNNING is entered
 
-	State       State        `cbor:"14,keyasint" json:"state"`
+	State       State        `cbor:"14,keyasint" json:"state" doc:"after NOT_COMMITTED a build or a drop has changed no index; maintenance keeps the steps that it had committed"`
 	Refresh     Refresh      `cbor:"15,keyasint" json:"refresh"`
 	Result      *Result      `cbor:"16,keyasint,omitzero" json:"result,omitzero"` // nil until terminal
 	LateResults []LateResult `cbor:"17,keyasint,omitzero" json:"late_results,omitzero"`

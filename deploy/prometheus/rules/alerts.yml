@@ -94,7 +94,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: One more failure stops the cluster.
-          description: Only {{ $value }} voters answer the leader. If one more fails there is no majority, and nothing is served.
+          description: Only {{ $value }} voters answer the leader. If one more fails there is no quorum, and nothing is served.
           runbook_url: docs/runbooks/alerts.md#lancemasterquorumatrisk
 
       - alert: LancemasterFollowerBehind
@@ -140,7 +140,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: UNKNOWN jobs wait for an operator.
-          description: "{{ $value }} jobs ended without a trusted outcome. Each holds its index name until an operator force releases it."
+          description: "{{ $value }} jobs ended without a trusted outcome. Each locks its index until an operator force releases it."
           runbook_url: docs/runbooks/alerts.md#lancemasterunknownjobs
 
       - alert: LancemasterPendingTooOld
@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A metadata refresh is long overdue.
-          description: A job has had its outcome for {{ $value | humanizeDuration }}, and its catalog has not been refreshed. Readers may not see the index as it is, and the job holds its name.
+          description: A job has had its outcome for {{ $value | humanizeDuration }}, and its catalog has not been refreshed. Readers may not see the index as it is, and the job keeps it locked.
           runbook_url: docs/runbooks/alerts.md#lancemasterrefreshfailing
 
       - alert: LancemasterQuotaNearlyFull
@@ -273,7 +273,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full.
-          description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write ends."
+          description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write exits."
           runbook_url: docs/runbooks/alerts.md#lancemasterdisknearlyfull
 
       - alert: LancemasterDiskFull
@@ -282,7 +282,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The disk of {{ $labels.instance }} is full.
-          description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write ends."
+          description: "{{ $value | humanizePercentage }} of the data directory's file system is left. A master that cannot write exits."
           runbook_url: docs/runbooks/alerts.md#lancemasterdiskfull
 
       - alert: LancemasterLogGrowing
@@ -299,8 +299,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Nothing is done for the tables that rules keep.
-          description: "Tables are due for a look, or work waits, and nothing has happened for {{ $value | humanizeDuration }}."
+          summary: Maintenance has stalled.
+          description: "Tables are due for a poll, or work waits, and nothing has happened for {{ $value | humanizeDuration }}."
           runbook_url: docs/runbooks/alerts.md#lancemasterupkeepstopped
 
       - alert: LancemasterIndexesLag
@@ -309,7 +309,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An index lags behind its table for longer than its rule allows.
-          description: "It is {{ $value | humanizeDuration }} over. Queries read the new rows one by one meanwhile."
+          description: "It is {{ $value | humanizeDuration }} over. Queries scan the unindexed rows meanwhile."
           runbook_url: docs/runbooks/alerts.md#lancemasterindexeslag
 
       # A rebuild usually follows by itself, and gets two hours.
@@ -327,7 +327,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The webhook does not accept what it is told.
+          summary: The webhook rejects notifications.
           description: "Events have not been accepted for {{ $value | humanizeDuration }}. Whoever relies on it does not know what happens."
           runbook_url: docs/runbooks/alerts.md#lancemasterwebhookfailing
 
@@ -336,8 +336,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: Tables that rules keep cannot be read.
-          description: "{{ $value }} could not be looked at the last time."
+          summary: Tables under a rule cannot be read.
+          description: "{{ $value }} could not be read at their last poll."
           runbook_url: docs/runbooks/alerts.md#lancemastertablesunreadable
 
       - alert: LancemasterTablesNeedAttention
@@ -372,7 +372,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Certificate files of {{ $labels.instance }} cannot be used ({{ $labels.use }}).
-          description: The certificates that were loaded before stay in use until they expire, or until the process starts anew and fails.
+          description: The certificates that were loaded before stay in use until they expire, or until the process restarts, which will fail.
           runbook_url: docs/runbooks/alerts.md#lancemastercertificatereloadfailed
 
       - alert: LancemasterTokensFileReloadFailed
@@ -405,6 +405,6 @@ groups:
         expr: sum by (job, cluster, instance) (increase(lancemaster_auth_failures_total[15m])) > 50
         labels: {severity: warning}
         annotations:
-          summary: Many callers of {{ $labels.instance }} are not let in.
+          summary: Many callers of {{ $labels.instance }} fail to authenticate.
           description: "{{ $value | printf \"%.0f\" }} calls within 15 minutes had no valid credentials."
           runbook_url: docs/runbooks/alerts.md#lancemasterauthfailures

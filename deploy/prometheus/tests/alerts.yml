@@ -28,7 +28,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
-              summary: "The webhook does not accept what it is told."
+              summary: "The webhook rejects notifications."
               description: "Events have not been accepted for 21m 0s. Whoever relies on it does not know what happens."
               runbook_url: "docs/runbooks/alerts.md#lancemasterwebhookfailing"
 
@@ -68,8 +68,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
-              summary: "Nothing is done for the tables that rules keep."
-              description: "Tables are due for a look, or work waits, and nothing has happened for 21m 0s."
+              summary: "Maintenance has stalled."
+              description: "Tables are due for a poll, or work waits, and nothing has happened for 21m 0s."
               runbook_url: "docs/runbooks/alerts.md#lancemasterupkeepstopped"
       - eval_time: 40m
         alertname: LancemasterIndexesLag
@@ -80,15 +80,15 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
               summary: "An index lags behind its table for longer than its rule allows."
-              description: "It is 30m 0s over. Queries read the new rows one by one meanwhile."
+              description: "It is 30m 0s over. Queries scan the unindexed rows meanwhile."
               runbook_url: "docs/runbooks/alerts.md#lancemasterindexeslag"
       - eval_time: 30m
         alertname: LancemasterTablesUnreadable
         exp_alerts:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
-              summary: "Tables that rules keep cannot be read."
-              description: "2 could not be looked at the last time."
+              summary: "Tables under a rule cannot be read."
+              description: "2 could not be read at their last poll."
               runbook_url: "docs/runbooks/alerts.md#lancemastertablesunreadable"
   - name: "LancemasterTablesNeedAttention: c needs it across a change of the leader, until it is repaired; d only briefly"
     interval: 1m
@@ -888,7 +888,7 @@ tests:
           - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", instance: "m1:8030"}
             exp_annotations:
               summary: "One more failure stops the cluster."
-              description: "Only 2 voters answer the leader. If one more fails there is no majority, and nothing is served."
+              description: "Only 2 voters answer the leader. If one more fails there is no quorum, and nothing is served."
               runbook_url: "docs/runbooks/alerts.md#lancemasterquorumatrisk"
   - name: "LancemasterFollowerBehind: the second master stops applying"
     interval: 1m
@@ -998,7 +998,7 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", state: "UNKNOWN"}
             exp_annotations:
               summary: "UNKNOWN jobs wait for an operator."
-              description: "2 jobs ended without a trusted outcome. Each holds its index name until an operator force releases it."
+              description: "2 jobs ended without a trusted outcome. Each locks its index until an operator force releases it."
               runbook_url: "docs/runbooks/alerts.md#lancemasterunknownjobs"
   - name: "LancemasterPendingTooOld: a job that nothing takes"
     interval: 1m
@@ -1060,7 +1060,7 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
             exp_annotations:
               summary: "A metadata refresh is long overdue."
-              description: "A job has had its outcome for 45m 0s, and its catalog has not been refreshed. Readers may not see the index as it is, and the job holds its name."
+              description: "A job has had its outcome for 45m 0s, and its catalog has not been refreshed. Readers may not see the index as it is, and the job keeps it locked."
               runbook_url: "docs/runbooks/alerts.md#lancemasterrefreshfailing"
   - name: "LancemasterQuotaNearlyFull: the fullest table"
     interval: 1m
@@ -1303,7 +1303,7 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", instance: "m1:8030"}
             exp_annotations:
               summary: "The disk of m1:8030 is nearly full."
-              description: "8% of the data directory's file system is left. A master that cannot write ends."
+              description: "8% of the data directory's file system is left. A master that cannot write exits."
               runbook_url: "docs/runbooks/alerts.md#lancemasterdisknearlyfull"
   - name: "LancemasterDiskFull: 2% left; 5% is not yet full"
     interval: 1m
@@ -1322,7 +1322,7 @@ tests:
           - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", instance: "m1:8030"}
             exp_annotations:
               summary: "The disk of m1:8030 is full."
-              description: "2% of the data directory's file system is left. A master that cannot write ends."
+              description: "2% of the data directory's file system is left. A master that cannot write exits."
               runbook_url: "docs/runbooks/alerts.md#lancemasterdiskfull"
   - name: "LancemasterLogGrowing: no snapshot is taken"
     interval: 1m
@@ -1404,7 +1404,7 @@ tests:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", instance: "m1:8030", use: "http"}
             exp_annotations:
               summary: "Certificate files of m1:8030 cannot be used (http)."
-              description: "The certificates that were loaded before stay in use until they expire, or until the process starts anew and fails."
+              description: "The certificates that were loaded before stay in use until they expire, or until the process restarts, which will fail."
               runbook_url: "docs/runbooks/alerts.md#lancemastercertificatereloadfailed"
   - name: "LancemasterTokensFileReloadFailed: a faulty file on one"
     interval: 1m
@@ -1488,7 +1488,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", instance: "m1:8030"}
             exp_annotations:
-              summary: "Many callers of m1:8030 are not let in."
+              summary: "Many callers of m1:8030 fail to authenticate."
               description: "150 calls within 15 minutes had no valid credentials."
               runbook_url: "docs/runbooks/alerts.md#lancemasterauthfailures"
 

@@ -110,7 +110,7 @@ func (c *Cluster) candidate(ctx context.Context, id, address string, known *job.
 	other := s.Identity
 	if peer.OfTLS(err) {
 		return other, refuse(job.CodeUnavailable, fmt.Sprintf("%s cannot be talked to at %s: %v", id, address, err),
-			fmt.Sprintf("see that raft.tls is the same on %s as here, that each one's tls.ca_file has the CA of the other's tls.cert_file, and that the certificates name the node and its address: docs/reference/security.md", id))
+			fmt.Sprintf("see that raft.tls is the same on %s as here, that each one's tls.ca_file has the CA of the other's tls.cert_file, and that the certificates name the node and its address: docs/reference/security.md#certificates", id))
 	}
 	if err != nil {
 		return other, refuse(job.CodeUnavailable, fmt.Sprintf("no master %s answers at %s: %v", id, address, err),

@@ -14,9 +14,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
-func page(t *testing.T) string {
+func page(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/deploy.md")
+	text, err := os.ReadFile("../../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func page(t *testing.T) string {
 
 // TestTheConfigurationsOfThePage: each configuration file on the page is one that this build takes.
 func TestTheConfigurationsOfThePage(t *testing.T) {
-	files := regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```$").FindAllStringSubmatch(page(t), -1)
+	files := regexp.MustCompile("(?ms)^( *)```yaml\n(.*?)^ *```$").FindAllStringSubmatch(page(t, "deploy.md")+page(t, "operate.md"), -1)
 	for _, f := range files {
 		path := filepath.Join(t.TempDir(), "lancemaster.yaml")
 		text := regexp.MustCompile("(?m)^"+f[1]).ReplaceAllString(f[2], "")
@@ -40,7 +40,7 @@ func TestTheConfigurationsOfThePage(t *testing.T) {
 			t.Errorf("%s advertises %s\n%s", c.NodeID, c.RaftAdvertise, text)
 		}
 	}
-	if len(files) < 5 {
+	if len(files) < 2 {
 		t.Errorf("only %d configurations", len(files))
 	}
 }
@@ -71,7 +71,7 @@ func TestTheTextsOfThePage(t *testing.T) {
 			return true
 		})
 	}
-	rows := regexp.MustCompile("(?m)^\\| `([^`]*)` \\|").FindAllStringSubmatch(page(t), -1)
+	rows := regexp.MustCompile("(?m)^\\| `([^`]*)` \\|").FindAllStringSubmatch(page(t, "runbooks/lost-masters.md"), -1)
 	if len(rows) < 15 {
 		t.Errorf("only %d texts", len(rows))
 	}

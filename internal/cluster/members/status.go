@@ -201,7 +201,7 @@ func (c *Cluster) warnOf(m MemberStatus, removed bool, warn func(code WarningCod
 		warn(WarnRefused, m.NodeID, "", "%s refuses this master: %s", m.NodeID, r.Message)
 	}
 	if m.ConfiguredAddress != "" {
-		warn(WarnAddress, m.NodeID, "correct cluster.members there, or see docs/deploy.md",
+		warn(WarnAddress, m.NodeID, "correct cluster.members there, or see docs/operate.md#members",
 			"%s is registered at %s, and %s has it at %s in its configuration", m.NodeID, m.Address, c.cfg.NodeID, m.ConfiguredAddress)
 	}
 	if !m.Voter {

@@ -25,7 +25,7 @@ type attempt struct {
 	began time.Duration // since boot, right before MarkRunning was proposed
 }
 
-// protocol sends the job; that no job is sent twice rests on its order. It builds and checks the request, journals
+// protocol sends the job; that no invocation is sent twice rests on its order. It builds and checks the request, journals
 // MarkRunning, connects, checks everything again, takes the latch and writes the call. A failure before the latch is
 // taken closes it.
 func (a *attempt) protocol() {

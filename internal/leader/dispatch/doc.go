@@ -3,8 +3,9 @@
 //
 // # The promise
 //
-// No job is ever sent twice: not by a retry, not by a new leader, and not by a deposed one. This rests on the order of
-// each attempt, which no setting changes:
+// No invocation is ever sent twice: not by a retry, not by a new leader, and not by a deposed one. A job of a third-party
+// backend has one invocation. A job of our workers gets a new one for each attempt; see attempts.go. The promise rests on
+// the order of each attempt, which no setting changes:
 //
 //	build the request          secrets resolved, every bound checked
 //	journal MARK_RUNNING       only a certain yes goes on; a lost answer never sends
@@ -14,8 +15,7 @@
 //	                           or a failed recheck takes OPEN -> CLOSED instead
 //	write                      and never again, on any path, by any node
 //
-// A job becomes RUNNING at most once, by one MARK_RUNNING that names one invocation. Its latch lives in the process
-// that proposed it and is taken at most once.
+// Each MARK_RUNNING names one invocation. Its latch lives in the process that proposed it and is taken at most once.
 //
 //	        +---- recheck failed, sweep, report, end of term ----> CLOSED: not sent
 //	OPEN ---+

@@ -19,16 +19,16 @@ type metrics struct {
 func newMetrics() *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks that this leader has made to watch tables.",
+			Name: "lancemaster_upkeep_requests_total", Help: "Requests to stores and disks that this leader has made to poll tables.",
 		}),
 		storeRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores that this leader has made to watch tables, by their kind, which decides their price.",
+			Name: "lancemaster_upkeep_store_requests_total", Help: "Requests to object stores that this leader has made to poll tables, by their kind, which decides their price.",
 		}, []string{"kind"}),
 		freed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lancemaster_upkeep_freed_bytes_total", Help: "Bytes that cleanups have freed while this master led.",
 		}),
 		jobs: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that ended while this master led, by what they did and whether they went well.",
+			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that ended while this master led, by kind and result.",
 		}, []string{"mutation", "result"}),
 	}
 	for _, mutation := range []job.Mutation{job.MutationOptimize, job.MutationCompact, job.MutationCleanup, job.MutationCheck} {
@@ -62,13 +62,13 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 var (
 	tablesDesc  = gauge("tables", "Tables under a rule. Only on the leader.")
 	lateDesc    = gauge("late_tables", "Tables of which an index lags longer than its rule allows. Only on the leader.")
-	failedDesc  = gauge("unreadable_tables", "Tables that could not be looked at the last time. Only on the leader.")
-	wrongDesc   = gauge("wrong_tables", "Tables that cannot be kept as their rule says before a person changes something. Only on the leader.")
-	rowsDesc    = gauge("unindexed_rows", "Rows that are missing from an index, of all tables under a rule. Only on the leader.")
+	failedDesc  = gauge("unreadable_tables", "Tables that could not be read at their last poll. Only on the leader.")
+	wrongDesc   = gauge("wrong_tables", "Tables that need attention: they cannot be maintained as their rule says until somebody acts. Only on the leader.")
+	rowsDesc    = gauge("unindexed_rows", "Unindexed rows of all tables under a rule. Only on the leader.")
 	overdueDesc = gauge("overdue_seconds", "The longest time by which an index lags longer than its rule allows. Only on the leader.")
 	waitingDesc = gauge("waiting_tables", "Tables with work that is due and waits for a worker, or for another job. Only on the leader.")
-	stalledDesc = gauge("stalled_seconds", "How long maintenance has stood still: tables are due for a poll, or work waits and nothing is done. Only on the leader.")
-	worstRows   = gauge("table_unindexed_rows", "Rows that are missing from an index, of the 20 worst tables. Only on the leader.", "table")
+	stalledDesc = gauge("stalled_seconds", "How long maintenance has stalled: tables are due for a poll, or work waits and nothing is done. Only on the leader.")
+	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
 	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
 
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows. Only on the leader.")

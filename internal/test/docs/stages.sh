@@ -114,3 +114,17 @@ stage_application() {
   stage_home
   PATH=$environment/bin:$PATH
 }
+
+stage_gone() { ! kill -0 "$1"; }
+
+# stage_ssh stands in for the hosts of stage_cluster, on which a page may only restart the master.
+stage_ssh() {
+  # shellcheck disable=SC2317,SC2329 # the page calls it
+  ssh() {
+    [[ ${*:2} == 'sudo systemctl restart lancemaster' ]]
+    kill "$(<"$1.pid")"
+    stage_await stage_gone "$(<"$1.pid")"
+    stage_start lancemaster serve --config "$1.yaml"
+    echo $! >"$1.pid"
+  }
+}
