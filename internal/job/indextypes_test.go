@@ -173,6 +173,8 @@ func FuzzChooseIndex(f *testing.F) {
 	f.Add("fts", "utf8", int32(0), int64(1), "language", "german", "", "\"}")
 	f.Add("btree", "int64", int32(0), int64(0), "", "", "", "")
 	f.Add("", strings.Repeat("\x18", 1000), int32(0), int64(-1), "", "", "", "")
+	f.Add("fts", "utf8", int32(0), int64(88), "language", "german", strings.Repeat("\xc1", 100), "")
+	f.Add("fts", "utf8", int32(0), int64(88), "language", "german", strings.Repeat(`\`, 100), "")
 	settings, _ := job.NewSettings(nil)
 	f.Fuzz(func(t *testing.T, asked, kind string, dimension int32, rows int64, key1, value1, key2, value2 string) {
 		vector := strings.HasPrefix(kind, "fixed_size_list")

@@ -145,8 +145,12 @@ func checkQuarantined(v View, before, after Settings) *Refusal {
 // printable is a name from outside, for a message: quoted there, and not long.
 func printable(s string) string {
 	const most = 64
-	if len(s) > most {
-		s = s[:most] + "..."
+	kept := s[:min(len(s), most)]
+	for len(strconv.QuoteToASCII(kept)) > 2*most { // an escape takes four bytes or more
+		kept = kept[:len(kept)-1]
 	}
-	return strings.Trim(strconv.QuoteToASCII(s), `"`)
+	if kept != s {
+		kept += "..."
+	}
+	return strings.Trim(strconv.QuoteToASCII(kept), `"`)
 }
