@@ -38,8 +38,12 @@ func compare(want, got []string) error {
 		strings.Join(missing, "\n    "), strings.Join(got, "\n    "))
 }
 
-// behind is how far a member is behind, which stands in some rows only.
-var behind = regexp.MustCompile(`\(-\d+\)`)
+var (
+	// behind is how far a member is behind, which stands in some rows only.
+	behind = regexp.MustCompile(`\(-\d+\)`)
+	// quantity is a number with its unit, or several, as in "1 min 5 s". A slower machine prints other units.
+	quantity = regexp.MustCompile(`#( (#|(ms|s|min|bytes|[kMG]B)\b))*[,;.)]*`)
+)
 
 // normal is a line without what differs from run to run.
 func normal(line string) string {
@@ -49,5 +53,5 @@ func normal(line string) string {
 			words[i] = "#"
 		}
 	}
-	return strings.Join(words, " ")
+	return quantity.ReplaceAllString(strings.Join(words, " "), "#")
 }

@@ -23,7 +23,7 @@ var (
 	// What a page can name, and the pattern that defines it in some file of the repository.
 	names = []struct{ used, defined *regexp.Regexp }{
 		{regexp.MustCompile("`((?:Test|Benchmark)[A-Z]\\w+)`"), regexp.MustCompile(`(?m)^func (\w+)\(`)},
-		{regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]+)"), regexp.MustCompile(`(?m)^([a-z][a-z0-9-]+):`)},
+		{regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]+)(?:`|$| +[A-Z]+=| +#)"), regexp.MustCompile(`(?m)^([a-z][a-z0-9-]+):`)},
 	}
 	sourcePath = regexp.MustCompile("`((?:internal|deploy|idl|cmd|testdata|\\.ci|\\.github)/[\\w./-]+)`")
 )

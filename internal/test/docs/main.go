@@ -12,8 +12,8 @@
 //
 // A block fenced as ```text right behind one that was run is its output, standard error included. It is compared line by
 // line, in any order, since which master leads is not up to the page. Words with a digit in them (times, numbers,
-// versions), a lone dash, and names of callers count as equal. A line of three dots stands for lines that are not shown.
-// With -rewrite the outputs are written into the page instead, but for those with dots, which must be kept by hand.
+// versions) and their units, a lone dash, and names of callers count as equal. A line of three dots stands for lines that
+// are not shown. With -rewrite the outputs are written into the page instead, but for those with dots.
 //
 // A page may leave no process behind but those of its stages; those that it does leave are ended. Its TMPDIR is a folder
 // that is removed with all that is in it; with -tmp it is one that the caller has made and removes.

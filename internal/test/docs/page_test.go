@@ -11,6 +11,7 @@ import (
 func TestAPageFailsWhenItIsNotTrue(t *testing.T) {
 	for name, c := range map[string]struct{ page, fault string }{
 		"true output":      {"'''sh\necho built in 3 s\n'''\n\n'''text\nbuilt in 12 s\n'''", ""},
+		"slow machine":     {"'''sh\necho built in 1 min 5 s, 900 kB\n'''\n'''text\nbuilt in 3s, 1 MB\n'''", ""},
 		"false output":     {"'''sh\necho failed\n'''\n'''text\nbuilt\n'''", "the page shows what is not printed"},
 		"omitted output":   {"'''sh\necho a; echo b\n'''\n'''text\na\n'''", "not all of it"},
 		"dots":             {"'''sh\necho a; echo b\n'''\n'''text\na\n...\n'''", ""},
