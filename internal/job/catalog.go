@@ -134,7 +134,7 @@ func seeOpen(catalog string) string {
 }
 
 func noCatalog(name string) *Refusal {
-	return refuse(CodeNotFound, fmt.Sprintf("there is no catalog %q", printable(name)), "see: lancemaster catalog list")
+	return refuse(CodeNotFound, fmt.Sprintf("there is no catalog %+q", clipped(name)), "see: lancemaster catalog list")
 }
 
 func cloneCatalog(c Catalog) *Catalog {

@@ -67,7 +67,7 @@ func checkOptions(c *Catalog) *Refusal {
 		}
 		// Stores read these keys in any case, so two spellings of one are two values.
 		if key := lower(o.Key); seen[key] {
-			return invalid("storage option %q is given in two spellings", printable(o.Key))
+			return invalid("storage option %+q is given in two spellings", clipped(o.Key))
 		}
 		seen[lower(o.Key)] = true
 	}
@@ -81,7 +81,7 @@ func checkOption(o Option, store string) *Refusal {
 	if refusal := checkLine("a storage option's key", o.Key, MaxOptionKey); refusal != nil {
 		return refusal
 	}
-	what := fmt.Sprintf("storage option %q", printable(o.Key))
+	what := fmt.Sprintf("storage option %+q", clipped(o.Key))
 	if (o.Value == "") == (o.Ref == "") {
 		return invalid("%s needs either a value or a reference", what)
 	}
@@ -118,7 +118,7 @@ func checkCatalogLevel(c *Catalog, level int32) *Refusal {
 		return aboveLevel("a root that names its Azure account", levelStores, level)
 	}
 	if i := slices.IndexFunc(c.Options, soundsSecret); i >= 0 {
-		return withSecret(fmt.Sprintf("storage option %q", printable(c.Options[i].Key)))
+		return withSecret(fmt.Sprintf("storage option %+q", clipped(c.Options[i].Key)))
 	}
 	return nil
 }

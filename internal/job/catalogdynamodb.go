@@ -58,7 +58,7 @@ func (c *Catalog) NormalizeDynamoDB(level int32) *Refusal {
 			return refuse(CodeInvalid, "the name of a DynamoDB table has 3 to 255 of the characters A-Z a-z 0-9 _ . -", how)
 		case o.Key == OptionDynamoDB, o.Key == optionDynamoDBEndpoint:
 		case strings.Contains(key, "ddb"), strings.Contains(key, "dynamo"):
-			return refuse(CodeInvalid, fmt.Sprintf("storage option %q is unknown, so commits would bypass DynamoDB", printable(o.Key)), how)
+			return refuse(CodeInvalid, fmt.Sprintf("storage option %+q is unknown, so commits would bypass DynamoDB", clipped(o.Key)), how)
 		}
 	}
 	switch {

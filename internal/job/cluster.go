@@ -57,8 +57,8 @@ func introduce(h Header, values []SettingValue, from, to int32) ([]SettingChange
 	changes := make([]SettingChange, 0, len(values))
 	for i, v := range values {
 		if v.Name != want[i] {
-			return nil, invalid("setting %d is %q where %q is due: settings are given sorted by name, all of the level's",
-				i+1, printable(v.Name), want[i])
+			return nil, invalid("setting %d is %+q where %q is due: settings are given sorted by name, all of the level's",
+				i+1, clipped(v.Name), want[i])
 		}
 		value, refusal := CheckSetting(v.Name, v.Value)
 		if refusal != nil {

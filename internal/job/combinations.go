@@ -34,10 +34,10 @@ func contradiction(values map[string]string, kind ColumnKind, c Column) *Refusal
 	}
 	switch asked := values[metric.Name]; {
 	case kind.Metric != "" && asked != kind.Metric:
-		return refuse(CodeColumn, fmt.Sprintf("column %q is %s, which Lance compares only by %s", printable(c.Name), c.typeText(), kind.Metric),
+		return refuse(CodeColumn, fmt.Sprintf("column %+q is %s, which Lance compares only by %s", clipped(c.Name), c.typeText(), kind.Metric),
 			"ask for the metric "+kind.Metric)
 	case kind.Metric == "" && asked == bitVectors.Metric:
-		return refuse(CodeColumn, fmt.Sprintf("the metric hamming is for vectors of uint8, and column %q is %s", printable(c.Name), c.typeText()),
+		return refuse(CodeColumn, fmt.Sprintf("the metric hamming is for vectors of uint8, and column %+q is %s", clipped(c.Name), c.typeText()),
 			"choose one of "+strings.Join(metric.Words, ", "))
 	case number(codeBits.Name) == 4 && number(numSubVectors.Name)%2 != 0:
 		return refuse(CodeInvalid, "codes of 4 bits need an even num_sub_vectors", "choose an even divisor of the dimension, or 8 bits")
@@ -48,7 +48,7 @@ func contradiction(values map[string]string, kind ColumnKind, c Column) *Refusal
 	case values[tokenizer.Name] == "ngram" && values["with_position"] == "true":
 		return refuse(CodeInvalid, "the tokenizer ngram keeps no positions", "leave with_position out, or choose icu")
 	case values["document_granularity"] == "list_element" && !textLists.has(c):
-		return refuse(CodeColumn, fmt.Sprintf("column %q is no list", printable(c.Name)), "leave document_granularity out")
+		return refuse(CodeColumn, fmt.Sprintf("column %+q is no list", clipped(c.Name)), "leave document_granularity out")
 	}
 	return nil
 }

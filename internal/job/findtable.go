@@ -62,10 +62,10 @@ func IsAddress(table string) bool {
 func datasetIn(c *Catalog, catalog, name string) (string, *Refusal) {
 	switch {
 	case name == "" || catalog == "" || catalog == "." || catalog == "..":
-		return "", refuse(CodeInvalid, fmt.Sprintf("%q names no table", printable(catalog)),
+		return "", refuse(CodeInvalid, fmt.Sprintf("%+q names no table", clipped(catalog)),
 			"write CATALOG/NAME, an address like s3://bucket/items.lance, or an absolute path")
 	case c == nil:
-		return "", refuse(CodeNotFound, fmt.Sprintf("there is no catalog %q", printable(catalog)),
+		return "", refuse(CodeNotFound, fmt.Sprintf("there is no catalog %+q", clipped(catalog)),
 			"see: lancemaster catalog list; if you meant a file's path, begin it with /")
 	case c.Root == "":
 		return "", refuse(CodeInvalid, fmt.Sprintf("catalog %q has no root, so its tables have no names", catalog),

@@ -106,7 +106,7 @@ func (g Goal) CheckBounds() *Refusal {
 // CheckGoalFits refuses a recall target for an index that is exact.
 func CheckGoalFits(spec Spec) *Refusal {
 	if spec.Goal.Recall != 0 && !spec.IndexType.Takes(metric.Name) {
-		return refuse(CodeInvalid, fmt.Sprintf("a recall target goes with vector indexes only, and column %q gets none", printable(spec.Column)),
+		return refuse(CodeInvalid, fmt.Sprintf("a recall target goes with vector indexes only, and column %+q gets none", clipped(spec.Column)),
 			"leave it out: other indexes are exact")
 	}
 	return nil

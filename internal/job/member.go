@@ -134,7 +134,7 @@ func removeMember(v View, c RemoveMember) (Change, *Refusal) {
 }
 
 func noMember(id string) *Refusal {
-	return refuse(CodeNotFound, fmt.Sprintf("there is no member %q", printable(id)), "see: lancemaster cluster status")
+	return refuse(CodeNotFound, fmt.Sprintf("there is no member %+q", clipped(id)), "see: lancemaster cluster status")
 }
 
 func tooManyMembers() *Refusal {

@@ -53,23 +53,23 @@ func ChooseIndex(
 	}
 	switch {
 	case strings.HasPrefix(c.Type, "list<float") && (asked == "" || d.Name.Takes("metric")):
-		return "", "", refuse(CodeColumn, fmt.Sprintf("column %q is %s, and a vector index needs lists of a fixed size", printable(c.Name), c.Type),
+		return "", "", refuse(CodeColumn, fmt.Sprintf("column %+q is %s, and a vector index needs lists of a fixed size", clipped(c.Name), c.Type),
 			"write the table with the column as pa.list_(pa.float32(), DIMENSION), which is Vector(DIMENSION) in LanceDB;"+
 				" if the numbers are labels and no vectors, ask for --type label_list")
 	case !d.takes(c):
-		return "", "", refuse(CodeColumn, fmt.Sprintf("%s cannot be built on column %q, which is %s", d.Name, printable(c.Name), c.typeText()),
+		return "", "", refuse(CodeColumn, fmt.Sprintf("%s cannot be built on column %+q, which is %s", d.Name, clipped(c.Name), c.typeText()),
 			instead(c, workers, "choose another column"))
 	case !d.hasRows(c):
 		return "", "", refuse(CodeColumn, fmt.Sprintf("the table has %d rows, and %s needs at least %d", c.Rows, d.Name, d.MinRows),
 			instead(c, workers, "search without an index, which is fast with so few rows"))
 	case d.Multiple > 0 && c.Dimension%d.Multiple != 0:
-		return "", "", refuse(CodeColumn, fmt.Sprintf("%s needs a dimension that is a multiple of %d, and that of column %q is %d", d.Name, d.Multiple, printable(c.Name), c.Dimension),
+		return "", "", refuse(CodeColumn, fmt.Sprintf("%s needs a dimension that is a multiple of %d, and that of column %+q is %d", d.Name, d.Multiple, clipped(c.Name), c.Dimension),
 			instead(c, workers, "choose another column"))
 	case d.Announced && !workers:
 		return "", "", refuse(CodeInvalid, fmt.Sprintf("only workers build %s indexes, and none is registered", d.Name),
 			instead(c, false, "start one with: lancemaster worker"))
 	case !workers && !d.basic().takes(c):
-		return "", "", refuse(CodeColumn, fmt.Sprintf("only workers build %s on column %q, which is %s, and none is registered", d.Name, printable(c.Name), c.typeText()),
+		return "", "", refuse(CodeColumn, fmt.Sprintf("only workers build %s on column %+q, which is %s, and none is registered", d.Name, clipped(c.Name), c.typeText()),
 			instead(c, false, "start one with: lancemaster worker"))
 	}
 	properties, refusal := d.properties(given, c, s)
@@ -97,7 +97,7 @@ func chooseType(asked string, c Column) (IndexTypeDef, *Refusal) {
 			return indexTypes[i], nil
 		}
 	}
-	return IndexTypeDef{}, refuse(CodeColumn, fmt.Sprintf("no index can be built on column %q, which is %s", printable(c.Name), c.typeText()),
+	return IndexTypeDef{}, refuse(CodeColumn, fmt.Sprintf("no index can be built on column %+q, which is %s", clipped(c.Name), c.typeText()),
 		"choose another column")
 }
 
@@ -171,7 +171,7 @@ func (d IndexTypeDef) given(given map[string]string, c Column, s Settings) (map[
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		i := slices.IndexFunc(d.Params, func(p Param) bool { return p.Name == lower(key) })
 		if i < 0 {
-			return nil, refuse(CodeInvalid, fmt.Sprintf("%s has no property %q", d.Name, printable(key)), "its properties are "+d.paramNames())
+			return nil, refuse(CodeInvalid, fmt.Sprintf("%s has no property %+q", d.Name, clipped(key)), "its properties are "+d.paramNames())
 		}
 		p := d.Params[i]
 		if _, twice := values[p.Name]; twice {
@@ -239,7 +239,7 @@ func (p Param) read(value string, c Column, s Settings) (string, *Refusal) {
 		return word, nil
 	}
 	if p.Words != nil || p.parse != nil {
-		return "", refuse(CodeInvalid, fmt.Sprintf("the property %s cannot be %q", p.Name, printable(value)), p.advice())
+		return "", refuse(CodeInvalid, fmt.Sprintf("the property %s cannot be %+q", p.Name, clipped(value)), p.advice())
 	}
 	n, err := strconv.ParseInt(value, 10, 64)
 	least, most := cmp.Or(p.MoreMin, p.Min), cmp.Or(p.MoreMax, p.most(s))
@@ -250,7 +250,7 @@ func (p Param) read(value string, c Column, s Settings) (string, *Refusal) {
 		return "", invalid("the property %s must be a number from %d to %d", p.Name, least, most)
 	}
 	if p.Divides && int64(c.Dimension)%n != 0 {
-		return "", refuse(CodeColumn, fmt.Sprintf("%s %d does not divide dimension %d of column %q", p.Name, n, c.Dimension, printable(c.Name)),
+		return "", refuse(CodeColumn, fmt.Sprintf("%s %d does not divide dimension %d of column %+q", p.Name, n, c.Dimension, clipped(c.Name)),
 			"choose a divisor, or leave it out")
 	}
 	return strconv.FormatInt(n, 10), nil

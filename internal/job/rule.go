@@ -243,10 +243,10 @@ func CheckRule(r Rule) (Rule, *Refusal) {
 	catalog, rest, _ := strings.Cut(r.Tables, "/")
 	_, hours := value.ReadWindow(r.Hours)
 	r.Tables = strings.TrimSuffix(r.Tables, datasetSuffix)
-	of := fmt.Sprintf("the rule for %q", printable(r.Tables))
+	of := fmt.Sprintf("the rule for %+q", clipped(r.Tables))
 	switch {
 	case catalog == "" || rest == "" || strings.ContainsAny(catalog, stars) || slices.ContainsFunc(strings.Split(rest, "/"), noName):
-		return r, refuse(CodeInvalid, fmt.Sprintf("%q does not say in which catalog which tables are", printable(r.Tables)), "write CATALOG/NAME, as lake/items or 'lake/**'")
+		return r, refuse(CodeInvalid, fmt.Sprintf("%+q does not say in which catalog which tables are", clipped(r.Tables)), "write CATALOG/NAME, as lake/items or 'lake/**'")
 	case strings.Count("/"+r.Tables+"/", "/**/") > 1: // to match more could take for ever
 		return r, invalid("%s has ** twice; once is enough", of)
 	case r.textSize() > maxRuleText:
@@ -256,7 +256,7 @@ func CheckRule(r Rule) (Rule, *Refusal) {
 	case r.Rows < 0 || r.KeepVersions < 0:
 		return r, invalid("%s has a negative number", of)
 	case r.Hours != "" && !hours:
-		return r, invalid("%s has the hours %q; write them as 22:00-06:00, in UTC", of, printable(r.Hours))
+		return r, invalid("%s has the hours %+q; write them as 22:00-06:00, in UTC", of, clipped(r.Hours))
 	case len(r.Indexes) > maxRuleIndexes:
 		return r, invalid("%s has %d indexes; at most %d are allowed", of, len(r.Indexes), maxRuleIndexes)
 	}
@@ -267,7 +267,7 @@ func CheckRule(r Rule) (Rule, *Refusal) {
 	for i, word := range r.Never {
 		m, ok := ParseMutation(upper(word))
 		if !ok || !m.Upkeep() && m != MutationReplace {
-			return r, invalid("%s never does %q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, printable(word))
+			return r, invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, clipped(word))
 		}
 		r.Never[i] = m.String()
 	}
@@ -313,7 +313,7 @@ func checkRuleIndex(x *RuleIndex, of string) *Refusal {
 	if x.Type != "" {
 		d, ok := findIndexType(string(x.Type))
 		if !ok {
-			return refuse(CodeInvalid, fmt.Sprintf("%s has an index of the unknown type %q", of, printable(string(x.Type))), "choose one of "+indexTypeNames())
+			return refuse(CodeInvalid, fmt.Sprintf("%s has an index of the unknown type %+q", of, clipped(string(x.Type))), "choose one of "+indexTypeNames())
 		}
 		x.Type, possible = d.Name, []IndexTypeDef{d}
 	}
@@ -322,14 +322,14 @@ func checkRuleIndex(x *RuleIndex, of string) *Refusal {
 		return refusal
 	}
 	if x.Recall != 0 && !x.MayBeVector() {
-		return refuse(CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %q, which is exact", of, x.Type, printable(x.Column)), "leave it out")
+		return refuse(CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %+q, which is exact", of, x.Type, clipped(x.Column)), "leave it out")
 	}
 	for _, pair := range x.Set {
 		if key, _, ok := strings.Cut(pair, "="); !ok || key == "" {
-			return invalid("%s sets %q; write it as metric=cosine", of, printable(pair))
+			return invalid("%s sets %+q; write it as metric=cosine", of, clipped(pair))
 		}
 		if !slices.ContainsFunc(possible, func(d IndexTypeDef) bool { return d.accepts(pair) }) {
-			return refuse(CodeInvalid, fmt.Sprintf("%s sets %q on %q, which no index takes", of, printable(pair), printable(x.Column)), whatTheyTake(possible, pair))
+			return refuse(CodeInvalid, fmt.Sprintf("%s sets %+q on %+q, which no index takes", of, clipped(pair), clipped(x.Column)), whatTheyTake(possible, pair))
 		}
 	}
 	return nil
@@ -394,7 +394,7 @@ func ruleAt(old *Rule, tables string, expected *Millis) *Refusal {
 	if expected == nil || old == nil && *expected == 0 || old != nil && old.UpdatedAt == *expected {
 		return nil
 	}
-	return refuse(CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %q meanwhile", printable(tables)),
+	return refuse(CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %+q meanwhile", clipped(tables)),
 		"look at it as it is now, and ask again if you still want the change: lancemaster rule list")
 }
 
@@ -411,7 +411,7 @@ func changeRules(v ruleView, c ChangeRules) (Change, *Refusal) {
 	}
 	for _, tables := range c.Remove {
 		if next[tables] == nil {
-			return Change{}, refuse(CodeNotFound, fmt.Sprintf("there is no rule for %q", printable(tables)), "see: lancemaster rule list")
+			return Change{}, refuse(CodeNotFound, fmt.Sprintf("there is no rule for %+q", clipped(tables)), "see: lancemaster rule list")
 		}
 		set(tables, nil)
 		given[tables] = true
@@ -428,14 +428,14 @@ func changeRules(v ruleView, c ChangeRules) (Change, *Refusal) {
 		}
 		name, _, _ := strings.Cut(r.Tables, "/")
 		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
-			return Change{}, refuse(CodeNotFound, fmt.Sprintf("%q is under no catalog that has a root", printable(r.Tables)), "see: lancemaster catalog list")
+			return Change{}, refuse(CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", clipped(r.Tables)), "see: lancemaster catalog list")
 		}
 		if least := LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
-			return Change{}, refuse(CodeInvalid, fmt.Sprintf("the rule for %q keeps versions for %s; jobs may need those of the last %s", printable(r.Tables), r.KeepVersions, least),
+			return Change{}, refuse(CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", clipped(r.Tables), r.KeepVersions, least),
 				keepLonger(v.Cluster().Level))
 		}
 		if given[r.Tables] {
-			return Change{}, invalid("the rule for %q is given twice", printable(r.Tables))
+			return Change{}, invalid("the rule for %+q is given twice", clipped(r.Tables))
 		}
 		given[r.Tables] = true
 		if SameRule(&r, next[r.Tables]) {

@@ -25,7 +25,7 @@ func DefaultSettings() []SettingValue {
 func CheckSetting(name, value string) (string, *Refusal) {
 	d, ok := findSetting(name)
 	if !ok {
-		return "", refuse(CodeInvalid, fmt.Sprintf("there is no setting %q", printable(name)), "see their names with: lancemaster settings list")
+		return "", refuse(CodeInvalid, fmt.Sprintf("there is no setting %+q", clipped(name)), "see their names with: lancemaster settings list")
 	}
 	return d.check(value)
 }
@@ -142,15 +142,18 @@ func checkQuarantined(v View, before, after Settings) *Refusal {
 			" after that, then reopen the cluster")
 }
 
-// printable is a name from outside, for a message: quoted there, and not long.
-func printable(s string) string {
+// printable is a name from outside, for a message: escaped, and not long.
+func printable(s string) string { return strings.Trim(strconv.QuoteToASCII(clipped(s)), `"`) }
+
+// clipped is the start of a name from outside, short enough for a message that escapes it with %+q.
+func clipped(s string) string {
 	const most = 64
 	kept := s[:min(len(s), most)]
-	for len(strconv.QuoteToASCII(kept)) > 2*most { // an escape takes four bytes or more
+	for len(strconv.QuoteToASCII(kept)) > 2*most {
 		kept = kept[:len(kept)-1]
 	}
 	if kept != s {
 		kept += "..."
 	}
-	return strings.Trim(strconv.QuoteToASCII(kept), `"`)
+	return kept
 }

@@ -61,7 +61,7 @@ func putToken(v View, c PutToken) (Change, *Refusal) {
 			// The answer to the first may have been lost.
 			return Change{Answer: Answer{Token: old, Existing: true}}, nil
 		}
-		return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("there is a token %q already", printable(c.Token)),
+		return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("there is a token %+q already", clipped(c.Token)),
 			"choose another name, or revoke it first with: lancemaster token revoke")
 	}
 	tokens := v.Tokens()
@@ -82,7 +82,7 @@ func putToken(v View, c PutToken) (Change, *Refusal) {
 func removeToken(v View, c RemoveToken) (Change, *Refusal) {
 	old := v.Token(c.Token)
 	if old == nil {
-		return Change{}, refuse(CodeNotFound, fmt.Sprintf("there is no token %q", printable(c.Token)),
+		return Change{}, refuse(CodeNotFound, fmt.Sprintf("there is no token %+q", clipped(c.Token)),
 			"see: lancemaster token list; one in the file of a master's http.tokens_file is none of the cluster's: take it out of that file")
 	}
 	return Change{Token: &TokenChange{Name: old.Name, Old: old}, Answer: Answer{Token: old}}, nil
