@@ -169,7 +169,8 @@ func renewed(out *page, p backup.Plan, again string) {
 	c.addf("cluster", "%d, incarnation %d", p.ClusterID, p.Incarnation)
 	c.add("former content", p.KeptIn)
 	c.end()
-	out.printf(`next:
+	out.printf(`Keep the workers stopped until you have checked the rules and tokens: changes that are newer than this state are lost.
+next:
   1. stop every other master of this cluster, and move their data directories away
   2. start this node, with its service manager or by hand: %s
   3. add the other masters with empty data directories: lancemaster cluster add NODE ADDRESS

@@ -104,7 +104,7 @@ func (r *run) gaps() (warnings []gap, skipped []Skipped) {
 		folder := r.places.folder(rule).Locator
 		see := "; see: lancemaster keep " + job.Quoted(rule.Tables) + " --dry-run"
 		if count[rule] == 0 && !pending[r.places.folder(rule).Catalog] {
-			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " counts for no table" + see, false})
+			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " applies to no table" + see, false})
 		}
 		for _, x := range rule.Indexes {
 			if count[rule] > 0 && lacking[rule][x.Column] == count[rule] {

@@ -28,7 +28,7 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		w.wait(time.Minute)
 		l := w.service.List(Query{Limit: 10})
 		said := fmt.Sprint(l.Warnings)
-		if len(l.Tables) != 3 || len(l.Warnings) != 2 || !strings.Contains(said, `has a column "colour"`) || !strings.Contains(said, "lake/nothing counts for no table") {
+		if len(l.Tables) != 3 || len(l.Warnings) != 2 || !strings.Contains(said, `has a column "colour"`) || !strings.Contains(said, "lake/nothing applies to no table") {
 			t.Errorf("there are %d tables, and the warnings %q", len(l.Tables), l.Warnings)
 		}
 

@@ -120,9 +120,9 @@ func (s *Service) halted(l *job.Live) string {
 func paused(l *job.Live) string {
 	switch settings, gate := l.Settings(), job.CheckGate(l); {
 	case settings.UpkeepPaused:
-		return "maintenance is paused; go on with: lancemaster settings set upkeep.paused=false"
+		return "maintenance is paused; resume with: lancemaster settings set upkeep.paused=false"
 	case settings.DispatchPaused:
-		return "dispatch is paused; go on with: lancemaster settings set dispatch.paused=false"
+		return "dispatch is paused; resume with: lancemaster settings set dispatch.paused=false"
 	case gate != nil:
 		return gate.Message
 	}

@@ -42,7 +42,7 @@ var (
 	// behind is how far a member is behind, which stands in some rows only.
 	behind = regexp.MustCompile(`\(-\d+\)`)
 	// quantity is a number with its unit, or several, as in "1 min 5 s". A slower machine prints other units.
-	quantity = regexp.MustCompile(`#( (#|(ms|s|min|bytes|[kMG]B)\b))*[,;.)]*`)
+	quantity = regexp.MustCompile(`#( #| (ms|s|min|bytes|[kMG]B)\b[,;.)]*)*`)
 )
 
 // normal is a line without what differs from run to run.
