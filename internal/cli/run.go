@@ -167,7 +167,7 @@ func (r *runner) stopped(cause error) error {
 
 func (r *runner) work(ctx context.Context) error {
 	if r.own == nil {
-		r.note("the master at %s serves this folder, and does the work", r.result.Master)
+		r.note("the master at %s serves these tables, and does the work", r.result.Master)
 	}
 	if len(r.forget) > 0 {
 		return r.removeRules(ctx)

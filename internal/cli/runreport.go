@@ -187,7 +187,7 @@ func (r *runner) resultText(out *page) {
 		gainsText(out, gains)
 	}
 	if len(res.Later) > 0 {
-		fmt.Fprintln(out, "\nPut off")
+		fmt.Fprintln(out, "\nDeferred")
 		for _, w := range few(out, res.Later) {
 			when := "in " + out.age(w.At)
 			if w.Stuck || !w.At.Time().After(out.now) {
@@ -215,7 +215,7 @@ func (r *runner) troubleText(out *page) {
 	}
 	gapsText(out, res.Warnings, res.Skipped)
 	if res.Unruled > 0 {
-		fmt.Fprintf(out, "Left alone, as no rule is about them: %s. To maintain all, add: --tables '**'\n", text.Counted(res.Unruled, "table"))
+		fmt.Fprintf(out, "Left alone, as no rule matches them: %s. To maintain all, add: --tables '**'\n", text.Counted(res.Unruled, "table"))
 	}
 	if r.own != nil && res.Failed+len(res.Attention) > 0 {
 		fmt.Fprintf(out, "\nOther commands and the pages need a master: lancemaster up %s\n", job.Quoted(folder(r.catalog.Root).String()))

@@ -155,6 +155,6 @@ func gapsText(out *page, warnings []string, skipped []upkeep.Skipped) {
 
 func halted(out *page, why string) {
 	if why != "" {
-		fmt.Fprintf(out, "No work begins now: %s\n", why)
+		fmt.Fprintf(out, "No job can start: %s\n", why)
 	}
 }

@@ -13,7 +13,7 @@ const maxBuilt = 256
 type Care struct {
 	Store   string    `cbor:"1,keyasint" json:"-"`
 	Locator string    `cbor:"2,keyasint" json:"-"`
-	Days    []CareDay `cbor:"3,keyasint,omitzero" json:"days" doc:"the newest 30 with upkeep, the oldest first"`
+	Days    []CareDay `cbor:"3,keyasint,omitzero" json:"days" doc:"the newest 30 with maintenance, the oldest first"`
 	Newest  []CareJob `cbor:"4,keyasint,omitzero" json:"newest" doc:"the newest job of each kind that went well"`
 	Lost    int32     `cbor:"5,keyasint,omitzero" json:"lost,omitzero" doc:"compactions in a row that lost against other writers"`
 	LostAt  Millis    `cbor:"6,keyasint,omitzero" json:"lost_at,omitzero"`

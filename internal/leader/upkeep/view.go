@@ -28,7 +28,7 @@ type TableHealth struct {
 	Halted       string                 `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Notes        []string               `json:"notes,omitzero" doc:"what others were seen to do"`
 	OldestReader job.LanceVersion       `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
-	Done         *job.Care              `json:"done,omitempty" doc:"what was done by upkeep"`
+	Done         *job.Care              `json:"done,omitempty" doc:"what maintenance has done"`
 	Status       *job.TableStatus       `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
 	LookedAt     job.Millis             `json:"looked_at,omitzero"`
 	LookAt       job.Millis             `json:"next_look_at,omitzero"`
