@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -96,12 +97,20 @@ func TestEventsOfAStoppingMaster(t *testing.T) {
 	stopping := make(chan struct{})
 	close(stopping)
 	m.Config.Stopping = stopping
-	address, asked := flaky(t, m)
-	asked.Store(1000) // it cuts nothing
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	_ = apitest.Client(t, client.Config{Addresses: []string{address}}).Events(ctx, int64(m.Config.State.Applied().Index), 0, func(job.Event) bool { return true }) // the time is up
-	if n := asked.Load() - 1000; n < 2 || n > 20 {
+	var asked atomic.Int32
+	synctest.Test(t, func(t *testing.T) {
+		served := api.New(m.Config)
+		c := apitest.VirtualClient(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == api.Prefix+"/events" {
+				asked.Add(1)
+			}
+			served.ServeHTTP(w, r)
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_ = c.Events(ctx, int64(m.Config.State.Applied().Index), 0, func(job.Event) bool { return true }) // the time is up
+	})
+	if n := asked.Load(); n < 2 || n > 20 {
 		t.Errorf("it was asked %d times in a second", n)
 	}
 }
@@ -152,6 +161,13 @@ func TestEventsOfOneJob(t *testing.T) {
 	}
 }
 
+// beforeMaxWait ends before the longest poll does, so a poll that returns within it was woken.
+func beforeMaxWait(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), api.MaxWait-time.Second)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // TestLongPolls: each of many changes wakes all who wait for it, at the leader and through a follower.
 func TestLongPolls(t *testing.T) {
 	t.Parallel()
@@ -163,11 +179,10 @@ func TestLongPolls(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
 		for range 100 {
 			changed := make(chan api.Job, 1)
 			go func() {
-				got, err := c.WaitJob(t.Context(), committedJob, rec.Revision, api.MaxWait)
+				got, err := c.WaitJob(beforeMaxWait(t), committedJob, rec.Revision, api.MaxWait)
 				if err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
@@ -183,9 +198,6 @@ func TestLongPolls(t *testing.T) {
 				t.Fatalf("%s: revision %d after %d", name, got.Revision, rec.Revision)
 			}
 			rec = got
-		}
-		if took := time.Since(began); took > api.MaxWait/2 {
-			t.Errorf("%s: 100 changes took %s", name, took)
 		}
 	}
 }
@@ -213,9 +225,8 @@ func TestWaitsEnd(t *testing.T) {
 	if got, err := c.WaitJob(t.Context(), pendingJob, 0, time.Millisecond); err != nil || got.Revision != 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	began := time.Now()
 	time.AfterFunc(50*time.Millisecond, func() { close(stopping) })
-	if got, err := c.WaitJob(t.Context(), pendingJob, 0, api.MaxWait); err != nil || got.Revision != 0 || time.Since(began) > api.MaxWait/2 {
-		t.Errorf("after %s: %+v, %v", time.Since(began), got, err)
+	if got, err := c.WaitJob(beforeMaxWait(t), pendingJob, 0, api.MaxWait); err != nil || got.Revision != 0 {
+		t.Errorf("%+v, %v", got, err)
 	}
 }

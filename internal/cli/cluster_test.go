@@ -59,8 +59,8 @@ WARN  no further voting member may fail
 	}
 }
 
-// A master that is stopped (SIGSTOP) stands first among the addresses. No command waits for it, and the doctor names it and finds
-// the leader well. Not parallel: other tests would use up the time.
+// A master that is stopped (SIGSTOP) stands first among the addresses. Commands work, and the doctor names it and finds
+// the leader well. TestStoppedMasters of the client checks how long they take.
 func TestAStoppedMasterStandsFirst(t *testing.T) {
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0") // nobody accepts
 	if err != nil {
@@ -69,15 +69,13 @@ func TestAStoppedMasterStandsFirst(t *testing.T) {
 	defer l.Close()
 	s := newSession(t)
 	s.addr = l.Addr().String() + "," + s.addr
-	began := time.Now()
-	if status, _, errs := s.lancemaster(t, "settings", "list"); status != exitOK || errs != "" || time.Since(began) > 2*time.Second {
-		t.Errorf("after %s: exit %d\n%s", time.Since(began), status, errs)
+	if status, _, errs := s.lancemaster(t, "settings", "list"); status != exitOK || errs != "" {
+		t.Errorf("exit %d\n%s", status, errs)
 	}
-	began = time.Now()
 	status, out, _ := s.lancemaster(t, "doctor")
-	if took := time.Since(began); status != exitFailed || took > 5*time.Second ||
+	if status != exitFailed ||
 		!strings.HasPrefix(out, "FAIL  "+l.Addr().String()+" did not answer") || !strings.Contains(out, "ok    master-1 leads") {
-		t.Errorf("after %s: exit %d\n%s", took, status, out)
+		t.Errorf("exit %d\n%s", status, out)
 	}
 	if status, out, errs := s.lancemaster(t, "health"); status != exitFailed || !strings.Contains(out, "yes    master-1") || !strings.Contains(errs, "did not answer") {
 		t.Errorf("exit %d\n%s%s", status, out, errs)

@@ -1,10 +1,10 @@
 package lance
 
 import (
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 )
@@ -88,7 +88,8 @@ func TestColumnOfHostileSchema(t *testing.T) {
 	for i := int32(100); i < maxFields; i++ {
 		d.Fields = append(d.Fields, Field{ID: i, ParentID: 99, Name: "leaf" + strconv.Itoa(int(i)), LogicalType: "int8"})
 	}
-	start := time.Now()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	_, err := d.Column("absent" + strings.Repeat("é", 1000))
 	wantCode(t, err, ColumnMissing)
 	if len(err.Error()) > 4096 {
@@ -99,8 +100,10 @@ func TestColumnOfHostileSchema(t *testing.T) {
 	if len(err.Error()) > 4096 {
 		t.Errorf("the message is %d bytes long", len(err.Error()))
 	}
-	if took := time.Since(start); took > 5*time.Second {
-		t.Errorf("two lookups took %v", took)
+	// The path of each leaf is a megabyte long, so a lookup that spells them out allocates gigabytes.
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 256<<20 {
+		t.Errorf("two lookups allocated %d MB", allocated>>20)
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -18,28 +18,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
-
-// stopped is a master that was stopped with SIGSTOP: its system accepts connections, and nothing answers.
-func stopped(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	return l.Addr().String()
-}
-
-// gone is an address at which nobody listens.
-func gone(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
 
 func codeOf(err error) job.Code {
 	p, _ := errors.AsType[*api.Problem](err)
@@ -52,26 +30,34 @@ func codeOf(err error) job.Code {
 // A master that hangs or is gone delays no call while another one answers. If none does, a call ends soon.
 func TestStoppedMasters(t *testing.T) {
 	t.Parallel()
-	master, still, off := apitest.New(t).Serve(t), stopped(t), gone(t)
+	master := api.New(apitest.New(t).Config)
 	for name, tt := range map[string]struct {
-		addresses []string
-		within    time.Duration
-		code      job.Code
+		masters []http.Handler
+		within  time.Duration
+		code    job.Code
 	}{
-		"one stands still": {[]string{still, off, master}, time.Second, 0},
-		"none is there":    {[]string{off}, time.Second, job.CodeUnavailable},
-		"all stand still":  {[]string{still, still}, 5 * time.Second, job.CodeUnavailable},
+		"one stands still": {[]http.Handler{silent, nil, master}, 100 * time.Millisecond, 0},
+		"none is there":    {[]http.Handler{nil}, 100 * time.Millisecond, job.CodeUnavailable},
+		"all stand still":  {[]http.Handler{silent, silent}, 2 * time.Second, job.CodeUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			began := time.Now()
-			_, err := apitest.Client(t, client.Config{Addresses: tt.addresses}).Settings(t.Context())
-			if took := time.Since(began); codeOf(err) != tt.code || err != nil && tt.code == 0 || took > tt.within {
-				t.Errorf("after %s: %v", took, err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				c, began := apitest.VirtualClient(t, tt.masters...), time.Now()
+				_, err := c.Settings(t.Context())
+				if took := time.Since(began); codeOf(err) != tt.code || err != nil && tt.code == 0 || took > tt.within {
+					t.Errorf("after %s: %v", took, err)
+				}
+				began = time.Now()
+				if c.Masters(t.Context()); time.Since(began) > 2*time.Second {
+					t.Errorf("asking each master took %s", time.Since(began))
+				}
+			})
 		})
 	}
 }
+
+// silent takes requests and answers none.
+var silent = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 
 // losing passes requests on to a master and loses the first answers to changes.
 func losing(t *testing.T, master string, answers int32) (address string, changes *atomic.Int32) {
@@ -137,30 +123,27 @@ func TestLostAnswers(t *testing.T) {
 func TestALeaderThatHangs(t *testing.T) {
 	t.Parallel()
 	m := apitest.New(t)
-	hanging := make(chan struct{})
 	var stopped atomic.Bool
-	former := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/leader" && !stopped.Load():
+	former := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/leader" && !stopped.Load() {
 			_, _ = io.WriteString(w, `{"self":true}`)
-		default:
-			stopped.Store(true)
-			<-hanging
+			return
 		}
-	}))
-	defer former.Close()
-	defer close(hanging)
+		stopped.Store(true)
+		silent(w, r)
+	})
 	leads := m.Config.WhoLeads
 	m.Config.WhoLeads = func() (api.Leader, bool) {
 		l, ok := leads()
 		l.Self = stopped.Load()
 		return l, ok
 	}
-	next := m.Serve(t)
-	began := time.Now()
-	if _, err := apitest.Client(t, client.Config{Addresses: []string{former.Listener.Addr().String(), next}}).Settings(t.Context()); err != nil || time.Since(began) > 15*time.Second {
-		t.Errorf("after %s: %v", time.Since(began), err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		if _, err := apitest.VirtualClient(t, former, api.New(m.Config)).Settings(t.Context()); err != nil || time.Since(began) > 5*time.Second {
+			t.Errorf("after %s: %v", time.Since(began), err)
+		}
+	})
 }
 
 // While no master leads a call waits for an election; then it is served.

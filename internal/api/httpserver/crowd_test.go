@@ -79,11 +79,7 @@ func TestRequestsThatDoNotEndAreBounded(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			began := time.Now()
-			probe(t, s)
-			if took := time.Since(began); took > readTimeout/2 {
-				t.Errorf("a health check took %s", took)
-			}
+			probe(t, s)                                   // it gives up before readTimeout would free a connection
 			if most := l.most.Load(); most > maxConns+1 { // another goes when one has come
 				t.Errorf("%d connections were open at once, want at most %d", most, maxConns+1)
 			}

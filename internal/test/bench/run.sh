@@ -6,10 +6,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 only=${1:-} log=$LANCEMASTER_BIN/bench.log failed=0
 : >"$log"
 
-# measure NAME PACKAGE runs BenchmarkNAME, or TestBenchNAME if it needs virtual time.
+# measure NAME PACKAGE runs BenchmarkNAME, or TestBenchNAME if it needs a testing.T.
 measure() {
   [[ $1 =~ $only ]] || return 0
-  if ! "${GO:-go}" test -tags bench,real -count=1 -v -timeout 2h -run "^TestBench$1\$" -bench "^Benchmark$1\$" -benchtime 1x "./internal/$2" 2>&1 |
+  if ! "${GO:-go}" test -tags bench,faults,real -count=1 -v -timeout 2h -run "^TestBench$1\$" -bench "^Benchmark$1\$" -benchtime 1x "./internal/$2" 2>&1 |
     tee -a "$log" | awk -F '\t' '/figure:\t/ { sub(/.*figure:\t/, ""); printf "%s\n  measured  %s\n  baseline  %s\n  goal      %s\n", $1, $2, $3, $4; fflush() }'; then
     echo "$1 failed; see $log" >&2
     failed=1
@@ -25,4 +25,7 @@ measure Day leader/upkeep
 measure Admissions test/bench
 measure EndedJobs test/bench
 measure Fleet test/bench
+measure Stop test/faults
+measure DiskFailure test/faults
+measure MaintenanceLag test/real
 exit $failed

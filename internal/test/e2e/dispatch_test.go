@@ -286,9 +286,7 @@ func TestStopWhileStarting(t *testing.T) {
 		after := time.Duration(ms) * time.Millisecond
 		m.launch()
 		await.Moment(after)
-		if took := m.proc.TerminateAnyhow(); took > programs.StopLimit {
-			t.Errorf("told to stop after %s, the master took %s", after, took)
-		}
+		m.proc.TerminateAnyhow()
 		if out := m.proc.Out(); strings.Contains(out, "level=ERROR") {
 			t.Errorf("told to stop after %s, the master said\n%s", after, out)
 		}

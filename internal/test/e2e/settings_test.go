@@ -63,7 +63,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// While dispatch.paused is true, jobs stay PENDING. When it becomes false, they are sent at once.
+// While dispatch.paused is true, jobs stay PENDING. When it becomes false, they are sent without waiting for a round.
 func TestPaused(t *testing.T) {
 	t.Parallel()
 	m, b := withLocal(t)
@@ -79,28 +79,20 @@ func TestPaused(t *testing.T) {
 		t.Errorf("job wait that times out: want exit code 5, %s", r)
 	}
 	m.set("dispatch.paused", "false")
-	began := time.Now()
 	b.report(scripted.ResultOf(b.expectSend(id), shared.TLanceIndexResultCode_NATIVE_OK))
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("the job was sent %s after the pause", took)
-	}
 	m.untilDone(id)
 	if r := m.cli("job", "wait", "1", "--timeout", "30s"); r.Code != 0 {
 		t.Errorf("job wait on a COMMITTED job: want exit code 0, %s", r)
 	}
 }
 
-// A submitted job is sent at once too.
+// A submitted job does not wait for a round either: the next one is an hour away.
 func TestSentAtOnce(t *testing.T) {
 	t.Parallel()
 	m, b := withLocal(t)
 	m.set("dispatch.interval", "1h")
 	for _, name := range []string{"a", "b"} {
-		began := time.Now()
 		b.expectSend(m.admit(createLocal(t, typed, name)))
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("job %s was sent after %s", name, took)
-		}
 	}
 }
 

@@ -195,3 +195,38 @@ func TestBenchBusyDisk(t *testing.T) {
 		written, busyTime, l.acked.Load()-acked, before.RaftTerm, after.RaftTerm)
 	c.judge(l)
 }
+
+// TestBenchStop measures how long a leader under load takes to stop after SIGTERM.
+func TestBenchStop(t *testing.T) {
+	const stops = 5
+	c := formed(t)
+	l := newLoad(c)
+	l.start()
+	var longest time.Duration
+	for range stops {
+		l.until(5)
+		leader, began := c.leader(), time.Now()
+		leader.proc.Terminate()
+		longest = max(longest, time.Since(began))
+		leader.launch()
+		c.untilWhole()
+	}
+	c.judge(l)
+	figure(fmt.Sprintf("stop of a leader under load, longest of %d", stops), fmt.Sprintf("%.1f s", longest.Seconds()), "-", "at most 10 s")
+}
+
+// TestBenchDiskFailure measures how soon a master whose disk fails exits, and how soon the others have a leader.
+func TestBenchDiskFailure(t *testing.T) {
+	wants(t, asRoot("strace"))
+	var exit, failover time.Duration
+	diskFaults(t, func(c *cluster, l *load, victim *node) {
+		ended, leading := c.breaks(victim, l, func() { inject(victim, "error=EIO") }, victim.proc.AwaitFailure)
+		exit, failover = max(exit, ended), max(failover, leading)
+	})
+	figure("exit of a master after a disk error", fmt.Sprintf("%.1f s", exit.Seconds()), "-", "at most 10 s")
+	figure("failover after a disk error", fmt.Sprintf("%.1f s", failover.Seconds()), "-", "at most 15 s")
+}
+
+func figure(work, measured, baseline, goal string) {
+	fmt.Printf("figure:\t%s\t%s\t%s\t%s\n", work, measured, baseline, goal)
+}

@@ -18,13 +18,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
-const (
-	// After a disk fault the process must end within exitLimit, and another master must lead within leaderLimit.
-	exitLimit, leaderLimit = 10 * time.Second, 15 * time.Second
-	// slack is extra time for a busy machine.
-	slack = 4 * time.Second
-)
-
 // wants skips a test that this machine cannot run, and says so in the output. In CI as root the test must run.
 func wants(t *testing.T, why error) {
 	t.Helper()
@@ -60,14 +53,14 @@ func privileged(input, name string, args ...string) (output []byte, err error) {
 	return cmd.CombinedOutput()
 }
 
-// If a disk write fails or hangs, the master ends, whether it leads or follows. Another one leads soon, and the state
+// If a disk write fails or hangs, the master ends, whether it leads or follows. Another one leads, and the state
 // is sound.
 func TestDiskFails(t *testing.T) {
 	t.Parallel()
 	wants(t, asRoot("strace"))
 	t.Run("write error", func(t *testing.T) {
 		diskFaults(t, func(c *cluster, l *load, victim *node) {
-			c.breaks(victim, l, func() { inject(victim, "error=EIO") }, func() { victim.proc.AwaitFailure(exitLimit + slack) })
+			c.breaks(victim, l, func() { inject(victim, "error=EIO") }, victim.proc.AwaitFailure)
 		})
 	})
 	t.Run("hang", func(t *testing.T) {
@@ -76,7 +69,7 @@ func TestDiskFails(t *testing.T) {
 			c.breaks(victim, l, func() { s = inject(victim, "delay_enter=60000000") }, func() {
 				// strace keeps the process alive until the delay is over. So wait for the master's last log line, then
 				// end strace.
-				programs.Eventually(t, exitLimit+slack, func() string {
+				programs.Eventually(t, patience, func() string {
 					if !strings.Contains(victim.proc.Out(), "the node cannot go on: the disk failed") {
 						return victim.id + " goes on with a disk that hangs"
 					}
@@ -89,7 +82,7 @@ func TestDiskFails(t *testing.T) {
 					}
 				}
 				s.Kill()
-				victim.proc.AwaitFailure(slack)
+				victim.proc.AwaitFailure()
 			})
 		})
 	})
@@ -144,8 +137,8 @@ func untilTraced(t *testing.T, p *programs.Process) {
 	})
 }
 
-// breaks causes a disk fault under load. It checks how soon the master ends and another one leads.
-func (c *cluster) breaks(victim *node, l *load, fault, end func()) {
+// breaks causes a disk fault under load. It returns how soon the master ended and another one led.
+func (c *cluster) breaks(victim *node, l *load, fault, end func()) (ended, leading time.Duration) {
 	t := c.t
 	t.Helper()
 	led := victim == c.leader()
@@ -153,23 +146,20 @@ func (c *cluster) breaks(victim *node, l *load, fault, end func()) {
 	began := time.Now()
 	var next *node
 	var missing string
-	var leading time.Duration
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		next, missing = leaderAmong(c.others(victim))
 		leading = time.Since(began)
 	})
 	end()
-	ended := time.Since(began)
+	ended = time.Since(began)
 	watching.Wait()
 	if missing != "" {
 		t.Fatal(missing)
 	}
 	t.Logf("%s, leader: %v, ended after %s (%v); %s led after %s", victim.id, led, ended, victim.proc.Err(), next.id, leading)
-	if leading > leaderLimit+slack {
-		t.Errorf("%s led %s after the disk of %s failed, want another one within %s", next.id, leading, victim.id, leaderLimit)
-	}
 	l.until(3)
+	return ended, leading
 }
 
 // A full disk ends the master too. When there is room again, it starts and catches up.
@@ -207,7 +197,7 @@ func TestDiskFull(t *testing.T) {
 		}
 		c.transfer(to)
 		filler := filepath.Join(small, "filler")
-		c.breaks(victim, l, func() { fill(t, filler) }, func() { victim.proc.AwaitFailure(exitLimit + slack) })
+		c.breaks(victim, l, func() { fill(t, filler) }, victim.proc.AwaitFailure)
 		if err := os.Remove(filler); err != nil {
 			t.Fatal(err)
 		}

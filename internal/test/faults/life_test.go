@@ -53,7 +53,7 @@ func TestLifeRollingRestart(t *testing.T) {
 	l.noFailures()
 }
 
-// The leader is stopped again and again. Each time it hands over and ends in time, and no job is harmed.
+// The leader is stopped again and again. Each time it hands over and ends cleanly, and no job is harmed.
 func TestLifeLeaderStops(t *testing.T) {
 	t.Parallel()
 	c := formed(t)

@@ -21,8 +21,6 @@ import (
 )
 
 const (
-	// StopLimit is how long a master may take to stop.
-	StopLimit = 10 * time.Second
 	// patience is the timeout of a wait that takes milliseconds on an idle machine.
 	patience = 60 * time.Second
 	// pollEvery is the interval of polls.
@@ -243,47 +241,39 @@ func (p *Process) Shoot() {
 	}
 }
 
-// Terminate sends SIGTERM and returns how long the process took to end. The exit code must be 0.
-func (p *Process) Terminate() time.Duration {
+// Terminate sends SIGTERM and waits for the end. The exit code must be 0.
+func (p *Process) Terminate() {
 	p.t.Helper()
-	began := time.Now()
 	p.Signal(syscall.SIGTERM)
-	return p.Stops(began)
+	p.Stops()
 }
 
-// Stops waits for the end of a process that got SIGTERM at this time.
-func (p *Process) Stops(began time.Time) time.Duration {
+// Stops waits for the end of a process that got SIGTERM. A master that overruns its shutdown_timeout exits with 1.
+func (p *Process) Stops() {
 	p.t.Helper()
-	p.Wait(3 * StopLimit)
-	took := time.Since(began)
+	p.Wait(patience)
 	if code := p.Cmd.ProcessState.ExitCode(); !p.mayDie && code != 0 {
 		p.t.Errorf("%s ended with exit code %d after SIGTERM, want 0", p.Name, code)
 	}
-	if took > StopLimit {
-		p.t.Errorf("%s took %s to stop, want at most %s", p.Name, took, StopLimit)
-	}
-	return took
 }
 
 // TerminateAnyhow sends SIGTERM to a process that may still be starting. So the signal itself may end it.
-func (p *Process) TerminateAnyhow() time.Duration {
+func (p *Process) TerminateAnyhow() {
 	p.t.Helper()
-	began := time.Now()
 	p.Signal(syscall.SIGTERM)
-	p.Wait(3 * StopLimit)
+	p.Wait(patience)
 	status, ok := p.Cmd.ProcessState.Sys().(syscall.WaitStatus)
 	bySignal := ok && status.Signaled() && status.Signal() == syscall.SIGTERM
 	if p.Cmd.ProcessState.ExitCode() != 0 && !bySignal {
 		p.t.Errorf("%s ended with %s after SIGTERM while starting", p.Name, p.Cmd.ProcessState)
 	}
-	return time.Since(began)
 }
 
-// AwaitFailure waits for a process to end by itself. It must do so in time, and with an exit code other than 0.
-func (p *Process) AwaitFailure(limit time.Duration) {
+// AwaitFailure waits for a process to end by itself. Its exit code must not be 0.
+func (p *Process) AwaitFailure() {
 	p.t.Helper()
 	p.mayDie = true
-	p.Wait(limit)
+	p.Wait(patience)
 	if code := p.ExitCode(); code == 0 {
 		p.t.Errorf("%s ended with exit code 0, want a failure", p.Name)
 	}

@@ -214,19 +214,15 @@ func TestSubmitAgainstASilentBackend(t *testing.T) {
 	})
 	t.Run("hangs", func(t *testing.T) {
 		at := wild(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer cancel()
-		conn, err := NewBackendClient(BackendClientConfig{}).Dial(ctx, at)
+		conn, err := NewBackendClient(BackendClientConfig{Timeout: time.Hour}).Dial(t.Context(), at) // only the context can end the call
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
 		if got, err := conn.Submit(ctx, invocation()); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, %v", got, err)
-		}
-		if took := time.Since(began); took > bound/2 {
-			t.Errorf("a backend that hangs holds the caller for %s", took)
 		}
 	})
 	t.Run("refuses the connection", func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -366,30 +367,32 @@ func TestReportsThatCannotBeJournaledFail(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			r := b.running(t, "a")
-			breakIt(b)
-			began := time.Now()
-			for _, call := range []func() (*shared.TStatus, error){
-				func() (*shared.TStatus, error) {
-					return b.reports.ReportLanceIndexJobResult_(t.Context(), reportOf(r, nativeIO))
-				},
-				func() (*shared.TStatus, error) {
-					return b.reports.ReportLanceIndexJobTermination(t.Context(), terminationOf(r, never))
-				},
-			} {
-				if answer, err := call(); err == nil {
-					t.Errorf("answered %v", answer)
-				} else if strings.Contains(err.Error(), "path") || strings.Contains(err.Error(), "journal") {
-					t.Errorf("the backend is told %q", err)
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t)
+				r := b.running(t, "a")
+				breakIt(b)
+				began := time.Now()
+				for _, call := range []func() (*shared.TStatus, error){
+					func() (*shared.TStatus, error) {
+						return b.reports.ReportLanceIndexJobResult_(t.Context(), reportOf(r, nativeIO))
+					},
+					func() (*shared.TStatus, error) {
+						return b.reports.ReportLanceIndexJobTermination(t.Context(), terminationOf(r, never))
+					},
+				} {
+					if answer, err := call(); err == nil {
+						t.Errorf("answered %v", answer)
+					} else if strings.Contains(err.Error(), "path") || strings.Contains(err.Error(), "journal") {
+						t.Errorf("the backend is told %q", err)
+					}
 				}
-			}
-			if time.Since(began) > bound {
-				t.Error("the hold is not bounded")
-			}
-			if got := testutil.ToFloat64(b.reports.cfg.Metrics.reports.WithLabelValues(kindResult, string(fateUnavailable))); got != 1 {
-				t.Errorf("counted %v unavailable", got)
-			}
+				if time.Since(began) > 2*b.reports.cfg.Hold {
+					t.Error("the hold is not bounded")
+				}
+				if got := testutil.ToFloat64(b.reports.cfg.Metrics.reports.WithLabelValues(kindResult, string(fateUnavailable))); got != 1 {
+					t.Errorf("counted %v unavailable", got)
+				}
+			})
 		})
 	}
 }

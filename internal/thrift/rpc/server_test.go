@@ -113,7 +113,6 @@ func TestHeldReportsAreAnsweredAtAStop(t *testing.T) {
 		reported <- err
 	}()
 	<-held
-	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
 	defer cancel()
 	if err := server.Stop(ctx); err != nil {
@@ -123,8 +122,8 @@ func TestHeldReportsAreAnsweredAtAStop(t *testing.T) {
 	if err := <-reported; !errors.As(err, &x) || x.Error() != errStopping.Error() {
 		t.Errorf("the held report ends with %v", err)
 	}
-	if took := time.Since(began); took > bound/2 {
-		t.Errorf("stopping took %s", took)
+	if ctx.Err() != nil {
+		t.Error("the stop waited for its deadline")
 	}
 }
 

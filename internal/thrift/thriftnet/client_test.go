@@ -47,16 +47,15 @@ func TestClientIsBoundByItsContext(t *testing.T) {
 		}
 	})
 	t.Run("deadline", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		c, err := Dial(ctx, address, ClientConfig{})
+		c, err := Dial(t.Context(), address, ClientConfig{Timeout: time.Hour}) // only the context can end the call
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
 		_, err = report.NewReportServiceClient(c).ReportLanceIndexJobResult_(ctx, sample())
-		if err == nil || time.Since(began) > bound {
-			t.Errorf("a silent peer is answered %v after %s", err, time.Since(began))
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a call to a silent peer ends with %v", err)
 		}
 		if _, err := send(t, c, sample()); !errors.Is(err, errBroken) {
 			t.Errorf("the connection can still be used: %v", err)
@@ -79,7 +78,9 @@ func TestClientIsBoundByItsContext(t *testing.T) {
 		}
 	})
 	t.Run("no deadline", func(t *testing.T) {
-		c, err := Dial(t.Context(), address, ClientConfig{Timeout: 50 * time.Millisecond})
+		ctx, cancel := context.WithTimeout(t.Context(), bound) // for the dial
+		defer cancel()
+		c, err := Dial(ctx, address, ClientConfig{Timeout: 50 * time.Millisecond})
 		if err != nil {
 			t.Fatal(err)
 		}

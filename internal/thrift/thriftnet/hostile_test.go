@@ -3,15 +3,21 @@ package thriftnet
 import (
 	"context"
 	"errors"
+	"net"
+	"net/netip"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/apache/thrift/lib/go/thrift"
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/memnet"
 )
 
 func TestUnknownMethod(t *testing.T) {
@@ -172,33 +178,36 @@ func TestForeignBytesCloseTheConnection(t *testing.T) {
 
 // A sender that never pauses long but never ends is cut at an absolute time.
 func TestSlowSenderIsCut(t *testing.T) {
-	s, seen := start(t, handler{}, func(c *Config) { c.ReadTimeout = 200 * time.Millisecond })
-	c := raw(t, s)
-	request := reportBytes(t, Binary, sample())
-	write(t, c, request[:4])
-	began := time.Now()
-	closed := make(chan struct{})
-	go func() { defer close(closed); rest(t, c) }()
-	drip := time.NewTicker(10 * time.Millisecond)
-	defer drip.Stop()
-	long := strings.NewReader(strings.Repeat("\x00", 1<<20)) // a method name without end
-	write(t, c, []byte{0, 0, 0, 0x7f})
-	for sent := 0; ; sent++ {
-		select {
-		case <-closed:
-			if took := time.Since(began); took > 5*time.Second {
-				t.Errorf("the sender was cut after %s", took)
+	synctest.Test(t, func(t *testing.T) {
+		const limit, pause = 200 * time.Millisecond, 10 * time.Millisecond
+		host := memnet.New(1).Host(netip.MustParseAddr("127.0.0.1"))
+		s, seen := start(t, handler{}, func(c *Config) {
+			c.ReadTimeout = limit
+			c.Listen = func(ctx context.Context, address string) (net.Listener, error) {
+				return host.Listen(ctx, "tcp", address)
 			}
-			seen.await(t, IncidentUnreadable, 1)
-			return
-		case <-drip.C:
-			if sent > 100 {
-				continue // within the name; the time must be up long since
-			}
-			b, _ := long.ReadByte()
-			_, _ = c.Write([]byte{b})
+		})
+		c, err := host.Dial(t.Context(), "tcp", s.Addr().String())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer c.Close()
+		began := time.Now()
+		write(t, c, append(reportBytes(t, Binary, sample())[:4], 0, 0, 0, 0x7f)) // a method name of 127 bytes follows
+		var drip sync.WaitGroup
+		defer drip.Wait()
+		drip.Go(func() {
+			for range 100 {
+				await.Pass(pause)
+				_, _ = c.Write([]byte{0})
+			}
+		})
+		rest(t, c)
+		if took := time.Since(began); took < limit || took > limit+pause {
+			t.Errorf("the sender was cut after %s, want %s", took, limit)
+		}
+		seen.await(t, IncidentUnreadable, 1)
+	})
 }
 
 // Large messages under way are bounded together and never keep small ones out.
