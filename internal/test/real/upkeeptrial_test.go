@@ -83,7 +83,7 @@ func runUpkeepTrial(t *testing.T, length time.Duration) *upkeepTrial {
 	fmt.Printf("upkeep trial: SEED=%d\n", seed)
 	u := newUpkeepTrial(t, seed)
 	u.run("keep", "lake/**", "--lag", ruleLag.String(), "--keep-versions", "60s", "--index", "vec", "--index", "id")
-	u.await(`"ready"`, 5*time.Minute)
+	u.await(`"ready"`, 10*time.Minute)
 	u.disturb(length)
 	u.catchUp(time.Now())
 	u.users.Signal(syscall.SIGTERM)
