@@ -10,11 +10,13 @@ export LC_ALL=C
 
 tags=$(sed -n 's/^ *build-tags: \[\(.*\)\]$/\1/p' .golangci.yml | tr -d ' ')
 builds=("linux $tags" "linux $tags,nextlevel" "darwin $tags" "windows $tags")
+# For systems without flock. Its package compiles for none of the builds that have it.
+unbuilt=./internal/app/datadir/lock_other.go
 
 # sources prints the Go files of the module in the working directory.
 sources() {
   find . -mindepth 1 -type d \( -name .git -o -name bin -o -name testdata -o -name gen-go -o -exec test -e '{}/go.mod' \; \) \
-    -prune -o -name '*.go' -print | sort
+    -prune -o -name '*.go' ! -path "$unbuilt" -print | sort
 }
 
 # directories prints the directories of the files on standard input.
