@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/url"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing/synctest"
@@ -260,7 +261,8 @@ func (r *Run) busy(ctx context.Context) string {
 	return ""
 }
 
-// states reads each master's state from its disk, once all have applied the same entries.
+// states reads each master's state from its disk, once all have applied the same entries. A state file gets those up to a
+// second later, when the memtable is flushed.
 func (r *Run) states(ctx context.Context) (nodes []oracle.Node, err error) {
 	var differs string
 	same := Until(settlingTime, func() bool {
@@ -272,13 +274,29 @@ func (r *Run) states(ctx context.Context) (nodes []oracle.Node, err error) {
 				return false
 			}
 			applied[s.AppliedIndex] = true
-			differs = fmt.Sprintf("%v", applied)
 		}
-		return len(applied) == 1
+		if differs = fmt.Sprint(applied); len(applied) != 1 {
+			return false
+		}
+		if nodes, err = r.stateFiles(); err != nil {
+			return true
+		}
+		for _, n := range nodes {
+			if !applied[n.Applied] {
+				differs += fmt.Sprintf(", and the file of %s has %d", n.Name, n.Applied)
+				return false
+			}
+		}
+		return true
 	})
 	if !same {
 		return nil, fmt.Errorf("the masters have not applied the same: %s", differs)
 	}
+	return nodes, err
+}
+
+// stateFiles reads copies of the masters' state files.
+func (r *Run) stateFiles() (nodes []oracle.Node, err error) {
 	synctest.Wait() // nobody writes now
 	for _, m := range r.Cluster.Masters {
 		file := filepath.Join(r.plan.Dir, "state-of-"+m.Name)
@@ -286,15 +304,10 @@ func (r *Run) states(ctx context.Context) (nodes []oracle.Node, err error) {
 			return nil, err
 		}
 		node, err := oracle.OpenState(m.Name, file)
-		if err != nil {
+		if err = errors.Join(err, os.Remove(file)); err != nil {
 			return nil, err
 		}
 		nodes = append(nodes, node)
-	}
-	for _, n := range nodes {
-		if n.Applied != nodes[0].Applied {
-			return nil, errors.New("the masters said that they had applied the same, and have not")
-		}
 	}
 	return nodes, nil
 }
