@@ -157,7 +157,7 @@ race: pylance ## Run them under the race detector; PACKAGES=patterns (gcc)
 	[ -z "$$long" ] || $(GO) test -race -p 4 -parallel 8 -timeout 10m -exec 'env GOMAXPROCS=1' $$long
 
 .PHONY: engine-test
-engine-test: lint-python ## Lint Python and run only the engine's tests
+engine-test: pytest ## Run only the engine's tests
 	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine
 
 # A build that is a feature level ahead, as rolling upgrades are tested with.
@@ -206,7 +206,7 @@ $(BIN)/releases/%/lancemaster:
 # The runner is built, since `go run` would change the PATH of the examples. With the caller's PATH and TMPDIR the Go tool
 # knows the results of a `make test` that has just been run, and the README does not run the tests again.
 .PHONY: docs-test readme
-docs-test: build pylance $(BIN)/tools/versitygw ## The examples in the README and the manual; PAGES=files, REWRITE=1 updates their output (curl)
+docs-test: build pylance $(BIN)/tools/versitygw ## The examples in the README and the manual; PAGES=files, REWRITE=1 updates their output (curl, jq)
 	$(GO) build -o '$(BIN)/docs' ./internal/test/docs
 	'$(BIN)/docs' -tmp "$${TMPDIR:-}" $(if $(REWRITE),-rewrite) $(PAGES)
 readme: docs-test
