@@ -91,6 +91,8 @@ func (l *steadyLoad) round(n int, waited job.ID) {
 	}
 	long := request{path: fmt.Sprintf("/jobs/%d?after_revision=%d&wait=20s", waited, int64(1<<40))} // for what will not happen
 	running.Go(func() { l.client(&told, func() request { return long }, &http.Transport{}) })
+	// Unlike a long poll, a stream shows that it was accepted while it waits, and so must be ended in order.
+	running.Go(func() { l.client(&told, func() request { return request{path: "/events"} }, &http.Transport{}) })
 	running.Go(func() {
 		l.client(&told, func() request { return request{path: fmt.Sprint("/jobs/", waited)} }, &http.Transport{DisableKeepAlives: true})
 	})

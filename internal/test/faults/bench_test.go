@@ -215,16 +215,18 @@ func TestBenchStop(t *testing.T) {
 	figure(fmt.Sprintf("stop of a leader under load, longest of %d", stops), fmt.Sprintf("%.1f s", longest.Seconds()), "-", "at most 10 s")
 }
 
-// TestBenchDiskFailure measures how soon a master whose disk fails exits, and how soon the others have a leader.
+// TestBenchDiskFailure measures how soon a master whose disk fails or hangs exits, and how soon the others have a leader.
 func TestBenchDiskFailure(t *testing.T) {
 	wants(t, asRoot("strace"))
 	var exit, failover time.Duration
-	diskFaults(t, func(c *cluster, l *load, victim *node) {
-		ended, leading := c.breaks(victim, l, func() { inject(victim, "error=EIO") }, victim.proc.AwaitFailure)
-		exit, failover = max(exit, ended), max(failover, leading)
-	})
-	figure("exit of a master after a disk error", fmt.Sprintf("%.1f s", exit.Seconds()), "-", "at most 10 s")
-	figure("failover after a disk error", fmt.Sprintf("%.1f s", failover.Seconds()), "-", "at most 15 s")
+	for _, fault := range []func(*cluster, *node, *load) (ended, leading time.Duration){(*cluster).diskFails, (*cluster).diskHangs} {
+		diskFaults(t, func(c *cluster, l *load, victim *node) {
+			ended, leading := fault(c, victim, l)
+			exit, failover = max(exit, ended), max(failover, leading)
+		})
+	}
+	figure("exit of a master after a disk error or hang", fmt.Sprintf("%.1f s", exit.Seconds()), "-", "at most 10 s")
+	figure("failover after a disk error or hang", fmt.Sprintf("%.1f s", failover.Seconds()), "-", "at most 15 s")
 }
 
 func figure(work, measured, baseline, goal string) {

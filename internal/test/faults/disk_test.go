@@ -59,32 +59,37 @@ func TestDiskFails(t *testing.T) {
 	t.Parallel()
 	wants(t, asRoot("strace"))
 	t.Run("write error", func(t *testing.T) {
-		diskFaults(t, func(c *cluster, l *load, victim *node) {
-			c.breaks(victim, l, func() { inject(victim, "error=EIO") }, victim.proc.AwaitFailure)
-		})
+		diskFaults(t, func(c *cluster, l *load, victim *node) { c.diskFails(victim, l) })
 	})
 	t.Run("hang", func(t *testing.T) {
-		diskFaults(t, func(c *cluster, l *load, victim *node) {
-			var s *programs.Process
-			c.breaks(victim, l, func() { s = inject(victim, "delay_enter=60000000") }, func() {
-				// strace keeps the process alive until the delay is over. So wait for the master's last log line, then
-				// end strace.
-				programs.Eventually(t, patience, func() string {
-					if !strings.Contains(victim.proc.Out(), "the node cannot go on: the disk failed") {
-						return victim.id + " goes on with a disk that hangs"
-					}
-					return ""
-				})
-				for _, at := range []string{victim.http(), victim.report(), victim.raft()} {
-					if conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", at); err == nil {
-						t.Errorf("%s still listens at %s, and clients wait for it", victim.id, at)
-						_ = conn.Close()
-					}
-				}
-				s.Kill()
-				victim.proc.AwaitFailure()
-			})
+		diskFaults(t, func(c *cluster, l *load, victim *node) { c.diskHangs(victim, l) })
+	})
+}
+
+func (c *cluster) diskFails(victim *node, l *load) (ended, leading time.Duration) {
+	return c.breaks(victim, l, func() { inject(victim, "error=EIO") }, victim.proc.AwaitFailure)
+}
+
+func (c *cluster) diskHangs(victim *node, l *load) (ended, leading time.Duration) {
+	t := c.t
+	var s *programs.Process
+	return c.breaks(victim, l, func() { s = inject(victim, "delay_enter=60000000") }, func() {
+		// strace keeps the process alive until the delay is over. So wait for the master's last log line, then
+		// end strace.
+		programs.Eventually(t, patience, func() string {
+			if !strings.Contains(victim.proc.Out(), "the node cannot go on: the disk failed") {
+				return victim.id + " goes on with a disk that hangs"
+			}
+			return ""
 		})
+		for _, at := range []string{victim.http(), victim.report(), victim.raft()} {
+			if conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", at); err == nil {
+				t.Errorf("%s still listens at %s, and clients wait for it", victim.id, at)
+				_ = conn.Close()
+			}
+		}
+		s.Kill()
+		victim.proc.AwaitFailure()
 	})
 }
 
