@@ -14,11 +14,8 @@ errors_only=(
 )
 
 if ! command -v shellcheck >/dev/null; then
-  if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
-    echo "lint-shell: ShellCheck is not installed; install the package shellcheck (CI has 0.9.0, from Debian 12)" >&2
-    exit 1
-  fi
-  bash .ci/install.sh shellcheck
+  echo "lint-shell: ShellCheck is not installed; install the package shellcheck (CI has 0.9.0, from Debian 12)" >&2
+  exit 1
 fi
 
 scripts=()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // SettingDefs returns every setting this build knows, sorted by name.
@@ -150,7 +151,8 @@ func clipped(s string) string {
 	const most = 64
 	kept := s[:min(len(s), most)]
 	for len(strconv.QuoteToASCII(kept)) > 2*most {
-		kept = kept[:len(kept)-1]
+		_, size := utf8.DecodeLastRuneInString(kept)
+		kept = kept[:len(kept)-size]
 	}
 	if kept != s {
 		kept += "..."

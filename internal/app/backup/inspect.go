@@ -105,7 +105,8 @@ func (c *Content) readRegistries(r *store.Reader) error {
 	c.Tokens, faults[3] = len(tokens), err
 	settings, err := r.Settings()
 	faults[4] = err
-	c.Rules, faults[5] = r.Rules()
+	rules, err := r.Rules()
+	c.Rules, faults[5] = append(c.Rules, rules...), err
 	for _, s := range settings {
 		if !slices.Contains(job.DefaultSettings(), job.SettingValue{Name: s.Name, Value: s.New}) {
 			c.Settings = append(c.Settings, s)

@@ -25,10 +25,13 @@ var (
 		{regexp.MustCompile("`((?:Test|Benchmark)[A-Z]\\w+)`"), regexp.MustCompile(`(?m)^func (\w+)\(`)},
 		{regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]+)(?:`|$| +[A-Z]+=| +#)"), regexp.MustCompile(`(?m)^([a-z][a-z0-9-]+):`)},
 	}
-	sourcePath = regexp.MustCompile("`((?:internal|deploy|idl|cmd|testdata|\\.ci|\\.github)/[\\w./-]+)`")
+	sourcePath = regexp.MustCompile("`((?:internal|deploy|idl|cmd|testdata|\\.ci|\\.make|\\.github)/[\\w./-]+)`")
 )
 
-// sources reads the text files of a tree, without what is built, and without the pinned output of earlier releases.
+// folders are those of the repository. Others may be anything, such as a virtual environment.
+var folders = []string{".ci", ".github", ".make", "cmd", "deploy", "docs", "gen-go", "idl", "internal", "testdata"}
+
+// sources reads the text files of a tree, without the pinned output of earlier releases.
 func sources(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -36,7 +39,7 @@ func sources(t *testing.T, tree fs.FS) map[string]string {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && slices.Contains([]string{".git", "bin", "dist", "internal/test/release/testdata"}, name):
+		case entry.IsDir() && name != "." && !slices.Contains(folders, strings.Split(name, "/")[0]), name == "internal/test/release/testdata":
 			return fs.SkipDir
 		case !entry.Type().IsRegular(), name == "internal/test/docs/links_test.go":
 			return nil
@@ -143,6 +146,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 			"[bad](docs/a.md#comment) [bad](docs/b.md) `internal/gone.go` `make test` `make gone` `TestHere` `TestGone`",
 		"docs/a.md":      "# Set up the `worker`!\n## Twice\n## Twice\n```sh\n# comment\n```\n[ok](#twice) [ok](../Makefile) [bad](#thrice)",
 		"docs/orphan.md": "# Self\n[ok](#self)",
+		"venv/METADATA":  "[other](docs/Other.md)",
 		"Makefile":       "test: build\n",
 		"a_test.go":      "// See docs/a.md#twice and docs/a.md#once.\nfunc TestHere(t *testing.T) {}",
 	} {
