@@ -37,8 +37,9 @@ type trials struct {
 	client *client.Client
 	left   atomic.Int64 // jobs to submit
 
-	mu   sync.Mutex
-	jobs map[string][]api.Job // that have ended, by table
+	mu    sync.Mutex
+	jobs  map[string][]api.Job // that have ended, by table
+	began [lanes]time.Time     // of each table's unfinished job
 }
 
 // lanes is how many tables there are. Each has one job at a time.
@@ -114,7 +115,7 @@ func newTrials(t *testing.T, seed uint64) *trials {
 // disturb kills and suspends programs until done.
 func (tr *trials) disturb(done <-chan struct{}) {
 	for {
-		timer := time.NewTimer(time.Duration(tr.dice.Int64N(int64(5 * time.Second))))
+		timer := time.NewTimer(time.Duration(tr.dice.Int64N(int64(5*time.Second))) + tr.respite())
 		select {
 		case <-timer.C:
 		case <-done:
@@ -142,6 +143,25 @@ func (tr *trials) disturb(done <-chan struct{}) {
 	}
 }
 
+// respite lengthens the pauses between faults while a job is overdue. On a slow machine, no process would otherwise live
+// long enough to end it.
+func (tr *trials) respite() (longer time.Duration) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	for _, began := range tr.began {
+		if !began.IsZero() {
+			longer = max(longer, time.Since(began)-30*time.Second)
+		}
+	}
+	return longer
+}
+
+func (tr *trials) setBegan(lane int, at time.Time) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.began[lane] = at
+}
+
 // lane gives a table one job after the other.
 func (tr *trials) lane(lane int, dice *rand.Rand) {
 	name := fmt.Sprintf("t%d", lane)
@@ -154,7 +174,9 @@ func (tr *trials) lane(lane int, dice *rand.Rand) {
 		if s.Mutation == job.MutationDrop {
 			s.Column, s.IndexType = "", ""
 		}
+		tr.setBegan(lane, time.Now())
 		ended, err := tr.one(s, dice.IntN(4) == 0, time.Duration(dice.Int64N(int64(3*time.Second))))
+		tr.setBegan(lane, time.Time{})
 		if refusal := (*api.Problem)(nil); errors.As(err, &refusal) && (refusal.Code == job.CodeIndexExists || refusal.Code == job.CodeIndexMissing) {
 			tr.left.Add(1) // it was no job
 			continue
