@@ -47,7 +47,7 @@ pip old pylance==4.0.1
 (cd source && GO=$go pip ../old .)
 indexes old/bin
 grep -q 'private' said
-old/bin/pip freeze | grep -qx pylance==4.0.1
+grep -qx pylance==4.0.1 <<<"$(old/bin/pip freeze)"
 
 echo "== pip install git+file://"
 python3 -m venv git
