@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -168,6 +170,9 @@ func TestAReloadWaitsForItsFiles(t *testing.T) {
 	var said told
 	a, change := alone(t, map[string]string{"http.tokens_file": tokens}, Options{LogLevel: level, Logger: slog.New(slog.NewTextHandler(&said, nil))})
 	ok := func() bool { return a.reloadSucceeded(t) }
+	warnings := func() []members.Warning { // how full this machine's disk is has nothing to do with it
+		return slices.DeleteFunc(slices.Clone(a.selfReport().Warnings), func(w members.Warning) bool { return w.Code == warnDisk })
+	}
 	write("faulty\n")
 	a.Reload(change("log.level", "error"), nil)
 	a.retryReload()
@@ -175,7 +180,7 @@ func TestAReloadWaitsForItsFiles(t *testing.T) {
 		t.Errorf("with a faulty file the reload went well: %v, level %v", ok(), level.Level())
 	}
 	a.lookAtSelf()
-	if told := a.selfReport().Warnings; len(told) != 2 || told[0].Code != warnReload || !told[0].Urgent || !strings.Contains(told[0].Message, "http.tokens_file") {
+	if told := warnings(); len(told) != 2 || told[0].Code != warnReload || !told[0].Urgent || !strings.Contains(told[0].Message, "http.tokens_file") {
 		t.Errorf("the other masters are told of %+v", told)
 	}
 	write("name norole hash\n")
@@ -187,7 +192,7 @@ func TestAReloadWaitsForItsFiles(t *testing.T) {
 	write("# none again\n")
 	a.retryReload()
 	a.lookAtSelf()
-	if told := a.selfReport().Warnings; len(told) != 0 {
+	if told := warnings(); len(told) != 0 {
 		t.Errorf("the other masters are still told of %+v", told)
 	}
 	if !ok() || level.Level() != slog.LevelError {
