@@ -236,7 +236,7 @@ $(BIN)/axe/$(AXE):
 screenshots: ## Retake the screenshots in docs/images (chromium, npm)
 	mkdir -p '$(BIN)/screenshots' docs/images
 	$(MAKE) browser SCREENSHOTS='$(BIN)/screenshots'
-	cd '$(BIN)/screenshots' && cp home.png tables.png table.png '$(CURDIR)/docs/images/'
+	cd '$(BIN)/screenshots' && cp home.png table.png '$(CURDIR)/docs/images/'
 
 AZURITE := 3.37.0
 
