@@ -70,6 +70,7 @@ func (a *cli) addRuleFlags(cmd *cobra.Command, k *ruleFlags) {
 	f.StringVar(&k.given.Hours, "hours", "", "when work may begin, as 22:00-06:00 in UTC, or '22:00-06:00 Europe/Berlin'; default: always")
 	f.StringSliceVar(&k.given.Never, "never", nil, "what is not done by itself: optimize, replace, compact, cleanup, check")
 	f.Var(readerFlag{&k.given.OldestReader}, "oldest-reader", "the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too")
+	f.BoolVar(&k.given.FreshHandles, "fresh-handles", false, "applications refresh their open handles, so cleanup need not keep the last version that they wrote; --fresh-handles=false takes that back")
 	a.complete(cmd, "never", "optimize", "replace", "compact", "cleanup", "check")
 }
 
@@ -94,6 +95,7 @@ func (a *cli) applyFlags(ctx context.Context, cmd *cobra.Command, k *ruleFlags, 
 		"hours":         func() { r.Hours = k.given.Hours },
 		"never":         func() { forbid(r, k.given.Never) },
 		"oldest-reader": func() { r.OldestReader = k.given.OldestReader },
+		"fresh-handles": func() { r.FreshHandles = k.given.FreshHandles },
 	} {
 		if cmd.Flags().Changed(flag) {
 			take()

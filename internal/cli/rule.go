@@ -34,6 +34,7 @@ one counts. A path, or a name without its catalog, will do where it has only one
       hours: 22:00-06:00 Europe/Berlin
       never: [compact, cleanup]
       oldest_reader: lancedb-0.30.0
+      fresh_handles: true
 
 lancemaster rule list -o json prints the rules in this form. Rules that the file does not have stay as they are.`
 )

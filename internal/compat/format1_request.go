@@ -89,7 +89,7 @@ func sameTable(state Requests, sub job.Submission, t job.Target) (same bool) {
 func sameWork(sub job.Submission, r *job.Record) bool {
 	s := r.Spec
 	onlyOldOptions := sub.Recall == 0 && sub.MaxSize == 0 && len(sub.Queries) == 0 && sub.Engine == "" && sub.OlderThan == 0 &&
-		sub.OldestReader == s.OldestReader
+		!sub.FreshHandles && sub.OldestReader == s.OldestReader
 	return onlyOldOptions && cmp.Or(sub.Mutation, job.MutationCreate) == s.Mutation &&
 		sub.IfNotExists == s.IfNotExists && sub.IfExists == s.IfExists &&
 		job.NormalizeIndexName(cmp.Or(sub.IndexName, sub.Column+"_idx")) == r.Target.IndexKey &&

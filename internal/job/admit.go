@@ -211,6 +211,9 @@ func CheckOlderThan(level int32, s Settings, spec Spec) *Refusal {
 		if spec.OlderThan != 0 {
 			return invalid("older_than goes with CLEANUP only")
 		}
+		if spec.FreshHandles {
+			return invalid("fresh_handles goes with CLEANUP only")
+		}
 		return nil
 	}
 	return checkRetention(level, s, spec)

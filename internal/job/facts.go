@@ -14,10 +14,14 @@ type Facts struct {
 	RetainedSince Millis `cbor:"2,keyasint,omitzero"`
 	// Creations are those of indexes under a rule. A second one shows that the first index vanished.
 	Creations []Creation `cbor:"3,keyasint,omitzero"`
+	// AppBuilds are the recent times at which the application itself built an index.
+	AppBuilds []AppBuild `cbor:"4,keyasint,omitzero" level:"3"`
 }
 
 // IsZero reports whether there is nothing to remember.
-func (f Facts) IsZero() bool { return len(f.Writers)+len(f.Creations) == 0 && f.RetainedSince == 0 }
+func (f Facts) IsZero() bool {
+	return len(f.Writers)+len(f.Creations)+len(f.AppBuilds) == 0 && f.RetainedSince == 0
+}
 
 // Writer is a version of Lance with which an application has committed to a table.
 type Writer struct {
@@ -116,6 +120,9 @@ type NoteTable struct {
 	Forget bool `cbor:"11,keyasint,omitzero"`
 	// Point is added to the timeline, if the table has a status.
 	Point *Point `cbor:"12,keyasint,omitzero"`
+	// SetAppBuilds replaces the remembered builds of the application with AppBuilds.
+	SetAppBuilds bool       `cbor:"13,keyasint,omitzero" level:"3"`
+	AppBuilds    []AppBuild `cbor:"14,keyasint,omitzero" level:"3"`
 }
 
 // Name is the journal's name of the command.
@@ -144,6 +151,9 @@ func noteTable(v View, c NoteTable) (Change, *Refusal) {
 		}
 		if len(c.Creations) > 0 {
 			f.Creations = slices.Clone(c.Creations)
+		}
+		if c.SetAppBuilds {
+			f.AppBuilds = slices.Clone(c.AppBuilds)
 		}
 		if c.Retained {
 			f.RetainedSince = cmp.Or(f.RetainedSince, c.At)

@@ -16,7 +16,7 @@ import (
 
 const (
 	// CurrentLevel is the highest feature level of a normal build.
-	CurrentLevel int32 = 2
+	CurrentLevel int32 = 3
 	// NextLevel is that of the build tag nextlevel. Its fields are tagged level:"next".
 	NextLevel = CurrentLevel + 1
 )

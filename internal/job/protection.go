@@ -7,7 +7,7 @@ import (
 )
 
 // The protections of a rule are what holds maintenance back: the work that it forbids, how long it keeps versions, its
-// hours and its oldest reader.
+// hours, its oldest reader, and the versions that it keeps for open handles.
 
 // Protect adds the protections of another rule, which this one overrides for some tables.
 func (r *Rule) Protect(like *Rule) {
@@ -38,6 +38,9 @@ func (r *Rule) Lacks(old *Rule) (lost []string) {
 	}
 	if Older(r.OldestReader, old.OldestReader) != r.OldestReader {
 		lost = append(lost, "readable by "+old.OldestReader.String())
+	}
+	if r.FreshHandles && !old.FreshHandles && r.Allows(MutationCleanup) {
+		lost = append(lost, "versions kept for open handles")
 	}
 	return lost
 }

@@ -35,6 +35,7 @@ type Rule struct {
 	Hours        string       `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, as 22:00-06:00 in UTC, or 22:00-06:00 Europe/Berlin; default: always"`
 	Never        []string     `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP or CHECK"`
 	OldestReader LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
+	FreshHandles bool         `cbor:"12,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"applications refresh their open handles, so cleanup need not keep the last version that they wrote"`
 
 	UpdatedAt Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
@@ -369,7 +370,7 @@ func SameRule(a, b *Rule) bool {
 		return a == b
 	}
 	return a.Tables == b.Tables && a.Lag == b.Lag && a.Rows == b.Rows && a.RowsShare == b.RowsShare && a.KeepVersions == b.KeepVersions && a.Hours == b.Hours &&
-		a.OldestReader == b.OldestReader && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y RuleIndex) bool {
+		a.OldestReader == b.OldestReader && a.FreshHandles == b.FreshHandles && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y RuleIndex) bool {
 		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set) &&
 			x.Recall == y.Recall && x.MaxSize == y.MaxSize
 	})

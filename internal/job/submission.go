@@ -20,6 +20,7 @@ type Submission struct {
 	Engine          string            `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline Duration          `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
 	OlderThan       Duration          `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
+	FreshHandles    bool              `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
 	OldestReader    LanceVersion      `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says"`
 	DryRun          bool              `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 

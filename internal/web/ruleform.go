@@ -41,6 +41,10 @@ var ruleFields = []field[job.Rule]{
 		func(r *job.Rule, s string) (err error) { r.Hours, err = value.Hours(s); return err },
 	},
 	{input{Name: "oldest_reader", Label: "Oldest reader", Default: "a current one", Hint: "the oldest library in use, as lancedb-0.30.0 or lance-3.0"}, showReader, readReader},
+	{
+		input{Name: "fresh_handles", Label: "Open handles", Default: "may be old", Options: []string{freshHandles}, Hint: "unless applications refresh them, cleanup keeps the last version that they wrote"},
+		showHandles, readHandles,
+	},
 }
 
 var indexFields = []field[job.RuleIndex]{
@@ -98,6 +102,23 @@ func readReader(r *job.Rule, s string) error {
 		return nil
 	}
 	return r.OldestReader.UnmarshalText([]byte(s))
+}
+
+const freshHandles = "are refreshed"
+
+func showHandles(r *job.Rule) string {
+	if r.FreshHandles {
+		return freshHandles
+	}
+	return ""
+}
+
+func readHandles(r *job.Rule, s string) error {
+	r.FreshHandles = s == freshHandles
+	if s != "" && !r.FreshHandles {
+		return errors.New("choose one of the list")
+	}
+	return nil
 }
 
 func recallText(recall float64) string {

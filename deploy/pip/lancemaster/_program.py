@@ -41,6 +41,7 @@ class Rule(TypedDict, total=False):
     hours: str
     never: str | Sequence[str]
     oldest_reader: str
+    fresh_handles: bool
 
 
 class Error(Exception):

@@ -111,6 +111,7 @@ var examples = map[string]string{
 	"max_size":      "indexes: [{column: vector, max_size: 500MB}]",
 	"never":         "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
 	"oldest_reader": "oldest_reader: lancedb-0.30.0",
+	"fresh_handles": "fresh_handles: true",
 }
 
 func wrongForm(n *yaml.Node, name, form string) error {

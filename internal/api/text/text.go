@@ -222,6 +222,9 @@ func RuleExtras(r job.Rule) string {
 	if r.OldestReader != 0 {
 		says = append(says, "readable by "+r.OldestReader.String())
 	}
+	if r.FreshHandles {
+		says = append(says, "fresh handles")
+	}
 	for _, m := range r.Never {
 		says = append(says, "never "+strings.ToLower(m))
 	}

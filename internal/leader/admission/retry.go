@@ -31,7 +31,7 @@ func requestOf(old *job.Record) job.Submission {
 		Origin: job.Origin{Rule: spec.Origin.Rule, Reason: fmt.Sprintf("a retry of job %d", old.ID)},
 		Table:  t.Locator, Catalog: t.Catalog, Database: t.Database, Name: t.Table, IndexName: t.IndexName,
 		Mutation: spec.Mutation, IfNotExists: spec.IfNotExists, IfExists: spec.IfExists, Column: spec.Column,
-		Engine: spec.Engine, ExecuteDeadline: spec.ExecuteDeadline, OlderThan: spec.OlderThan,
+		Engine: spec.Engine, ExecuteDeadline: spec.ExecuteDeadline, OlderThan: spec.OlderThan, FreshHandles: spec.FreshHandles,
 		IndexType: string(spec.IndexType), Properties: spec.Properties(),
 	}
 	if spec.Goal.Choose || !spec.Goal.Inherited {

@@ -21,6 +21,7 @@ func checkUpkeep(p *plan) error {
 		return invalid("leave the table's version and what belongs to it out", "%s needs a table that the master can read", sub.Mutation)
 	}
 	p.spec.OlderThan = p.sub.OlderThan
+	p.spec.FreshHandles = p.sub.FreshHandles
 	if p.sub.Mutation == job.MutationCleanup && p.sub.OlderThan == 0 {
 		p.spec.OlderThan = max(job.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
 	}
