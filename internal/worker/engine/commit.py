@@ -81,7 +81,8 @@ class Guard:
     def send(self, tx: Transaction) -> BaseException | None:
         """Offer a commit once, and return the error that Lance raised."""
         try:
-            LanceDataset.commit(self.table.address, tx, storage_options=self.table.options)
+            with self.table.synced():
+                LanceDataset.commit(self.table.address, tx, storage_options=self.table.options)
         except BaseException as error:  # a panic in Lance is no Exception
             return error
         return None

@@ -9,7 +9,7 @@ import queue
 import re
 import shutil
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import lance
@@ -17,7 +17,7 @@ from lance import LanceDataset
 from lance.file import LanceFileReader, LanceFileSession
 
 from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
-from engine.safety import disk, store
+from engine.safety import disk, durability, store
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
 LARGEST = 1 << 40  # bytes of a file
@@ -51,6 +51,35 @@ class Table:
         self.uri = store.plain(self.address)  # of its files
         self.options = options
         self._session: lance.Session | None = None
+        self._syncer: durability.Syncer | None = None
+
+    @contextlib.contextmanager
+    def durable(self) -> Iterator[None]:
+        """Keep a local table on disk while a job changes it, and before the job is reported."""
+        path, options = disk.local(self.uri), self.options or {}
+        if not path or options.get(durability.OPTION, "").lower() == "false":
+            yield
+            return
+        self._syncer = durability.Syncer(path)
+        with self.synced(), self._syncer.following():
+            if durability.syncs_folders(path):
+                self.options = options | {durability.OPTION: "true"}
+            yield
+
+    @contextlib.contextmanager
+    def synced(self) -> Iterator[None]:
+        """Sync around a commit or a deletion: first what it relies on, then the commits that Lance rebased it on."""
+        if not self._syncer:
+            yield
+            return
+        self._syncer.sync()
+        try:
+            yield
+        except BaseException:
+            with contextlib.suppress(OSError):  # the first error tells whether a commit may have landed
+                self._syncer.sync()
+            raise
+        self._syncer.sync()
 
     def cache(self) -> None:
         """Let the opens of this job share what they read. A job that proves something from the history must not."""
@@ -70,6 +99,8 @@ class Table:
             raise
         if session and session is self._session:
             SESSIONS.last = ds
+        if self._syncer:
+            self._syncer.include(durability.bases(ds))
         return ds
 
     def _bounded(self, read: Callable[[], LanceDataset]) -> LanceDataset:

@@ -51,7 +51,8 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     going = {version for version in expired if version < keep_from}.difference(keep)
     if going:
         check_deletes(job)
-    stats = remove(ds, age, going)
+    with job.table.synced():  # until then an old version may be the only one on disk
+        stats = remove(ds, age, going)
     job.count(bytes_freed=stats.bytes_removed)
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
     if stats.failed_deletes:

@@ -129,7 +129,8 @@ class Run:
         sources = [f for result in valid for f in result.original_fragments]
         segments = figures.segments(ds)
         try:
-            metrics = Compaction.commit(ds, valid)
+            with self.job.table.synced():
+                metrics = Compaction.commit(ds, valid)
         except BaseException as error:
             if not lost(error):
                 raise

@@ -113,7 +113,8 @@ class Index:
         disk.require(self.job.table.uri, self.need(len(self.segments) if count is None else count))
         options: dict[str, Any] = {} if count is None else {"num_indices_to_merge": count}
         read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
-        self.ds.optimize.optimize_indices(index_names=[self.name], **options)
+        with self.job.table.synced():
+            self.ds.optimize.optimize_indices(index_names=[self.name], **options)
         self.read()
         if self.ds.version > read + 1:
             before = figures.segments_before(self.ds, before)

@@ -1,0 +1,260 @@
+"""Makes a local table survive a power cut.
+
+With the option local_fsync, Lance syncs each file that it writes before anything refers to it. The application seldom
+sets it, yet our commits refer to its files. Moreover, any fsync makes ext4 and XFS store the names of all new files,
+but not their contents. So a job also syncs whatever is new in the table, and follows the commits of others.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import errno
+import fcntl
+import os
+import stat
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from lance import LanceDataset
+
+from engine.safety import disk
+
+OPTION = "local_fsync"
+WRITEBACK = 600  # seconds that the kernel gets to write a file once that is due
+CLOCK_TICK = 2  # seconds; within one, a folder can change and keep its timestamp
+PASSES = 3  # of one sync, while others keep writing
+POLL = 0.01  # seconds between two checks for new commits
+REST = 4  # times as long as a background sync took, which leaves the disk to a busy application
+THREADS = 16  # the kernel merges their cache flushes
+FILES_PER_THREAD = 50
+WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
+UNSUPPORTED = (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS)
+
+Stamp = tuple[int, int]  # inode and ctime
+
+
+def syncs_folders(table: Path) -> bool:
+    """Some network and FUSE file systems cannot, and there the option would fail each of Lance's writes."""
+    try:
+        with opened(table) as fd:
+            os.fsync(fd)
+    except OSError as error:
+        return error.errno not in UNSUPPORTED
+    return True
+
+
+def bases(ds: LanceDataset) -> set[Path]:
+    """Return the other local folders where a table has files, such as the source of a clone."""
+    registered = ds.base_paths()
+    if not registered:
+        return set()
+    # A base that only holds external blobs can be a tree of any size, and Lance has not written it.
+    used = {file.base_id for fragment in ds.get_fragments() for file in fragment.data_files()}
+    folders = [disk.local(base.path) for number, base in registered.items() if base.is_dataset_root or number in used]
+    return {folder for folder in folders if folder and folder.is_absolute()}
+
+
+@dataclass
+class Folder:
+    """What is known to be durable in a folder."""
+
+    stamp: Stamp | None = None
+    settled: bool = False  # any further change gives it another stamp
+    files: set[str] = field(default_factory=set)
+    folders: set[str] = field(default_factory=set)
+
+
+class Syncer:
+    """Syncs the files of a table. It skips those that it has synced, and those that the kernel wrote long ago."""
+
+    def __init__(self, table: Path) -> None:
+        self._table = table
+        self._roots = {table}
+        self._known: dict[Path, Folder] = {}
+        self._lock = threading.Lock()
+        self._failure: OSError | None = None  # the kernel reports a lost write only once
+
+    def include(self, folders: set[Path]) -> None:
+        self._roots = self._roots | folders  # not in place, since a sync may be running
+
+    def sync(self) -> None:
+        """Make all files durable that are there now."""
+        with self._lock:
+            if self._failure:
+                raise self._failure
+            try:
+                for _ in range(PASSES):  # a pass stores the names of files that arrive during it
+                    if not self._sync_changes():
+                        return
+            except OSError as error:
+                self._failure = error
+                raise
+
+    def _sync_changes(self) -> bool:
+        changes = Changes(self._known)
+        for root in self._roots:
+            changes.collect(root)
+        changes.sync()
+        self._known = changes.folders
+        return bool(changes.files)
+
+    @contextlib.contextmanager
+    def following(self) -> Iterator[None]:
+        """Sync in the background after each commit, whoever makes it."""
+        done = threading.Event()
+
+        def follow() -> None:
+            seen = None
+            while not done.wait(POLL):
+                began = time.monotonic()
+                with contextlib.suppress(OSError):  # the job's own next sync reports it
+                    stamp = stamp_of((self._table / "_versions").stat())
+                    if stamp != seen:
+                        seen = stamp
+                        self.sync()
+                done.wait(REST * (time.monotonic() - began))
+
+        thread = threading.Thread(target=follow, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            done.set()
+            thread.join()
+
+
+class Changes:
+    """The files and folders that may not be on disk yet."""
+
+    def __init__(self, known: dict[Path, Folder]) -> None:
+        self.files: list[Path] = []
+        self.folders: dict[Path, Folder] = {}  # all of them, as they are once this is synced
+        self._known = known
+        self._changed: list[Path] = []
+        self._visited: set[tuple[int, int]] = set()  # links may lead in circles
+        self._now = time.time()
+        self._horizon = self._now - longest_delay()
+
+    def collect(self, root: Path) -> None:
+        self._walk(root)
+        if root not in self._known:  # the table itself may be new
+            self._changed += [parent for parent in root.parents if self._recent(status(parent))]
+
+    def _recent(self, found: os.stat_result | None) -> bool:
+        return found is not None and found.st_ctime >= self._horizon  # unlike mtime, a copy cannot backdate it
+
+    def _walk(self, path: Path) -> None:
+        found = status(path)
+        if not found or (found.st_dev, found.st_ino) in self._visited:
+            return
+        self._visited.add((found.st_dev, found.st_ino))
+        folder = self._known.get(path, Folder())
+        if not folder.settled or folder.stamp != stamp_of(found):
+            with contextlib.suppress(FileNotFoundError, NotADirectoryError, PermissionError):
+                folder = self._list(path, found, folder)
+        self.folders[path] = folder
+        for name in folder.folders:
+            self._walk(path / name)
+
+    def _list(self, path: Path, found: os.stat_result, before: Folder) -> Folder:
+        """Note what is new in a folder. Lance replaces only JSON files: tags, branches and the version hint."""
+        with os.scandir(path) as listing:
+            entries = list(listing)
+        after = Folder(stamp_of(found), settled=found.st_ctime < self._now - CLOCK_TICK)
+        after.folders = {entry.name for entry in entries if entry.is_dir()}
+        after.files = {entry.name for entry in entries} - after.folders
+        if not self._recent(found):
+            return after
+        if (after.stamp, after.files, after.folders) == (before.stamp, before.files, before.folders):
+            return after
+        self._changed.append(path)
+        for name in after.files:
+            if (name not in before.files or name.endswith(".json")) and not unfinished(name):
+                file = status(f"{path}/{name}")
+                if file and stat.S_ISREG(file.st_mode) and self._recent(file):
+                    self.files.append(path / name)
+        return after
+
+    def sync(self) -> None:
+        """Write all contents before the first fsync stores the names, and sync manifests after what they refer to."""
+        if sys.platform == "linux":
+            each(self.files, lambda fd: write_back(fd, WRITE))
+            each(self.files, lambda fd: write_back(fd, WRITE_AND_WAIT))
+        for manifests in (False, True):
+            each([file for file in self.files if (file.parent.name == "_versions") == manifests], os.fsync)
+            each([folder for folder in self._changed if (folder.name == "_versions") == manifests], os.fsync)
+        if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
+            each(self._changed[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
+
+
+def unfinished(name: str) -> bool:
+    """Say whether Lance is still writing a file. No version can refer to it under this name."""
+    return name.startswith(".tmp") or ("#" in name and name.rpartition("#")[2].isdigit())
+
+
+def longest_delay() -> float:
+    """Return the seconds after which the kernel has written a file by itself."""
+    try:
+        expiry = int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text())
+        interval = int(Path("/proc/sys/vm/dirty_writeback_centisecs").read_text())
+    except (OSError, ValueError):
+        return WRITEBACK
+    return WRITEBACK + (expiry + interval) / 100 if interval else float("inf")
+
+
+def status(path: Path | str) -> os.stat_result | None:
+    try:
+        return os.stat(path)  # noqa: PTH116 - making a Path for each file takes longer than the call
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.ELOOP, errno.ESTALE):
+            raise
+    return None
+
+
+def stamp_of(found: os.stat_result) -> Stamp:
+    return found.st_ino, found.st_ctime_ns
+
+
+@contextlib.contextmanager
+def opened(path: Path) -> Iterator[int]:
+    fd = os.open(path, os.O_RDONLY)
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+
+
+def each(paths: list[Path], call: Callable[[int], object]) -> None:
+    """Make a system call on files. One that was deleted meanwhile, or that this user may not read, is left out."""
+
+    def work(part: list[Path]) -> None:
+        for path in part:
+            try:
+                with opened(path) as fd:
+                    call(fd)
+            except OSError as error:
+                if error.errno not in (errno.ENOENT, errno.EACCES, errno.ESTALE, *UNSUPPORTED):
+                    raise OSError(error.errno, f"cannot sync {path} to disk: {error.strerror}") from error
+
+    threads = min(len(paths) // FILES_PER_THREAD, THREADS)
+    if threads <= 1:
+        work(paths)
+        return
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(work, [paths[i::threads] for i in range(threads)]))
+
+
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def write_back(fd: int, flags: int) -> None:
+    """Write a file's contents without committing the file system's journal."""
+    if LIBC.sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), flags):
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code))
