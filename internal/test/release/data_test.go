@@ -180,7 +180,26 @@ func TestReplay(t *testing.T) {
 		if care, err := machine.Care(compaction.Target.TableKey()); err != nil || care == nil || care.Days[0].Fragments != 2 {
 			t.Errorf("the maintenance record is %+v, %v", care, err)
 		}
+		if filepath.Base(pinned) != "dc7a447" { // which had feature level 1
+			wantTableStatus(t, machine)
+		}
 	})
+}
+
+// wantTableStatus checks what is remembered of the table that record.sh has measured. No command shows it without the table.
+func wantTableStatus(t *testing.T, machine *fsm.Machine) {
+	t.Helper()
+	build, err := machine.Job(8)
+	check(t, err)
+	care, err := machine.Care(build.Target.TableKey())
+	check(t, err)
+	index := care.State().Clone().Index("vec_idx")
+	if index == nil || index.TrainedRows != 2000 || index.AddedRows != 100 {
+		t.Fatalf("the status of the measured index is %+v", index)
+	}
+	if newest := index.Quality.Newest(); newest == nil || newest.Recall == nil || *newest.Recall != 1 {
+		t.Errorf("its newest measurement is %+v", newest)
+	}
 }
 
 func TestSnapshot(t *testing.T) {

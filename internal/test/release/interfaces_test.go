@@ -18,6 +18,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cli"
 	"github.com/lancemaster/lancemaster/internal/cli/stubcli"
+	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
 var (
@@ -29,6 +30,7 @@ var (
 var overruled = []string{"metric lancemaster_auth_failures_total label service"}
 
 func TestInterfaces(t *testing.T) {
+	now := append(declared(t, "../../.."), overruled...)
 	eachRelease(t, func(t *testing.T, pinned string) {
 		file := filepath.Join(pinned, "interfaces.txt")
 		if *programs != "" {
@@ -36,7 +38,6 @@ func TestInterfaces(t *testing.T) {
 			slices.Sort(all)
 			check(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
 		}
-		now := append(declared(t, "../../.."), overruled...)
 		roots := map[string]*cobra.Command{"lancemaster": cli.Command(), "lanceworker-stub": stubcli.Command(io.Discard, io.Discard)}
 		for line := range strings.SplitSeq(strings.TrimSpace(read(t, file)), "\n") {
 			program, usage, _ := strings.Cut(line, " ")
@@ -49,7 +50,7 @@ func TestInterfaces(t *testing.T) {
 
 var (
 	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z-]+) `)
-	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \w)?`)
+	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S)?`)
 )
 
 // commands reads a released command's help, and has a line for each of its flags and those of its subcommands.
@@ -57,12 +58,18 @@ func commands(t *testing.T, words ...string) (lines []string) {
 	t.Helper()
 	help, err := exec.CommandContext(t.Context(), filepath.Join(*programs, words[0]), append(slices.Clone(words[1:]), "--help")...).Output()
 	check(t, err)
-	section := func(title string) string {
-		_, text, _ := strings.Cut(string(help), "\n"+title+":\n")
-		text, _, _ = strings.Cut(text, "\n\n")
-		return text
+	var flags, subcommands string
+	_, usage, _ := strings.Cut(string(help), "\nUsage:\n")
+	for section := range strings.SplitSeq(usage, "\n\n") {
+		title, text, titled := strings.Cut(section, ":\n")
+		switch {
+		case title == "Flags":
+			flags = text
+		case titled && !slices.Contains([]string{"Aliases", "Examples", "Global Flags"}, title): // a group of commands
+			subcommands += text + "\n"
+		}
 	}
-	for _, m := range flagLine.FindAllStringSubmatch(section("Flags"), -1) {
+	for _, m := range flagLine.FindAllStringSubmatch(flags, -1) {
 		for _, name := range strings.Fields(m[1] + " " + m[2]) {
 			if m[3] != "" {
 				name += " VALUE"
@@ -70,7 +77,7 @@ func commands(t *testing.T, words ...string) (lines []string) {
 			lines = append(lines, strings.Join(words, " ")+" "+name)
 		}
 	}
-	for _, m := range subcommandLine.FindAllStringSubmatch(section("Available Commands"), -1) {
+	for _, m := range subcommandLine.FindAllStringSubmatch(subcommands, -1) {
 		lines = append(lines, commands(t, append(slices.Clone(words), m[1])...)...)
 	}
 	return lines
@@ -105,12 +112,26 @@ func declared(t *testing.T, tree string) []string {
 	if _, err := os.Stat(filepath.Join(reference, "openapi.json")); err == nil { // 0d1a8c6 had no HTTP API
 		lines = append(lines, openAPI(t, read(t, reference, "openapi.json"))...)
 	}
+	if _, err := os.Stat(filepath.Join(tree, "deploy/pip")); err == nil { // from 7db2d446 on
+		lines = append(lines, configKeys(read(t, reference, "configuration.md"))...)
+		module := pylance.Run(t, "module.py", filepath.Join(tree, "deploy/pip"))
+		lines = append(lines, strings.Split(strings.TrimSpace(string(module)), "\n")...)
+	}
 	files, err := filepath.Glob(filepath.Join(tree, "idl/*.thrift"))
 	check(t, err)
 	for _, file := range files {
 		if !strings.HasPrefix(filepath.Base(file), "journal") { // the stored format of 0d1a8c6, which its data pins
 			lines = append(lines, thrift(read(t, file))...)
 		}
+	}
+	return lines
+}
+
+var configRow = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\|")
+
+func configKeys(page string) (lines []string) {
+	for _, m := range configRow.FindAllStringSubmatch(page, -1) {
+		lines = append(lines, "configuration key "+m[1])
 	}
 	return lines
 }

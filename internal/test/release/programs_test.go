@@ -22,6 +22,7 @@ type build string
 const (
 	first  build = "releases/0d1a8c6"
 	second build = "releases/dc7a447"
+	third  build = "releases/7db2d446"
 	today  build = "."
 )
 

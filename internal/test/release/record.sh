@@ -2,7 +2,7 @@
 # Pins a release: record.sh NAME PROGRAMS SOURCE
 #
 # PROGRAMS is the folder with the release's lancemaster and lanceworker-stub, SOURCE its source tree.
-# LANCEMASTER_PYTHON is a Python with pylance. The result is testdata/NAME.
+# LANCEMASTER_PYTHON is a Python with pylance. The result is testdata/NAME. The script follows the newest release.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 name=$1 programs=$(realpath "$2") source=$(realpath "$3") python=$LANCEMASTER_PYTHON
@@ -32,7 +32,27 @@ for folder in "tables", "more":
             vectors = pa.array([[float(i)] * 8 for i in range(300)], pa.list_(pa.float32(), 8))
             lance.write_dataset(pa.table({"id": range(300), "vec": vectors}), f"{folder}/{name}.lance", mode=mode)
         lance.dataset(f"{folder}/{name}.lance").create_scalar_index("id", "BTREE", name="first")'
-printf 'rules:\n  - tables: more/orders\n    never: [cleanup, compact]\n' >rules.yaml
+# measured appends random vectors to a table, on which recall is measured.
+measured() {
+  "$python" -c '
+import lance, numpy as np, pyarrow as pa, sys
+rows = int(sys.argv[1])
+vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(rows).normal(size=rows * 8).astype("float32"), 8)
+lance.write_dataset(pa.table({"id": range(rows), "vec": vectors}), "tables/measured.lance", mode="append")' "$1"
+}
+cat >rules.yaml <<'EOF'
+rules:
+  - tables: more/orders
+    indexes:
+      - {column: vec, recall: 0.97, max_size: 2GB, set: {metric: cosine}}
+      - {column: id, type: btree, name: first}
+    lag: 30m
+    rows: 2%
+    keep_versions: 14d
+    hours: 22:00-06:00 Europe/Berlin
+    never: [cleanup, compact]
+    oldest_reader: lancedb-0.30.0
+EOF
 
 lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
   --report-listen "127.0.0.1:$report" --log-level error >config.yaml
@@ -69,13 +89,29 @@ lancemaster index create lake/items id --type bitmap --wait
 lancemaster index drop lake/items first --wait
 lancemaster table compact lake/items --wait
 lancemaster table cleanup lake/items --wait || true
-lancemaster keep lake/items --index id:bitmap --lag 10m --rows 500 --keep-versions 30d --hours 22:00-06:00 --never cleanup
 
-# A cancelled and a PENDING one.
+# Jobs 8 and 9: a build to a recall target and a check. Then a rule's optimize leaves a table status.
+measured 2000
+lancemaster index create lake/measured vec --recall 0.9 --metric cosine --max-size 1GB --wait
+lancemaster index check lake/measured
+lancemaster keep lake/measured --index vec --recall 0.9 --metric cosine --max-size 1GB --lag 10s --rows 2% \
+  --never check --oldest-reader lancedb-0.42.1
+measured 100
+retry shows 'OPTIMIZE.*COMMITTED' job list --table lake/measured
+lancemaster keep lake/items --index id:bitmap --lag 10m --rows 500 --keep-versions 30d --hours '22:00-06:00 Europe/Berlin' \
+  --never cleanup,compact,optimize
+
+# Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 lancemaster settings set dispatch.paused=true
-lancemaster index create lake/items vec --name cancelled
-lancemaster job cancel 8 --note "wrong column"
-lancemaster index create lake/items vec --name pending
+submit() {
+  lancemaster index create lake/items vec --name "$1" --request-id "$1" -o json |
+    "$python" -c 'import json, sys; print(json.load(sys.stdin)["job"]["job_id"])'
+}
+for n in $(seq 80); do
+  cancelled=$(submit "cancelled_$n")
+  lancemaster job cancel "$cancelled" --note "wrong column" >/dev/null
+done
+pending=$(submit pending)
 lancemaster snapshot save snapshot.lms
 
 # The test has neither the backends nor the tables at this path.
@@ -90,17 +126,23 @@ tar czf "$out/files.tar.gz" --owner=0 --group=0 --numeric-owner \
 serve
 
 answers >"$out/state.jsonl" <<EOF
-job list
+job list --limit 5
+job list --index cancelled_40
+job list --state committed
 job list --open --token-file reader.token
 job show 2
 job show 4
 job history 4
+job show 8
+job show 9
+job history $cancelled
 catalog list
 catalog show remote
 rule list
 rule history
 token list
 backend list
+worker list
 settings list
 settings get dispatch.paused
 settings history dispatch.paused
@@ -113,24 +155,31 @@ version
 health
 cluster status
 doctor
+status
 scan ./more
+scan ./more --listing
 catalog create more ./more
 catalog update remote --option region=us
 catalog tables more
 table inspect more/items
 table show more/items
+table list
 index list more/items
 index create more/items vec
+index create more/orders vec --recall 0.9 --max-size 1GB --oldest-reader lancedb-0.30.0 --dry-run
+index check more/orders --dry-run
 index drop more/items first
 table optimize more/orders --dry-run
 table cleanup more/orders --dry-run
 table compact more/orders
-job explain 9
-job cancel 9
+table optimize more/** --dry-run
+job explain $pending
+job cancel $pending
 job wait 4
 job release-slot 2 --note gone --yes
 plan rules.yaml
 apply rules.yaml
+keep more/items --keep-versions 1d --dry-run
 keep more/items --never cleanup,compact
 rule remove more/items
 catalog remove remote
@@ -140,18 +189,33 @@ token create ci --role submit
 token revoke ci
 backend undrain 1
 backend drain 1
+worker drain 2
+worker undrain 2
+worker remove 2
 snapshot save again.lms
 snapshot restore snapshot.lms --data-dir restored --node-id master-1 --expect-cluster-id $(lancemaster snapshot inspect snapshot.lms -o json | sed -n 's/.*"cluster_id": *\([0-9]*\).*/\1/p')
 EOF
 
-requests >"$out/requests.jsonl" <<'EOF'
+sed "s/PENDING/$pending/" <<'EOF' | requests >"$out/requests.jsonl"
 GET /livez
 GET /readyz
 GET /readyz?standbyok
 GET /leader
 GET /metrics
+GET /
+GET /tables
+GET /tables/more/items
+GET /catalogs/more
+GET /rules
+GET /jobs
+GET /jobs/4
+GET /workers
+GET /cluster
 GET /v1/namespace/$/list
 GET /v1/namespace/more/table/list
+GET /v1/table
+POST /v1/namespace/more/describe {}
+POST /v1/namespace/more/exists {}
 POST /v1/table/more$items/describe {"id":["more","items"]}
 POST /v1/table/more$items/exists {}
 POST /v1/table/more$items/index/list {}
@@ -161,9 +225,9 @@ POST /v1/table/more$items/create_index/ {"column":"vec","index_type":"IVF_PQ","m
 POST /v1/table/more$items/create_scalar_index {"column":"id","index_type":"BTREE","name":"sorted"}
 POST /v1/jobs/describe {"job_id":"4"}
 POST /v1/jobs/list {"database":"lake","table_ref":{"db_name":"lake","table_id":{"table_name":"items"}}}
-POST /v1/jobs/cancel {"job_id":"9"}
+POST /v1/jobs/cancel {"job_id":"PENDING"}
 POST /v1/transaction/4/describe {}
 EOF
 
 cd "$here"
-go test . -run "TestInterfaces/$name" -programs "$programs" -source "$source"
+LANCEMASTER_PYTHON=$python go test . -run "TestInterfaces/$name" -programs "$programs" -source "$source"

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/state/journal"
 	running "github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
@@ -18,6 +19,7 @@ import (
 // rolling is a cluster of three masters whose programs are replaced one by one.
 type rolling struct {
 	t        *testing.T
+	old      build // its command line makes the calls
 	dir      string
 	api      []string
 	flags    [][]string
@@ -28,7 +30,7 @@ type rolling struct {
 func startRolling(t *testing.T, b build) *rolling {
 	t.Helper()
 	ports := running.FreeAddresses(t, 9)
-	r := &rolling{t: t, dir: t.TempDir(), api: ports[:3], requests: map[string]int{}}
+	r := &rolling{t: t, old: b, dir: t.TempDir(), api: ports[:3], requests: map[string]int{}}
 	for i := range 3 {
 		id := "m" + strconv.Itoa(i)
 		r.flags = append(r.flags, []string{
@@ -57,8 +59,8 @@ type rollingStatus struct {
 func (r *rolling) settled() (status rollingStatus) {
 	r.t.Helper()
 	running.Eventually(r.t, patience, func() string {
-		second.await(r.t, r.all(), "cluster", "status")
-		if second.decode(r.t, r.all(), &status, "cluster", "status"); status.Tolerated != 1 {
+		r.old.await(r.t, r.all(), "cluster", "status")
+		if r.old.decode(r.t, r.all(), &status, "cluster", "status"); status.Tolerated != 1 {
 			return fmt.Sprintf("%+v", status)
 		}
 		return ""
@@ -70,7 +72,7 @@ func (r *rolling) replace(i int, b build) {
 	r.t.Helper()
 	r.masters[i].Terminate()
 	r.masters[i] = b.start(r.t, nil, r.flags[i]...)
-	second.await(r.t, r.at(i), "settings", "list")
+	r.old.await(r.t, r.at(i), "settings", "list")
 	r.settled()
 }
 
@@ -81,7 +83,7 @@ func (r *rolling) lead(i int) {
 		if r.settled().Node.ID == id {
 			return ""
 		}
-		return second.try(r.t, r.all(), "cluster", "transfer-leader", id).String()
+		return r.old.try(r.t, r.all(), "cluster", "transfer-leader", id).String()
 	})
 }
 
@@ -93,7 +95,7 @@ func (r *rolling) submit(env []string, name string) int {
 			ID int `json:"job_id"`
 		}
 	}
-	second.decode(r.t, env, &answer, "index", "create", "lake/items", "id", "--type", "btree", "--name", name, "--request-id", name)
+	r.old.decode(r.t, env, &answer, "index", "create", "lake/items", "id", "--type", "btree", "--name", name, "--request-id", name)
 	return answer.Job.ID
 }
 
@@ -101,7 +103,7 @@ func (r *rolling) submit(env []string, name string) int {
 func (r *rolling) works(name string, through int) {
 	r.t.Helper()
 	r.requests[name] = r.submit(r.at(through), name)
-	second.must(r.t, r.all(), "job", "wait", strconv.Itoa(r.requests[name]))
+	r.old.must(r.t, r.all(), "job", "wait", strconv.Itoa(r.requests[name]))
 	for request, id := range r.requests {
 		if again := r.submit(r.at(through), request); again != id {
 			r.t.Fatalf("at %s, the request %s made job %d after job %d", name, request, again, id)
@@ -115,7 +117,7 @@ func (r *rolling) agree() {
 	running.Eventually(r.t, patience, func() string {
 		var lists []string
 		for i := range r.api {
-			lists = append(lists, second.must(r.t, r.at(i), "job", "list", "--stale", "-o", "json"))
+			lists = append(lists, r.old.must(r.t, r.at(i), "job", "list", "--stale", "-o", "json"))
 		}
 		if len(slices.Compact(lists)) > 1 {
 			return strings.Join(lists, "\n")
@@ -132,22 +134,35 @@ os.environ.update(pair.split("=", 1) for pair in sys.argv[2:])
 	listIndexes = `table = lance.dataset(sys.argv[1])
 assert table.count_rows("id = 7") == table.count_rows() // 500
 print(table.version, *sorted(i.name for i in table.describe_indices()))`
+	describeRows = `table = lance.dataset(sys.argv[1])
+unindexed = table.stats.index_stats("id_idx")["num_unindexed_rows"]
+print(f"{table.count_rows()} rows, {unindexed} unindexed, {table.count_rows('id = 7')} found")`
 )
 
 // The old worker and the old command line serve throughout, with every mix of masters and a leader of either release.
 func TestProgramsRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	r := startRolling(t, second)
+	for old, level := range map[build]int{second: 1, third: 2} {
+		t.Run(filepath.Base(string(old)), func(t *testing.T) {
+			t.Parallel()
+			roll(t, old, level)
+		})
+	}
+}
+
+func roll(t *testing.T, old build, oldLevel int) {
+	t.Helper()
+	r := startRolling(t, old)
 	s3 := running.LaunchS3(t)
 	lance := func(script, table string) string {
 		return strings.TrimSpace(string(pylance.Run(t, append([]string{"-c", preamble + script, s3.Bucket + "/" + table + ".lance"}, s3.Env()...)...)))
 	}
 	lance(appendRows, "items")
 	lance(appendRows, "kept")
-	second.must(t, r.all(), "settings", "set", "admission.enabled=true", "admission.nullable_columns=allow", "backend.heartbeat_interval=1s")
-	second.must(t, r.all(), append([]string{"catalog", "create", "lake", s3.Bucket}, s3.Options()...)...)
+	old.must(t, r.all(), "settings", "set", "admission.enabled=true", "admission.nullable_columns=allow", "backend.heartbeat_interval=1s")
+	old.must(t, r.all(), append([]string{"catalog", "create", "lake", s3.Bucket}, s3.Options()...)...)
 	worker := []string{"worker", "--python", os.Getenv("LANCEMASTER_PYTHON"), "--port", "0", "--heartbeat-port", "0", "--grace", "2s"}
-	old := second.start(t, r.all(), worker...)
+	oldWorker := old.start(t, r.all(), worker...)
 	r.lead(0)
 	r.works("all_old", 1)
 
@@ -157,37 +172,45 @@ func TestProgramsRollingUpgrade(t *testing.T) {
 	r.lead(2)
 	r.works("new_leader", 0)
 	r.agree()
-	if level := r.settled().Node.Level; level != 1 {
+	if level := r.settled().Node.Level; level != oldLevel {
 		t.Fatalf("the feature level is %d beside an old master", level)
 	}
 
-	r.replace(2, second) // the way back, over what the new program has written
+	r.replace(2, old) // the way back, over what the new program has written
 	r.lead(2)
 	r.works("gone_back", 1)
 	r.agree()
 
-	second.must(t, r.all(), "settings", "set", "dispatch.paused=true")
+	old.must(t, r.all(), "settings", "set", "dispatch.paused=true")
 	waiting := r.submit(r.all(), "waited")
 	r.replace(2, today)
 	r.replace(0, today)
 	running.Eventually(t, patience, func() string {
-		if r.settled().Node.Level == 1 {
+		if r.settled().Node.Level != int(journal.MaxLevel) {
 			return "the feature level has not risen"
 		}
 		return ""
 	})
-	second.must(t, r.all(), "settings", "reset", "dispatch.paused")
-	second.must(t, r.all(), "job", "wait", strconv.Itoa(waiting))
+	old.must(t, r.all(), "settings", "reset", "dispatch.paused")
+	old.must(t, r.all(), "job", "wait", strconv.Itoa(waiting))
 	r.works("all_new", 0)
 
-	second.must(t, r.all(), "keep", "lake/kept", "--index", "id:btree")
+	old.must(t, r.all(), "keep", "lake/kept", "--index", "id:btree")
 	running.Eventually(t, patience, func() string {
-		if out := second.must(t, r.all(), "index", "list", "lake/kept"); !strings.Contains(out, "id_idx") {
+		if out := old.must(t, r.all(), "index", "list", "lake/kept"); !strings.Contains(out, "id_idx") {
 			return "the old worker has not built the rule's index: " + out
 		}
 		return ""
 	})
-	old.Terminate()
+	lance(appendRows, "kept")
+	lance(appendRows, "kept")
+	for _, job := range []string{"optimize", "compact"} {
+		old.must(t, r.all(), "table", job, "lake/kept", "--wait")
+	}
+	if got := lance(describeRows, "kept"); got != "1500 rows, 0 unindexed, 3 found" {
+		t.Errorf("after the old worker's maintenance the table has %s", got)
+	}
+	oldWorker.Terminate()
 	today.start(t, r.all(), worker...)
 	r.works("new_worker", 1)
 	r.agree()
