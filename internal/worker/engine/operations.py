@@ -65,7 +65,7 @@ def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     if operation.read_only and not job.request.get("settle"):
         return operation.run(job)
-    with owner.adopted(job.table.uri, creates=operation.creates_files):
+    with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.get("settle"):
             return settle(job)
         if operation.idempotent:
