@@ -8,7 +8,7 @@ from engine.commit import Guard, success
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import autocleanup
+from engine.safety import autocleanup, memwal
 
 
 def drop(job: Job) -> Result:
@@ -29,6 +29,7 @@ def drop(job: Job) -> Result:
         segments = guard.segments(ds)
         if not segments:
             raise Failure(Outcome.NOTHING_TO_DO, f"there is no index {job.index!r}")
+        memwal.check_drop(job, ds)
         autocleanup.check(job, ds)
         job.supervisor.ready()
         # After a compaction the segments have new ids, and this removes nothing. The next round sees it.
