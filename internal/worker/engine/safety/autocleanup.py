@@ -5,6 +5,7 @@ Lance runs it within every n-th commit, whoever makes it, and pylance has no way
 
 from __future__ import annotations
 
+import json
 import re
 from datetime import datetime, timedelta
 from typing import cast
@@ -21,15 +22,40 @@ SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h":
 SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 2_630_016, "year": 31_557_600}
 # The application's own writes remove a version soon after it has expired. One that is this overdue is on a quiet table.
 OVERDUE = timedelta(days=1)
+THINNING = "2days"  # the age from which keep_one applies by default
 
 
 def settings(ds: LanceDataset) -> dict[str, str]:
     return {key.removeprefix(PREFIX): value for key, value in ds.config().items() if key.startswith(PREFIX)}
 
 
+def interval(found: dict[str, str]) -> int | None:
+    """Return how many commits lie between two cleanups, or None if Lance makes none."""
+    text = found.get("policy_interval", found.get("interval"))
+    if text is None:  # disable_auto_cleanup leaves other settings behind
+        return None
+    return max(number(text), 1)
+
+
+def number(text: str) -> int:
+    return int(text) if text.isdecimal() else 0
+
+
+def least_age(found: dict[str, str]) -> timedelta:
+    """Return the age below which no version is removed."""
+    ages = [found["older_than"]] if "older_than" in found else []
+    if "keep_one.per_interval" in found:
+        ages.append(found.get("keep_one.older_than", THINNING))
+    if "policy" in found:
+        ages += [rule.get("older_than", "") for rule in json.loads(found["policy"]).get("rules", [])]
+    return min(map(duration, ages), default=timedelta(0))
+
+
 def check_branches(ds: LanceDataset) -> None:
     """Refuse any commit if this pylance's cleanup could take the files of a branch."""
-    if settings(ds) and ds.branches.list() and not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
+    if not interval(settings(ds)) or not ds.branches.list():
+        return
+    if not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
         raise Failure(
             Outcome.REFUSED,
             f"the table has branches and cleans up within commits (lance.auto_cleanup), and pylance "
@@ -41,18 +67,23 @@ def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
     """Refuse the next commits if one of them could remove a branch's files, or versions that the table's rule keeps."""
     check_branches(ds)
     found = settings(ds)
-    if not found or "keep_since_ms" not in job.request:
+    every = interval(found)
+    if not every or "keep_since_ms" not in job.request:
         return
-    interval = int(found["interval"]) if found.get("interval", "").isdigit() else 1
-    if interval and ds.version % interval + commits < interval:
+    ahead = commits - (ds.version + commits) % every  # the commits up to the last one that cleans up
+    if ahead <= 0:
         return
-    age = duration(found.get("older_than", ""))
+    age = least_age(found)
     since = job.request["keep_since_ms"] / 1000
     until = (datetime.now().astimezone() - age - min(age, OVERDUE)).timestamp()
+    history = ds.versions()
     kept = {tag["version"] for tag in ds.tags.list().values()}
-    if commits == 1:  # Lance spares the version that a commit is based on
+    kept.update(branch["parent_version"] for branch in ds.branches.list().values() if not branch["parent_branch"])
+    if (retained := number(found.get("retain_versions", "")) - ahead) > 0:
+        kept.update(v["version"] for v in history[-retained:])
+    if ahead == 1:  # Lance spares the version that a commit is based on
         kept.add(ds.version)
-    written = [cast(datetime, v["timestamp"]).timestamp() for v in ds.versions() if v["version"] not in kept]
+    written = [cast(datetime, v["timestamp"]).timestamp() for v in history if v["version"] not in kept]
     if count := sum(since <= at < until for at in written):
         raise Failure(
             Outcome.REFUSED,

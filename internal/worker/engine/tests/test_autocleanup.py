@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import time
 from datetime import timedelta
@@ -12,7 +13,7 @@ import pytest
 
 from engine.outcome import Outcome
 from engine.safety import autocleanup
-from engine.tests.conftest import ROWS, rows
+from engine.tests.conftest import PYLANCE, ROWS, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
 
@@ -80,6 +81,34 @@ def test_a_compaction_keeps_the_version_that_it_starts_from(uri):
     lance.dataset(uri).optimize.enable_auto_cleanup({"interval": 4, "older_than_seconds": 0})
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
     assert (JOBS["compact"](uri, keep_since_ms=1)["outcome"], versions(uri)) == (Outcome.REFUSED, [2])
+
+
+def policy(age: str) -> dict[str, str]:
+    return {"policy_interval": "1", "policy": json.dumps({"rules": [{"type": "remove_all", "older_than": age}]})}
+
+
+CONFIGS = [
+    *({"interval": "1", "retain_versions": str(count)} for count in (1, 4, 5, 6, 100)),
+    {"interval": "5", "retain_versions": "5"},
+    {"interval": "1", "retain_versions": "2", "older_than": "1h"},
+    {"interval": "1", "retain_versions": "100", "older_than": "0s"},
+    {"retain_versions": "1"},
+    {"older_than": "0s"},
+]
+if PYLANCE >= 15:
+    CONFIGS += [policy("1us"), policy("1h"), {"policy_interval": "1", "keep_one.per_interval": "1h"}]
+
+
+@pytest.mark.parametrize("config", CONFIGS, ids=str)
+@pytest.mark.parametrize("job", ["create", "compact"])
+def test_a_job_is_refused_just_if_lance_would_remove_a_version(uri, job, config):
+    append(uri)
+    append(uri)
+    lance.dataset(uri).update_config({autocleanup.PREFIX + key: value for key, value in config.items()})
+    before, twin = versions(uri), shutil.copytree(uri, f"{uri}-twin")
+    assert JOBS[job](twin)["outcome"] == Outcome.DONE
+    harmless = set(versions(twin)).issuperset(before)
+    assert JOBS[job](uri, keep_since_ms=1)["outcome"] == (Outcome.DONE if harmless else Outcome.REFUSED)
 
 
 @pytest.mark.parametrize("seconds", [1, 90, 86_400, 14 * 86_400, 40 * 86_400, 90 * 86_400, 800 * 86_400])
