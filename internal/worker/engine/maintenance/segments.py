@@ -46,12 +46,15 @@ class Index:
         self.new_rows = sum(rows.values())
 
     def update(self) -> None:
+        """Only new rows lead to a split: a partition of equal vectors stays overgrown, and would be tried forever."""
         if not self.segmented():
+            grown = bool(self.new_rows)
             self.merge(len(self.segments))
-            if not self.new_rows and self.overgrown():  # with new rows Lance might add a segment
+            if grown and not self.new_rows and self.overgrown():  # with new rows Lance might add a segment
                 self.optimize(None)
-        elif self.overgrown():
-            if len(self.segments) + bool(self.new_rows) > tiers.MAX_SEGMENTS:
+                self.merge(len(self.segments))  # a split that fails leaves an empty one
+        elif self.new_rows and self.overgrown():
+            if len(self.segments) >= tiers.MAX_SEGMENTS:
                 self.merge(len(self.segments))
             self.optimize(None)
         else:
@@ -79,7 +82,12 @@ class Index:
         """A small segment of such an index has empty partitions, and Lance's compaction then resets its graph."""
         if "HNSW" not in self.description.index_type:
             return False
-        return any(len(s.get("partitions", [])) > 1 for s in self.ds.stats.index_stats(self.name)["indices"])
+        return any(len(sizes) > 1 for sizes in self.partition_sizes())
+
+    def partition_sizes(self) -> list[list[int]]:
+        """Return the rows in each partition of each segment. A segment without rows has no statistics."""
+        segments = self.ds.stats.index_stats(self.name)["indices"]
+        return [[partition["size"] for partition in s.get("partitions", [])] for s in segments]
 
     def overgrown(self) -> bool:
         """Say whether an IVF partition may need a split, which Lance makes only when it chooses what to merge."""
@@ -89,7 +97,7 @@ class Index:
         target = min(kind.partition, (self.description.details or {}).get("target_partition_size") or kind.partition)
         if sum(s.rows for s in self.segments) + self.new_rows <= SPLIT_FACTOR * target:  # spares reading the index
             return False
-        sizes = [[p["size"] for p in s["partitions"]] for s in self.ds.stats.index_stats(self.name)["indices"]]
+        sizes = self.partition_sizes()
         return max(map(sum, zip_longest(*sizes, fillvalue=0)), default=0) + self.new_rows > SPLIT_FACTOR * target
 
     def merge(self, count: int) -> None:

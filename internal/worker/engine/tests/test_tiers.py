@@ -95,6 +95,26 @@ def test_an_overgrown_partition_is_split(tmp_path, reader):
     assert lance.dataset(uri).stats.index_stats("idx")["indices"][0]["num_partitions"] > 2
 
 
+@pytest.mark.parametrize("reader", ["0.39.0", None])
+def test_a_partition_that_cannot_be_split_is_left_in_peace(tmp_path, reader):
+    def points(values: pa.Array) -> pa.Table:
+        return pa.table({"vector": pa.FixedSizeListArray.from_arrays(values.cast("float32"), 8)})
+
+    def optimize() -> Outcome:
+        return keep(uri, "OPTIMIZE", oldest_reader=reader)["outcome"]
+
+    uri = str(tmp_path / "table")
+    ds = lance.write_dataset(points(pc.random(8 * 1000, initializer=1)), uri)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=4)
+    for count in (20_000, 10, 10):
+        lance.write_dataset(points(pa.repeat(50, 8 * count)), uri, mode="append")
+        assert [optimize() for _ in range(3)] == [Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.NOTHING_TO_DO]
+        (index,) = lance.dataset(uri).describe_indices()
+        assert index.num_rows_indexed == lance.dataset(uri).count_rows()
+        assert not reader or len(index.segments) == 1
+        lance.dataset(uri).optimize.optimize_indices()  # the application's own call can add an empty segment
+
+
 def test_tasks_share_the_rewrite_of_a_large_index(tmp_path):
     uri = str(tmp_path / "table")
     for i, count in enumerate((1, 1, 9000, 1, 1)):
