@@ -13,6 +13,7 @@ ENDS = 300  # characters that stay at each end of a long error
 DENIED = (
     "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
     "|Permission denied|Operation not permitted|Read-only file system"
+    r"|\(code: \w*(AccessDenied|AccessDisabled)\w*\)"  # S3 answers a bulk delete with 200, and an error for each key
 )
 # What stores say to somebody who asks too often. Some say it with the status 403.
 THROTTLED = r"status code: 429 |(<Code>|: )\w*(SlowDown|ServerBusy|Throttling|TooManyRequests|LimitExceeded)"

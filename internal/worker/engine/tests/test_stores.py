@@ -7,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
 from engine.table import Table
 from engine.tests.test_engine import request, run
@@ -34,6 +35,10 @@ def store():
             def do_HEAD(self):
                 self.do_GET()
 
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.do_GET()
+
         servers.append(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         threading.Thread(target=servers[-1].serve_forever, daemon=True).start()
         endpoint = f"http://127.0.0.1:{servers[-1].server_port}"
@@ -57,3 +62,17 @@ def test_403_for_a_missing_key_is_no_denial(store):
     assert not files.contains("data/missing")
     with pytest.raises((OSError, RuntimeError), match="403"):
         files.contains("data/there")
+
+
+@pytest.mark.parametrize(
+    ("entry", "denied"),
+    [
+        ("<Error><Key>t/data/nothing</Key><Code>AccessDenied</Code><Message>Access Denied</Message></Error>", True),
+        ("<Error><Key>t/data/nothing</Key><Code>AllAccessDisabled</Code><Message>No</Message></Error>", True),
+        ("<Error><Key>t/data/nothing</Key><Code>NoSuchKey</Code><Message>No</Message></Error>", False),
+        ("<Deleted><Key>t/data/nothing</Key></Deleted>", False),
+    ],
+)
+def test_a_denied_delete_is_seen_inside_a_200_answer(store, entry, denied):
+    table = Table("s3://lake/t", store(POST=(200, f"<DeleteResult>{entry}</DeleteResult>")))
+    assert denies_deletes(table, "data") == denied
