@@ -193,7 +193,7 @@ $(BIN)/twins/lancedb-%/done:
 	touch '$@'
 
 # The releases whose programs must keep working. They are built from the history, so a shallow clone will not do.
-RELEASES := 0d1a8c6 dc7a447
+RELEASES := 0d1a8c6 dc7a447 7db2d446
 
 .PHONY: releases
 releases: build pylance $(BIN)/tools/versitygw $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Upgrades from earlier releases, and their clients; ONLY=regexp (full git history)
