@@ -60,7 +60,7 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
         failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"
         raise Failure(Outcome.DENIED, "; ".join([*done, failed]))
     if left := len(expired) - stats.old_versions:
-        spared = f"spared {left:,} old versions for tags, branches, clones or jobs"
+        spared = f"spared {left:,} old versions for open handles, tags, branches, clones or jobs"
         return [*done, spared] if done else [], spared
     return done, "nothing is old enough"
 

@@ -23,6 +23,7 @@ class Fragment:
     deleted: int
     size: float  # bytes of the remaining rows
     segments: frozenset[str]  # that cover it; Lance merges only neighbours that have the same
+    placed: bool = False  # its owner has put it in another base, so it is never rewritten
 
 
 @dataclass(frozen=True)
@@ -56,11 +57,11 @@ def compaction(fragments: list[Fragment]) -> list[Group]:
 
 
 def full(f: Fragment) -> bool:
-    return f.rows >= FULL_ROWS or f.size >= FULL_BYTES
+    return f.placed or f.rows >= FULL_ROWS or f.size >= FULL_BYTES
 
 
 def sparse(f: Fragment) -> bool:
-    return f.deleted > DELETED_SHARE * f.rows
+    return not f.placed and f.deleted > DELETED_SHARE * f.rows
 
 
 def saved(groups: list[Group]) -> int:

@@ -125,8 +125,10 @@ def inode(file: os.stat_result) -> Inode:
 
 
 def discard(table: Path, since: int, written: set[Inode]) -> None:
-    """Remove the data files and index segments that this process wrote and that no version has."""
+    """Remove the data files, blobs and index segments that this process wrote and that no version has."""
     files = {file.name for file in table.glob("data/*.lance") if inode(file.stat()) in written}
+    # A data file that ran out of space is gone, and its blobs are not.
+    files |= {f"{file.parent.name}.lance" for file in table.glob("data/*/*.blob") if inode(file.stat()) in written}
     segments = {file.parent.name for file in table.glob("_indices/*/[!.]*") if inode(file.stat()) in written}
     ds = lance.dataset(table)
     for ref in ds.version_refs():
@@ -135,6 +137,7 @@ def discard(table: Path, since: int, written: set[Inode]) -> None:
             files -= {file.path for fragment in version.get_fragments() for file in fragment.data_files()}
             segments -= {segment.uuid for index in version.describe_indices() for segment in index.segments}
     for name in files:
-        (table / "data" / name).unlink()
+        (table / "data" / name).unlink(missing_ok=True)
+        shutil.rmtree(table / "data" / name.removesuffix(".lance"), ignore_errors=True)
     for name in segments:
         shutil.rmtree(table / "_indices" / name)

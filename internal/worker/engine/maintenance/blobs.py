@@ -1,0 +1,55 @@
+"""Finds the sizes of blob files, which no manifest has. They lie in a folder that is named after their data file.
+
+A compaction copies them with their rows. It leaves managed blobs, in _blobs, where they are, so those do not count.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Any
+
+from lance import LanceDataset
+from lance.fragment import FragmentMetadata
+
+from engine import listing
+from engine.maintenance.rewrite import live_bytes
+from engine.table import Table
+
+EXTENSION = "lance.blob.v2"
+
+
+class Blobs:
+    def __init__(self, table: Table, ds: LanceDataset) -> None:
+        self._table, self._ds = table, ds
+        self.possible = any(map(holds_blobs, ds.lance_schema.fields()))
+        self._bytes: dict[str, int] = {}  # by folder
+        if self.possible:  # one listing serves all
+            self.folders(f.metadata for f in ds.get_fragments())
+
+    def folders(self, fragments: Iterable[FragmentMetadata]) -> dict[str, int]:
+        """Return the folders of the fragments that have blob files, with their bytes."""
+        if not self.possible:
+            return {}
+        names = [folder_of(file.path) for f in fragments for file in f.files]
+        if any(name not in self._bytes for name in names):
+            self._list(names)
+        return {name: self._bytes[name] for name in names if self._bytes[name]}
+
+    def _list(self, names: list[str]) -> None:
+        found: Counter[str] = Counter()
+        for file in listing.files(self._table, self._ds, listing.BLOBS):
+            found[file.path.rpartition("/")[0]] += file.size
+        self._bytes |= {name: found[name] for name in names}
+
+    def live_bytes(self, f: FragmentMetadata) -> int:
+        """Estimate the size of a fragment with its blobs, and without its deleted rows."""
+        return live_bytes(f) + sum(self.folders([f]).values()) * f.num_rows // max(f.physical_rows, 1)
+
+
+def folder_of(data_file: str) -> str:
+    return f"data/{data_file.removesuffix('.lance')}"
+
+
+def holds_blobs(field: Any) -> bool:  # the stub of LanceField lacks metadata
+    return field.metadata.get("ARROW:extension:name") == EXTENSION or any(map(holds_blobs, field.children()))

@@ -1,0 +1,132 @@
+"""A compaction waits for those who prepare a long commit, and not for the files of the dead."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import sys
+import time
+import uuid
+from pathlib import Path
+
+import lance
+import pytest
+from lance.fragment import write_fragments
+from lance.optimize import CompactionTask
+
+from engine.outcome import Outcome
+from engine.safety import writers
+from engine.tests.conftest import ROWS, rows
+from engine.tests.test_engine import append
+from engine.tests.test_maintenance import keep
+
+# It stops before the batch that begins with a row, until it gets a line.
+BACKFILL = """
+import sys, lance, pyarrow as pa
+seen = 0
+@lance.batch_udf(output_schema=pa.schema({"twice": pa.int64()}))
+def twice(batch):
+    global seen
+    if seen == int(sys.argv[2]):
+        print(flush=True)
+        input()
+    seen += len(batch)
+    return pa.record_batch({"twice": pa.array([2] * len(batch))})
+lance.dataset(sys.argv[1]).add_columns(twice, batch_size=100)
+"""
+WITHIN_A_FRAGMENT, BETWEEN_FRAGMENTS = 100, 200
+
+
+@pytest.fixture(autouse=True)
+def impatient(monkeypatch):
+    monkeypatch.setattr(writers, "PATIENCE", 0.01)
+
+
+@contextlib.contextmanager
+def backfill(uri: str, until: int):
+    command = [sys.executable, "-c", BACKFILL, uri, str(until)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdout.readline()
+        yield process
+
+
+def files(uri: str) -> set[str]:
+    return {path.name for path in Path(uri, "data").iterdir()}
+
+
+def postponed(ended: dict) -> bool:
+    return ended["outcome"] == Outcome.CONFLICT and ended["message"].startswith("postponed")
+
+
+@pytest.mark.parametrize("until", [WITHIN_A_FRAGMENT, BETWEEN_FRAGMENTS])
+def test_a_backfill_ends_well_and_then_the_table_is_compacted(uri, until):
+    with backfill(uri, until) as process:
+        lance.dataset(uri).create_scalar_index("id", "BTREE")  # a commit that does not end the backfill
+        assert postponed(keep(uri, "COMPACT"))
+        process.communicate(b"\n")
+    assert process.returncode == 0
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+    assert lance.dataset(uri).count_rows("twice = 2") == ROWS
+
+
+def test_a_backfill_that_begins_during_the_compaction_ends_well(uri, monkeypatch):
+    execute, started = CompactionTask.execute, []
+    with contextlib.ExitStack() as stack:
+
+        def then_backfill(task, ds):
+            result = execute(task, ds)
+            started.append((stack.enter_context(backfill(uri, BETWEEN_FRAGMENTS)), result))
+            return result
+
+        monkeypatch.setattr(CompactionTask, "execute", then_backfill)
+        assert postponed(keep(uri, "COMPACT"))
+        ((process, result),) = started
+        assert result.new_fragments[0].files[0].path not in files(uri)
+        process.communicate(b"\n")
+    assert process.returncode == 0
+
+
+@pytest.mark.parametrize("end", ["silence", "a write"])
+def test_a_dead_backfill_holds_it_back_only_for_a_while(uri, monkeypatch, end):
+    with backfill(uri, BETWEEN_FRAGMENTS) as process:
+        process.kill()
+    assert postponed(keep(uri, "COMPACT"))
+    if end == "silence":
+        later = time.time() + writers.SILENCE
+        monkeypatch.setattr(time, "time", lambda: later)
+    else:
+        append(uri)
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+
+
+def test_what_a_killed_compaction_or_append_has_left_is_ignored(uri):
+    write_fragments(rows(10), uri)
+    Path(uri, "data", ".tmpAbc123").write_bytes(b"half")
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
+
+
+@pytest.mark.parametrize("path", ["data/.tmpAbc123", "data/part.lance#1", f"_indices/{uuid.UUID(int=1)}/index.idx"])
+def test_a_growing_file_postpones_it(uri, monkeypatch, path):
+    file = Path(uri, path)
+    file.parent.mkdir(parents=True, exist_ok=True)
+
+    def grow(*_):
+        file.write_bytes(os.urandom(file.stat().st_size + 1 if file.exists() else 1))
+        os.utime(file, (time.time(), time.time()))  # the kernel's own stamp can be a tick older than the last commit
+
+    grow()
+    monkeypatch.setattr(time, "sleep", grow)
+    assert postponed(keep(uri, "COMPACT"))
+
+
+def test_an_ordinary_write_is_waited_for(uri, monkeypatch):
+    ds = lance.dataset(uri)
+    pending = [lance.LanceOperation.Append(write_fragments(rows(10), uri))]
+
+    def commit_and_begin_the_next(_):
+        ds.commit(uri, pending.pop(), read_version=ds.version)
+        pending.append(lance.LanceOperation.Append(write_fragments(rows(10), uri)))
+
+    monkeypatch.setattr(time, "sleep", commit_and_begin_the_next)
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.DONE
