@@ -104,6 +104,7 @@ type runner struct {
 	own     *app.Single // nil: another process is the master
 	scratch string      // the journal of a preview, where there is none yet
 	stop    context.CancelCauseFunc
+	first   bool // no rule was about the folder before
 	result  runResult
 }
 

@@ -37,6 +37,7 @@ type runResult struct {
 	Finished bool    `json:"finished"`
 	Left     int     `json:"tables_left"`
 	Seconds  float64 `json:"seconds"`
+	Advice   string  `json:"advice,omitzero"` // what only the application can do
 
 	ask   upkeep.CatchUp
 	tally upkeep.Tally
@@ -140,6 +141,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 		res.Left = 0
 	}
 	r.countUnruled(ctx)
+	r.advise()
 	res.Gains, res.Seconds = res.tally.Gains(), r.now().Sub(r.began).Round(time.Millisecond).Seconds()
 	switch err := r.print(res, r.resultText); {
 	case err != nil, cause != nil:
@@ -200,6 +202,19 @@ func (r *runner) resultText(out *page) {
 		}
 	}
 	r.troubleText(out)
+	if res.Advice != "" {
+		fmt.Fprintf(out, "\n%s\n", res.Advice)
+	}
+}
+
+// advise tells of open handles in the first run, and after each build: an application gains nothing until it refreshes.
+func (r *runner) advise() {
+	res := &r.result
+	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
+	refreshed := !slices.ContainsFunc(res.Rules, func(rule job.Rule) bool { return !rule.FreshHandles })
+	if res.Tables > 0 && (r.first || built) && !refreshed {
+		res.Advice = text.OpenHandles
+	}
 }
 
 func (r *runner) troubleText(out *page) {

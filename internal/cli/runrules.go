@@ -62,6 +62,7 @@ func (r *runner) chooseRules(ctx context.Context) (given []job.Rule, err error) 
 		return nil, err
 	}
 	standing := slices.DeleteFunc(slices.Clone(all.Rules), func(rule job.Rule) bool { return !mayShareTables(rule.Tables, scope) })
+	r.first = len(standing) == 0
 	protecting := slices.Clone(given)
 	if r.flagged || len(r.tables) > 0 || len(given)+len(standing) == 0 {
 		scopes := r.tables

@@ -38,6 +38,9 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 	if v.Health.LiveBytes > 0 {
 		c.addf("size", "%s, and %s reclaimable", text.Bytes(v.Health.LiveBytes), text.Bytes(v.Reclaimable))
 	}
+	if v.Handles != nil {
+		c.add("open handles", text.Held(v))
+	}
 	for _, x := range v.Health.Indexes {
 		switch {
 		case x.Coverage == nil:

@@ -3,7 +3,6 @@ package job
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // AppBuild is a build of an index by the application, and not by a job.
@@ -25,7 +24,7 @@ const (
 // RecentAppBuilds returns the builds that count, the oldest first: the last few of each index, since the table's content was
 // replaced. written is the time of the application's last write, so that nothing is forgotten while it idles.
 func RecentAppBuilds(seen []AppBuild, overwritten, written Millis) (recent []AppBuild) {
-	since := max(overwritten, written-Millis(time.Duration(appBuildMemory).Milliseconds()))
+	since := max(overwritten, written-Millis(appBuildMemory.Milliseconds()))
 	newestFirst := slices.SortedFunc(slices.Values(seen), func(a, b AppBuild) int {
 		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(a.Key, b.Key))
 	})

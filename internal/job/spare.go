@@ -7,13 +7,20 @@ import (
 
 // Spared are the versions that a cleanup keeps whatever their age, beside those with a tag.
 type Spared struct {
-	From     int64   // this one and all later ones, for jobs
+	From     int64   // this one and all later ones, for jobs and open handles
 	Versions []int64 // for clones and branches, ascending
 }
 
 // Has reports whether a version is spared.
 func (s Spared) Has(version int64) bool {
 	return version >= s.From || slices.Contains(s.Versions, version)
+}
+
+// FreshHandles reports whether a cleanup may remove the last version that an application wrote: its request says so, or the
+// rule that its table has now.
+func FreshHandles(l *Live, r *Record) bool {
+	rule := RuleOf(l.Rules(), l.Catalogs(), r.Target)
+	return r.Spec.FreshHandles || rule != nil && rule.FreshHandles
 }
 
 // lateCommit is how long after its worker's deadline a commit may still be on its way to the store.

@@ -28,6 +28,8 @@ type Dataset struct {
 	Fragments   []Fragment            // in stored order
 	Definitions map[string]Definition // of the indexes, by name, as far as any of their segments tells
 	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
+
+	blobFolders map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
 }
 
 // Fragment is one piece of the table.
@@ -35,7 +37,7 @@ type Fragment struct {
 	ID      uint32
 	Rows    int64 // with the deleted ones
 	Deleted int64
-	Bytes   int64 // of its data files, or BytesUnknown
+	Bytes   int64 // of its data files and their blob files, or BytesUnknown
 }
 
 // BytesUnknown stands for a size that an old writer did not note, or for files in the folder of another dataset.
@@ -52,6 +54,7 @@ type Field struct {
 	LogicalType string // Lance's spelling; see ParseLogicalType
 	Nullable    bool
 	Geometry    bool // it has an extension type of GeoArrow
+	Blob        bool // its large values are in files of their own
 }
 
 // TopLevel reports whether the field is a column of its own and not part of

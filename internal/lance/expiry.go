@@ -14,7 +14,7 @@ import (
 type Expiry struct {
 	Versions int64 `json:"versions"`
 	Bytes    int64 `json:"bytes" doc:"an estimate if there are more than 500 versions"`
-	Spared   int64 `json:"spared_versions,omitzero" doc:"old enough, but needed by a tag, a branch, a clone or a job"`
+	Spared   int64 `json:"spared_versions,omitzero" doc:"old enough, but needed by a tag, a branch, a clone, a job or an open handle"`
 }
 
 const (

@@ -25,7 +25,7 @@ func TestParametersOfTokenizersAndPlugins(t *testing.T) {
 }
 
 func TestContractsOfMultivectorsAndGeometries(t *testing.T) {
-	geometry := namesGeometry(value{bytes: []byte("\n\x14ARROW:extension:name\x12\x0egeoarrow.point")})
+	geometry := extensionName(value{bytes: []byte("\n\x14ARROW:extension:name\x12\x0egeoarrow.point")}) == "geoarrow.point"
 	for want, c := range map[string]Column{
 		`"nt":"multivector","nul":false,"fsd":8,"vet":"float32"`: {Field: Field{LogicalType: "list"}, Items: "fixed_size_list:float:8"},
 		`"nn":"a","nt":"geometry","nul":false}`:                  {Path: "a", Field: Field{LogicalType: "struct", Geometry: geometry}},

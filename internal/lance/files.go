@@ -88,6 +88,7 @@ const (
 	indicesDir      = "_indices/"
 	transactionsDir = "_transactions/"
 	refsDir         = "_refs/"
+	managedBlobsDir = "_blobs/"
 	branchesDir     = "tree/"
 )
 

@@ -86,6 +86,10 @@ func (r *Reader) read(ctx context.Context, p place, t Table, sizes bool) Found {
 	if err == nil {
 		d, err = inTime(ctx, storeTime, p.locator, func(ctx context.Context) (*Dataset, error) { return openSource(ctx, p, r.Whole) })
 	}
+	if err == nil && d.blobFolders != nil {
+		manifest := d
+		d, err = inTime(ctx, historyTime, p.locator, func(ctx context.Context) (*Dataset, error) { return r.withBlobs(ctx, p, manifest) })
+	}
 	return Found{Table: t, Dataset: d, Stored: stored, Err: err}
 }
 
@@ -150,8 +154,8 @@ func (d dir) written(_ context.Context, name string) (time.Time, error) {
 	return info.ModTime(), nil
 }
 
-// measured reports whether the size of a file counts. Those of branches are in other manifests, and those of large
-// values in none.
+// measured reports whether the size of a file counts. Those of branches are in other manifests, and which managed
+// blobs are in use only the rows tell.
 func measured(path string) bool {
-	return !strings.HasPrefix(path, "tree/") && !strings.HasSuffix(path, ".blob")
+	return !strings.HasPrefix(path, "tree/") && !strings.HasPrefix(path, managedBlobsDir)
 }

@@ -46,6 +46,7 @@ func TestFind(t *testing.T) {
 	tree := map[string][]byte{
 		"a.lance/_versions/1.manifest":              manifest,
 		"a.lance/data/part.lance":                   make([]byte, 1000),
+		"a.lance/_blobs/managed.blob":               make([]byte, 1000),
 		"a.lance/data/part/large.blob":              make([]byte, 1000),
 		"a.lance/tree/branch/_versions/1.manifest":  manifest,
 		"deep/er/plain/_versions/1.manifest":        manifest,
@@ -70,7 +71,7 @@ func TestFind(t *testing.T) {
 	}
 	size := fmt.Sprintf("1, %d bytes", len(manifest))
 	want := map[string]string{
-		"/a.lance": fmt.Sprintf("1, %d bytes", len(manifest)+1000), "/deep/er/plain": size, "/%2541 b;'c.lance": size, "/deep/.hidden/x.lance": size,
+		"/a.lance": fmt.Sprintf("1, %d bytes", len(manifest)+2000), "/deep/er/plain": size, "/%2541 b;'c.lance": size, "/deep/.hidden/x.lance": size,
 		"/deep/broken.lance": string(ManifestDamaged), "/deep/hollow.lance": string(DatasetMissing), "/tree.lance": string(Unsupported),
 	}
 	for _, locator := range []string{"s3://lake/lake", "file://" + root} {

@@ -14,7 +14,10 @@ type History struct {
 	Created     job.Millis // 0: version 1 was not seen
 	Overwritten job.Millis // when its content was last replaced, which drops all indexes
 	AutoCleanup bool       // the table has Lance clean up within commits
-	through     time.Time  // manifests that were stored earlier have been considered
+	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
+	Builds, DoubtfulBuilds []job.AppBuild
+	Version                int64     // the newest one that was considered
+	through                time.Time // manifests that were stored earlier have been considered
 }
 
 const (
@@ -37,8 +40,11 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		}
 		list = slices.DeleteFunc(list, func(m manifest) bool { return m.modified.Before(h.through) })
 		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
+		h.Version = newest.version
+		finder := newBuildFinder()
 		err = eachOutline(ctx, in, sample(list, historySamples), false, func(o *outline) {
-			at := job.Millis(max(o.at.UnixMilli(), 1))
+			finder.add(o)
+			at := o.millis()
 			if o.version == newest.version {
 				h.AutoCleanup = o.autoCleanup
 			}
@@ -52,14 +58,39 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 				h.Writers = append(h.Writers, job.Writer{Version: o.writer, At: at})
 			}
 		})
+		if err == nil {
+			err = eachOutline(ctx, in, finder.skipped(list), false, finder.add)
+		}
 		h.Writers = job.WriterSteps(h.with(nil))
+		certain, doubtful := finder.builds()
+		h.Builds = h.recentBuilds(h.Builds, certain)
+		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)
 		return h, err
 	})
 }
 
 // mayBeOurs reports whether a worker could have made the commit. Lance lets a compaction carry no mark of its author.
 func (o *outline) mayBeOurs() bool {
-	return o.writer >= job.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments}, o.operation)
+	return o.writer >= job.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments, opDataReplacement}, o.operation)
+}
+
+// AppBuilds returns the application's builds that count now, of these and the remembered ones. Doubtful ones count if they
+// came after a time.
+func (h History) AppBuilds(remembered []job.AppBuild, after time.Time) []job.AppBuild {
+	later := slices.DeleteFunc(slices.Clone(h.DoubtfulBuilds), func(b job.AppBuild) bool { return !b.At.Time().After(after) })
+	return h.recentBuilds(remembered, h.Builds, later)
+}
+
+func (h History) recentBuilds(lists ...[]job.AppBuild) []job.AppBuild {
+	return job.RecentAppBuilds(slices.Concat(lists...), h.Overwritten, h.LastWrite())
+}
+
+// LastWrite is when an application was last seen to commit, or 0.
+func (h History) LastWrite() (at job.Millis) {
+	for _, w := range h.Writers {
+		at = max(at, w.At)
+	}
+	return at
 }
 
 // Recent returns the writers that count now, of these and the remembered ones.

@@ -147,11 +147,14 @@ func parseVector(s string) DataType {
 	return DataType{Kind: VectorKind, Dimension: dimension, Element: element.Spelling()}
 }
 
-// namesGeometry reports whether an entry of a field's metadata gives it an extension type of GeoArrow.
-func namesGeometry(entry value) bool {
+// extensionName returns the Arrow extension type that an entry of a field's metadata names, or nothing.
+func extensionName(entry value) string {
 	var o outliner
 	pair := o.fields(entry)
-	return pair.text(1) == "ARROW:extension:name" && strings.HasPrefix(pair.text(2), "geoarrow.")
+	if pair.text(1) != "ARROW:extension:name" {
+		return ""
+	}
+	return pair.text(2)
 }
 
 // number reads a decimal i32 in its one canonical spelling.

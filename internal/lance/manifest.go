@@ -78,6 +78,7 @@ type decoder struct {
 	hasTime   bool
 	version   int64
 	texts     int           // bytes of text kept so far
+	hasBlobs  bool          // a field has; Lance writes the fields before the fragments
 	uncounted bool          // a fragment does not say how many rows it has
 	byID      map[int32]int // field id to its place in dataset.Fields
 	depth     []int         // of each field
@@ -246,6 +247,9 @@ func (d *decoder) fragment(v value) error {
 			f.ID, err = v.uint32()
 			return inPart("id", err)
 		case 2:
+			if d.hasBlobs {
+				d.dataset.noteBlobFolder(v)
+			}
 			return inPart("data file", addFile(&f.Bytes, v, 6))
 		case 3:
 			hasDeletions = true
@@ -396,7 +400,10 @@ func (d *decoder) field(v value) error {
 			f.Nullable, err = v.bool()
 			return inPart("nullable", err)
 		case 10:
-			f.Geometry = f.Geometry || namesGeometry(v)
+			extension := extensionName(v)
+			f.Geometry = f.Geometry || strings.HasPrefix(extension, "geoarrow.")
+			f.Blob = f.Blob || extension == blobExtension
+			d.hasBlobs = d.hasBlobs || f.Blob
 		}
 		return nil
 	})

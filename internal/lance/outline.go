@@ -16,16 +16,17 @@ import (
 // outline is what a manifest says of its commit and its files. Unlike a Dataset, it can be read whatever features the table
 // uses.
 type outline struct {
-	version      int64
-	at           time.Time
-	writer       job.LanceVersion
-	operation    int32  // the number of its field in the transaction; 0: the manifest does not hold that
-	transaction  string // the path of its file
-	bases        map[uint64]base
-	refs         []ref
-	autoCleanup  bool // Lance cleans up within commits
-	partial      bool // the fragments are listed elsewhere
-	managedBlobs bool
+	version                  int64
+	at                       time.Time
+	writer                   job.LanceVersion
+	operation                int32  // the number of its field in the transaction; 0: the manifest does not hold that
+	transaction              string // the path of its file
+	bases                    map[uint64]base
+	refs                     []ref
+	segments, added, removed []segment // of all indexes, and those that a CreateIndex names
+	autoCleanup              bool      // Lance cleans up within commits
+	partial                  bool      // the fragments are listed elsewhere
+	managedBlobs             bool
 }
 
 // base is a place other than its own folder where a dataset has files.
@@ -50,6 +51,7 @@ const (
 	opCreateIndex      = 103
 	opRewrite          = 104
 	opReserveFragments = 107
+	opDataReplacement  = 111 // also of a compaction that repacks columns
 )
 
 // fields holds a small message by the numbers of its fields.
@@ -128,20 +130,27 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 			}
 		}
 	}
-	section(6, func(field int32) bool { return field == 1 && withRefs }, o.index)
+	section(6, func(field int32) bool { return field == 1 }, func(field int32, v value) error { return o.index(field, v, withRefs) })
 	for _, transaction := range []int32{21, 23} { // the second since Lance 15
-		section(transaction, o.skipOperation, func(int32, value) error { return nil })
+		section(transaction, o.noteOperation, func(field int32, v value) error {
+			if field == opCreateIndex {
+				o.createIndex(o.fields(v))
+			}
+			return o.err
+		})
 	}
 	return err
 }
 
-// skipOperation notes which operation a transaction has, without reading it.
-func (o *outliner) skipOperation(field int32) bool {
+// noteOperation notes which operation a transaction has, and reports whether to read it. Most are large.
+func (o *outliner) noteOperation(field int32) bool {
 	if field >= opFirst {
 		o.operation = cmp.Or(o.operation, field)
 	}
-	return false
+	return field == opCreateIndex
 }
+
+func (o *outline) millis() job.Millis { return job.Millis(max(o.at.UnixMilli(), 1)) }
 
 // field takes in a field of the manifest, if it is one of the messages and texts that matter here.
 func (o *outliner) field(field int32, v value) bool {
@@ -202,11 +211,15 @@ func deletionFile(fragment, deletion fields) string {
 // emptyBitmap is the length of a roaring bitmap without members.
 const emptyBitmap = 8
 
-func (o *outliner) index(field int32, v value) error {
+func (o *outliner) index(field int32, v value, withRefs bool) error {
 	if field != 1 {
 		return nil
 	}
 	f := o.fields(v)
+	o.segments = append(o.segments, o.segment(f))
+	if !withRefs {
+		return o.err
+	}
 	id, err := uuid(f.last(1), "")
 	for _, file := range f[10] {
 		o.add(indicesDir+id+"/"+o.fields(file).text(1), f.text(3), f, 9)

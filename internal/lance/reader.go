@@ -28,6 +28,7 @@ type Reader struct {
 	Audit bool
 
 	regions regions
+	blobs   blobSizes
 
 	mu         sync.Mutex
 	learned    time.Time                     // when the following was empty
@@ -47,13 +48,17 @@ func (r *Reader) Open(ctx context.Context, locator string, options map[string]st
 }
 
 func (r *Reader) open(ctx context.Context, locator string, options map[string]string, limit time.Duration) (*Dataset, error) {
-	return inTime(ctx, limit, locator, func(ctx context.Context) (*Dataset, error) {
+	d, err := inTime(ctx, limit, locator, func(ctx context.Context) (*Dataset, error) {
 		src, err := r.source(ctx, locator, options)
 		if err != nil {
 			return nil, err
 		}
 		return openSource(ctx, src, r.Whole)
 	})
+	if err != nil || d.blobFolders == nil {
+		return d, err
+	}
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (*Dataset, error) { return r.withBlobs(ctx, in, d) })
 }
 
 // Written returns when a version of a dataset was written, or the zero time if there is no such version. That is one small

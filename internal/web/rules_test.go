@@ -63,7 +63,7 @@ const day = job.Duration(24 * time.Hour)
 func fullRule() job.Rule {
 	return job.Rule{
 		Tables: "lake/t*", Lag: job.Duration(90 * time.Second), Rows: 1234, KeepVersions: 30 * day, Hours: "22:00-06:00 Europe/Berlin",
-		Never: []string{"COMPACT", "CHECK"}, OldestReader: job.Lance(3, 0),
+		Never: []string{"COMPACT", "CHECK"}, OldestReader: job.Lance(3, 0), FreshHandles: true,
 		Indexes: []job.RuleIndex{
 			{Column: "vec", Name: "by <vec>", Type: job.IndexIVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, MaxSize: 1_234_567},
 			{Column: "dc:title, \"short\"", Type: job.IndexInverted, Set: []string{"stem=false"}},

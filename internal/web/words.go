@@ -44,6 +44,7 @@ func (s *site) words() template.FuncMap {
 		"gains":     text.Gains,
 		"rule":      func(r *job.Rule) string { return text.Rule(*r) },
 		"indexText": indexText,
+		"held":      text.Held,
 		"expiry":    text.Expiry,
 
 		"verb":      verb,

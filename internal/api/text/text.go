@@ -178,7 +178,7 @@ func Bytes(n int64) string {
 func Expiry(e lance.Expiry) string {
 	text := Counted(e.Versions, "version") + " and " + Bytes(e.Bytes)
 	if e.Spared > 0 {
-		text += ", sparing " + Counted(e.Spared, "version") + " for tags, branches, clones or jobs"
+		text += ", sparing " + Counted(e.Spared, "version") + " for open handles, tags, branches, clones or jobs"
 	}
 	return text
 }

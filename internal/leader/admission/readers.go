@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -23,7 +24,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 			return DatasetRefusal(err)
 		}
 		if history.AutoCleanup && p.spec.Mutation != job.MutationCleanup {
-			if err := s.guardAutoCleanup(ctx, p, rule); err != nil {
+			if err := s.guardAutoCleanup(ctx, p, rule, history.LastWrite()); err != nil {
 				return err
 			}
 		}
@@ -51,13 +52,16 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker
 // knows which versions the job will commit, so it is told what the rule keeps.
-func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *job.Rule) error {
+func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *job.Rule, lastWrite job.Millis) error {
 	if rule != nil && p.level >= 2 {
 		care, err := s.state.Care(p.target.TableKey())
 		if err != nil {
 			return err
 		}
 		p.spec.KeepSince = rule.KeepsSince(care, job.Millis(s.now().UnixMilli()))
+		if !rule.FreshHandles && lastWrite != 0 { // an open handle may be at that version
+			p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
+		}
 	}
 	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != job.MutationCreate)
 }

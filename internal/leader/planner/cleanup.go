@@ -12,7 +12,10 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	keep := max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
 	last := p.last(job.MutationCleanup)
 	cleaned := cmp.Or(p.status.CleanedBefore.Time(), last.Add(-time.Duration(keep)))
-	if !p.Rule.Allows(job.MutationCleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || !last.IsZero() && p.Written.Before(cleaned) {
+	// The last cleanup may have kept versions for open handles, which the rule has released since.
+	released := p.Rule.FreshHandles && !last.IsZero() && p.Rule.UpdatedAt.Time().After(last)
+	cleanedUp := !last.IsZero() && p.Written.Before(cleaned) && !released
+	if !p.Rule.Allows(job.MutationCleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
 		return nil, false
 	}
 	every := min(24*time.Hour, time.Duration(keep))
@@ -21,6 +24,8 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 		OlderThan: keep,
 	}
 	switch {
+	case released:
+		c.At = p.Rule.UpdatedAt
 	case !last.IsZero() && last.Add(every/2).Before(p.CatchUp): // or a daily run would miss every other turn
 		c.At = job.MillisOf(job.Earlier(last.Add(every), p.CatchUp))
 	case !last.IsZero():

@@ -57,6 +57,9 @@ type Plan struct {
 	Tasks        []Chore
 	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
 	OldestReader job.LanceVersion
+	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
+	AppBuilds  []job.AppBuild
+	AppManaged []string
 	// Prunable are the indexes that the rule does not name, once those that it names are in use.
 	Prunable []string
 	// Status is that of the input, brought up to date. Transition says that it differs, and should be stored.
@@ -76,6 +79,7 @@ type planner struct {
 	wanted  []job.RuleIndex // of the rule, with the names that they have in the table
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
+	managed []string // indexes that the application keeps replacing
 
 	qualities []IndexQuality
 }
@@ -85,11 +89,14 @@ func For(in Input) Plan {
 	in.Written = job.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
 	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
+	appBuilds := p.appBuilds()
+	p.managed = p.appManaged(appBuilds)
 	p.compare()
 	p.observe()
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
+	out.AppBuilds, out.AppManaged = appBuilds, p.managed
 	slices.SortStableFunc(out.Problems, func(a, b health.Problem) int { return cmp.Compare(b.Degree, a.Degree) })
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
@@ -118,6 +125,7 @@ func (p *planner) tasks() []Chore {
 			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
 			continue
 		}
+		p.leaveAlone(c)
 		if !c.Stuck {
 			p.check(c)
 		}

@@ -40,27 +40,29 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) 
 	if rec.Creator == job.ActorSystem {
 		fresh.slack = time.Duration(rec.Spec.OlderThan) / 2
 	}
-	spared, err := g.spare(ctx, rec.Target, g.now(), fresh)
+	var freshHandles bool
+	g.state.Read(func(l *job.Live) { freshHandles = job.FreshHandles(l, rec) })
+	spared, err := g.spare(ctx, rec.Target, g.now(), fresh, freshHandles)
 	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
 	return spared, err
 }
 
 // Forecast says what a cleanup of a table at some time would remove, or why it would not run.
-type Forecast func(ctx context.Context, table job.Target, at time.Time, keep job.Duration) (lance.Expiry, error)
+type Forecast func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (lance.Expiry, error)
 
 // Forecaster returns a Forecast that searches for clones once, for however many tables it is asked.
 func (g *Guard) Forecaster() Forecast {
 	fresh := freshness{asked: time.Now()}
-	return func(ctx context.Context, table job.Target, at time.Time, keep job.Duration) (lance.Expiry, error) {
-		spared, err := g.spare(ctx, table, at, fresh)
+	return func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (lance.Expiry, error) {
+		spared, err := g.spare(ctx, table, at, fresh, cleanup.FreshHandles)
 		if err != nil {
 			return lance.Expiry{}, err
 		}
-		return g.tables.Expiring(ctx, table, at, time.Duration(keep), spared)
+		return g.tables.Expiring(ctx, table, at, time.Duration(cleanup.OlderThan), spared)
 	}
 }
 
-func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh freshness) (spared job.Spared, err error) {
+func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh freshness, freshHandles bool) (spared job.Spared, err error) {
 	loss, err := g.tables.Missing(ctx, table)
 	if err != nil {
 		return spared, err
@@ -70,6 +72,13 @@ func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh
 	}
 	if spared.From, err = g.neededByJobs(table, at); err != nil {
 		return spared, err
+	}
+	if !freshHandles {
+		handles, err := g.tables.LastWritten(ctx, table)
+		if err != nil {
+			return spared, err
+		}
+		spared.From = min(spared.From, max(handles.Version, 1))
 	}
 	clones, err := g.clones(ctx, table, fresh)
 	if err != nil {

@@ -55,6 +55,24 @@ func (r *Reader) Missing(ctx context.Context, table job.Target) (lance.Loss, err
 	return r.whole.Missing(ctx, table.Locator, options)
 }
 
+// LastWritten finds the last version that an application wrote; see [lance.Reader.LastWritten].
+func (r *Reader) LastWritten(ctx context.Context, table job.Target) (lance.Handles, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Handles{}, err
+	}
+	return r.whole.LastWritten(ctx, table.Locator, options)
+}
+
+// Held says what is kept for open handles; see [lance.Reader.Held].
+func (r *Reader) Held(ctx context.Context, table job.Target) (lance.Handles, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Handles{}, err
+	}
+	return r.whole.Held(ctx, table.Locator, options)
+}
+
 // Clones finds the clones in a catalog; see [lance.Reader.Clones].
 func (r *Reader) Clones(ctx context.Context, c *job.Catalog) lance.Survey {
 	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})

@@ -20,7 +20,7 @@ const (
 )
 
 // historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.
-func (v *visit) historyDue(due []planner.Chore) bool {
+func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
 	d, facts := v.input.Manifest, v.input.Care.Known()
 	replaced := slices.ContainsFunc(facts.Writers, func(w job.Writer) bool { // perhaps, by a newer one
 		return d.Timestamp.After(w.At.Time()) && v.began.Sub(w.At.Time()) >= job.WriterMemory
@@ -30,7 +30,16 @@ func (v *visit) historyDue(due []planner.Chore) bool {
 		return !there
 	})
 	builds := slices.ContainsFunc(due, func(c planner.Chore) bool { return c.Mutation.Builds() })
-	return replaced || vanished || builds || len(due) > 0 && v.began.Sub(v.inspected) >= inspectEvery
+	waiting := len(due) > 0 || len(plan.AppManaged) > 0 && d.Version != v.History.Version
+	return replaced || vanished || builds || waiting && v.began.Sub(v.inspected) >= inspectEvery || len(due) > 0 && v.indexReplaced()
+}
+
+// indexReplaced reports whether all segments of an index are newer than the history that was read.
+func (v *visit) indexReplaced() bool {
+	all := v.input.Manifest.Indexes
+	return slices.ContainsFunc(all, func(x lance.Index) bool {
+		return !slices.ContainsFunc(all, func(s lance.Index) bool { return s.Name == x.Name && s.DatasetVersion < v.History.Version })
+	})
 }
 
 // inspect lists the table's files, or reads its history, or both.

@@ -61,7 +61,7 @@ type PlannedCleanup struct {
 	Error string `json:"error,omitzero" doc:"why it was not counted"`
 
 	target job.Target
-	keep   job.Duration
+	spec   job.Spec
 }
 
 // countTime bounds the counting for one request, so that its caller gets an answer.
@@ -83,7 +83,7 @@ func (s *Service) count(ctx context.Context, list []PlannedCleanup) []PlannedCle
 		counting.Go(func() error {
 			c, err := &list[i], ctx.Err()
 			if err == nil {
-				c.Expiry, err = forecast(ctx, c.target, c.At.Time(), c.keep)
+				c.Expiry, err = forecast(ctx, c.target, c.At.Time(), c.spec)
 			}
 			if err != nil {
 				c.Expiry, c.Error = lance.Expiry{}, cmp.Or(context.Cause(ctx), err).Error()
@@ -102,7 +102,9 @@ func (s *Service) count(ctx context.Context, list []PlannedCleanup) []PlannedCle
 func (s *Service) Expiring(ctx context.Context, rec *job.Record) (lance.Expiry, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTime, errNoTime)
 	defer cancel()
-	e, err := s.cfg.Forecaster()(ctx, rec.Target, s.cfg.Now(), rec.Spec.OlderThan)
+	spec := rec.Spec
+	s.cfg.State.Read(func(l *job.Live) { spec.FreshHandles = job.FreshHandles(l, rec) })
+	e, err := s.cfg.Forecaster()(ctx, rec.Target, s.cfg.Now(), spec)
 	if err != nil {
 		return e, cmp.Or(context.Cause(ctx), err)
 	}

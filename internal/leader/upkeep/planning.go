@@ -69,7 +69,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	}
 	plan := v.plan()
 	due := planner.Candidates(plan.Tasks, v.read)
-	files, history := v.auditDue(len(due) > 0), v.historyDue(due)
+	files, history := v.auditDue(len(due) > 0), v.historyDue(plan, due)
 	if files || history {
 		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
 		if err := v.inspect(files, history); err != nil {
@@ -139,6 +139,10 @@ func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
 	if facts := v.input.Care.Known(); v.inspected.Equal(v.began) {
 		note.Writers = v.History.Recent(facts.Writers, v.read)
 		note.SetWriters = !facts.Remembers(note.Writers)
+		// Cleanup removes the versions that tell of the builds. A running optimize may look like one.
+		if v.places.level >= 3 && !slices.Equal(facts.AppBuilds, plan.AppBuilds) && !v.optimizing() {
+			note.SetAppBuilds, note.AppBuilds = true, plan.AppBuilds
+		}
 	}
 	deferred := plan.Transition && v.optimizing()
 	if plan.Transition && !deferred {
@@ -166,7 +170,7 @@ func (v *visit) optimizing() (found bool) {
 // save journals a note. Until all masters can read one, the status stays in memory.
 func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) error {
 	switch {
-	case level >= 2 && (note.Status != nil || note.Retained || note.SetWriters || note.Point != nil):
+	case level >= 2 && (note.Status != nil || note.Retained || note.SetWriters || note.SetAppBuilds || note.Point != nil):
 		return r.note(key, note)
 	case note.Status == nil:
 		return nil

@@ -203,7 +203,8 @@ func (v *visit) addTo(p *Plan, name string, plan planner.Plan) {
 	}
 	for _, c := range plan.Tasks {
 		if c.Mutation == job.MutationCleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
-			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, keep: c.OlderThan})
+			spec := job.Spec{OlderThan: c.OlderThan, FreshHandles: v.rule.FreshHandles}
+			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, spec: spec})
 		}
 		if !c.At.Time().After(v.rule.Opens(v.read)) {
 			p.Work = append(p.Work, PlannedJob{name, v.target.Locator, c})

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -102,7 +103,7 @@ func outlookOf(p planner.Plan) outlook {
 		report: p.Report, problems: p.Problems, quality: p.Quality, tasks: p.Tasks, blocked: p.Blocked, oldestReader: p.OldestReader, revision: p.Status.Rev(),
 	}
 	for _, x := range p.Status.Clone().Indexes {
-		if x.StaleSince != 0 && !x.Unoptimizable() && (o.staleSince.IsZero() || x.StaleSince.Time().Before(o.staleSince)) {
+		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(p.AppManaged, x.Name) && (o.staleSince.IsZero() || x.StaleSince.Time().Before(o.staleSince)) {
 			o.staleSince = x.StaleSince.Time()
 		}
 	}

@@ -32,6 +32,7 @@ type Tables interface {
 	List(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
 	History(ctx context.Context, table job.Target) (lance.History, error)
 	Missing(ctx context.Context, table job.Target) (lance.Loss, error)
+	Held(ctx context.Context, table job.Target) (lance.Handles, error)
 }
 
 // Config is what a Service needs. Logger and Registerer may be nil.

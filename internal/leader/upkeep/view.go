@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -34,11 +35,12 @@ type TableHealth struct {
 	LookAt       job.Millis             `json:"next_look_at,omitzero"`
 	Error        string                 `json:"error,omitzero" doc:"why the last poll failed"`
 
-	Condition     Condition     `json:"condition" enum:"attention,behind,due,healthy,no_rule"`
-	UnindexedRows int64         `json:"unindexed_rows" doc:"of the index that has the most"`
-	Lag           job.Duration  `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
-	Reclaimable   int64         `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
-	Timeline      *job.Timeline `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
+	Condition     Condition      `json:"condition" enum:"attention,behind,due,healthy,no_rule"`
+	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
+	Lag           job.Duration   `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
+	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
+	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
+	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
 }
 
 // Soonest is what will be done first, or nil.
@@ -178,6 +180,15 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (TableHealth, er
 	shown.unused = v.unused
 	out := shown.view(v.input.Care, plan.Status, v.read, halted)
 	out.Timeline = new(v.input.Care.Past().With(v.point(plan.Report)))
+	if !v.rule.FreshHandles {
+		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
+		if err != nil {
+			return TableHealth{}, err
+		}
+		if held.Bytes > 0 {
+			out.Handles = &held
+		}
+	}
 	if found.Aside != "" {
 		out.Notes = append(out.Notes, "rules leave it alone: "+found.Aside)
 	}

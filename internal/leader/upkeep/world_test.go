@@ -264,7 +264,12 @@ func (w *world) Open(ctx context.Context, t job.Target) (*lance.Dataset, error) 
 
 // History says who wrote the tables.
 func (w *world) History(ctx context.Context, t job.Target) (h lance.History, _ error) {
-	w.locked(func() { h = w.history })
+	w.locked(func() {
+		h = w.history
+		if d := w.tables[t.Locator]; d != nil {
+			h.Version = d.Version
+		}
+	})
 	return h, w.request(ctx, t.Locator, lance.List, lance.Get)
 }
 
@@ -273,6 +278,9 @@ func (w *world) Missing(ctx context.Context, t job.Target) (l lance.Loss, _ erro
 	w.locked(func() { l = w.loss })
 	return l, w.request(ctx, t.Locator, lance.List, lance.Get, lance.List, lance.List, lance.List)
 }
+
+// Held finds nothing that is kept for open handles.
+func (w *world) Held(context.Context, job.Target) (lance.Handles, error) { return lance.Handles{}, nil }
 
 // CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.
 func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
@@ -284,7 +292,7 @@ func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
 	return err
 }
 
-func (w *world) forecast(context.Context, job.Target, time.Time, job.Duration) (lance.Expiry, error) {
+func (w *world) forecast(context.Context, job.Target, time.Time, job.Spec) (lance.Expiry, error) {
 	return lance.Expiry{}, nil
 }
 

@@ -62,7 +62,7 @@ func checkUpkeep(t *testing.T, tb *table) {
 		t.Errorf("the table had %d fragments, and has %d", before.Fragments, after.Fragments)
 	}
 	programs.Eventually(t, patience, func() string {
-		run("table", "cleanup", tb.name, "--older-than", "1s", "--wait")
+		run("table", "cleanup", tb.name, "--older-than", "1s", "--fresh-handles", "--wait")
 		if now := tb.health(); now.Versions != 1 {
 			return "there are old versions"
 		}

@@ -1,0 +1,23 @@
+package text
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+)
+
+// OpenHandles says what only an application can do to gain from maintenance.
+const OpenHandles = `An application that has a table open gains nothing yet: a LanceDB handle stays at the version that it last opened or wrote.
+Connect with read_consistency_interval, call table.checkout_latest(), or restart it; docs/applications.md has recipes.
+Cleanup keeps the last version that it wrote. Once its handles refresh, add --fresh-handles to release that space.`
+
+// Held says what cleanup keeps for a table's open handles, and how to release it.
+func Held(t upkeep.TableHealth) string {
+	command := "lancemaster table cleanup " + job.Quoted(job.OnlyTable(t.Name))
+	if t.Rule != "" {
+		command = "lancemaster keep " + job.Quoted(t.Rule)
+	}
+	return fmt.Sprintf("%s are kept for version %d, the last that an application wrote; the next write releases them, or, if its handles refresh: %s --fresh-handles",
+		Bytes(t.Handles.Bytes), t.Handles.Version, command)
+}

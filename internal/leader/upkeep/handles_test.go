@@ -1,0 +1,119 @@
+package upkeep
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// withAppIndex makes a table that needs a compaction and an optimize, and whose history shows builds of its index.
+func (w *world) withAppIndex(kind job.IndexType, builds int, doubtful bool) {
+	w.write("t", 1000)
+	w.index(lance.Index{Name: "theirs", Type: kind, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+	for range builds {
+		w.wait(time.Second)
+		w.appBuilds(doubtful)
+	}
+	w.writeSmallFragments()
+}
+
+func (w *world) appBuilds(doubtful bool) {
+	w.locked(func() {
+		list := &w.history.Builds
+		if doubtful {
+			list = &w.history.DoubtfulBuilds
+		}
+		*list = append(*list, job.AppBuild{Key: "theirs", At: job.MillisOf(time.Now())})
+	})
+}
+
+func (w *world) writeSmallFragments() {
+	for range health.SmallFragments {
+		w.write("t", 10)
+	}
+	w.locked(func() { w.history.Writers = []job.Writer{{Version: job.CurrentLance, At: job.MillisOf(time.Now())}} })
+}
+
+func (w *world) expectMaintenance(after time.Duration, compacts, optimizes bool) {
+	w.t.Helper()
+	w.wait(after)
+	if jobs := w.jobs(); (jobs["compact t"] > 0) != compacts || (jobs["optimize t"] > 0) != optimizes {
+		w.t.Fatalf("the jobs are %v, want a compaction: %t, an optimize: %t", jobs, compacts, optimizes)
+	}
+}
+
+func TestWhichIndexesAreLeftToTheApplication(t *testing.T) {
+	for _, c := range []struct {
+		kind   job.IndexType
+		builds int
+		left   bool
+	}{{job.IndexInverted, 1, false}, {job.IndexInverted, 2, true}, {job.IndexBTree, 2, false}, {job.IndexBTree, 3, true}} {
+		play(t, func(w *world) {
+			w.withAppIndex(c.kind, c.builds, c.kind == job.IndexBTree)
+			w.keep(job.Rule{Tables: "lake/t"})
+			w.expectMaintenance(3*hour, !c.left, !c.left)
+			shown := w.show("t")
+			if shown.Condition != Healthy || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
+				t.Errorf("%+v: the table is %s, and next are %+v", c, shown.Condition, shown.Next)
+			}
+		})
+	}
+}
+
+func TestAnIndexIsLeftAloneUntilTheApplicationStopsReplacingIt(t *testing.T) {
+	play(t, func(w *world) {
+		w.withAppIndex(job.IndexInverted, 2, false)
+		w.keep(job.Rule{Tables: "lake/t"})
+		w.wait(hour)
+		w.locked(func() { w.history.Builds = nil }) // a cleanup has removed those versions
+		w.restart()
+		w.expectMaintenance(30*24*hour, false, false)
+		w.writeSmallFragments()
+		w.expectMaintenance(25*hour, true, true)
+	})
+}
+
+func TestWithFreshHandlesSuchATableIsCompacted(t *testing.T) {
+	play(t, func(w *world) {
+		w.withAppIndex(job.IndexInverted, 2, false)
+		w.keep(job.Rule{Tables: "lake/t", FreshHandles: true})
+		w.expectMaintenance(3*hour, true, false)
+	})
+}
+
+func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
+	play(t, func(w *world) {
+		w.withAppIndex(job.IndexBTree, 1, true)
+		w.keep(job.Rule{Tables: "lake/t"})
+		for range 5 {
+			w.wait(hour)
+			if jobs := w.jobs(); jobs["optimize t"] == 0 {
+				t.Fatalf("the jobs are %v", jobs)
+			}
+			care, _ := w.Care(job.TargetIn(w.service.current().places.catalogs, "s3://lake/t.lance").TableKey())
+			merge := job.AppBuild{Key: "theirs", At: care.Last(job.MutationOptimize) + 1000} // by a clock that is ahead
+			w.locked(func() { w.history.DoubtfulBuilds = append(w.history.DoubtfulBuilds, merge) })
+			w.restart()
+			w.write("t", 1000)
+		}
+	})
+}
+
+func TestFreshHandlesReleaseVersionsAtOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.withOldHistory()
+		rule := job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)}
+		w.keep(rule)
+		w.expect(48*hour, "cleanup t", 1)
+		rule.FreshHandles = true
+		w.keep(rule)
+		w.expect(time.Minute, "cleanup t", 1)
+		w.expect(48*hour, "cleanup t", 0)
+	})
+}
