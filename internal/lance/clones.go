@@ -15,6 +15,8 @@ import (
 
 // Clone is a table that uses files of other tables. Those do not know of it, so Lance's cleanup would delete the files.
 // They are recognized by their names, since a clone may spell the path of its source in any way.
+//
+// A stored permutation depends on another table in the same way, so the search for clones finds it too.
 type Clone struct {
 	Locator string
 	origin  int64           // its oldest version; a clone begins with the number of the version that was cloned
@@ -22,7 +24,11 @@ type Clone struct {
 	// blobsOf are the folder names of its sources, if it has managed blobs. Its own data files may point to their blobs, and
 	// no manifest tells which.
 	blobsOf []string
+	pins    []pin // if it is a permutation
 }
+
+// IsPermutation reports whether it is a stored LanceDB permutation, and no shallow clone.
+func (c Clone) IsPermutation() bool { return len(c.pins) > 0 && len(c.units)+len(c.blobsOf) == 0 }
 
 // Survey is what a search for clones has found.
 type Survey struct {
@@ -52,7 +58,7 @@ func (r *Reader) Clones(ctx context.Context, locator string, options map[string]
 		mu.Lock()
 		defer mu.Unlock()
 		found.Tables++
-		if len(c.units)+len(c.blobsOf) > 0 {
+		if len(c.units)+len(c.blobsOf)+len(c.pins) > 0 {
 			found.Clones = append(found.Clones, c)
 		}
 		return true
@@ -79,8 +85,15 @@ func eachFolderOnce() func(link string) bool {
 // manifest tells whether there is anything to collect.
 func readClone(ctx context.Context, p place) (Clone, error) {
 	latest, err := latestOutline(ctx, p, false)
-	if err != nil || len(latest.bases) == 0 {
+	if err != nil {
 		return Clone{}, err
+	}
+	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}}
+	if permutationOf(latest.metadata) > 0 {
+		c.pins, err = readPins(ctx, p)
+	}
+	if err != nil || len(latest.bases) == 0 {
+		return c, err
 	}
 	if latest.partial {
 		return Clone{}, &Error{Code: Unsupported, Reason: "it is a clone with fragment trees, which cannot be read here yet"}
@@ -89,7 +102,6 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	if err != nil {
 		return Clone{}, err
 	}
-	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}}
 	for _, b := range latest.bases {
 		if latest.managedBlobs {
 			c.blobsOf = append(c.blobsOf, job.UnescapePath(path.Base(b.path)), path.Base(b.path))
@@ -110,9 +122,13 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	})
 }
 
-// lent returns versions of a dataset that together hold all its files that clones use. It prefers those that are
-// kept anyway, then those that were cloned, then the newest.
-func (s *inventory) lent(ctx context.Context, locator string, clones []Clone, kept []int64) (versions []int64, err error) {
+// lent returns the versions of a dataset that permutations pin, and versions that together hold all its files that clones
+// use. For those it prefers the ones that are kept anyway, then the ones that were cloned, then the newest.
+func (s *inventory) lent(ctx context.Context, locator string, clones []Clone, kept []int64) ([]int64, error) {
+	versions, err := s.permuted(ctx, locator, clones)
+	if err != nil {
+		return nil, err
+	}
 	needed := map[string]string{} // units, and a clone that uses each
 	var free, origins, others []manifest
 	cloned := map[int64]bool{}

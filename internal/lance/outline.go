@@ -16,17 +16,20 @@ import (
 // outline is what a manifest says of its commit and its files. Unlike a Dataset, it can be read whatever features the table
 // uses.
 type outline struct {
-	version                  int64
-	at                       time.Time
-	writer                   job.LanceVersion
-	operation                int32  // the number of its field in the transaction; 0: the manifest does not hold that
-	transaction              string // the path of its file
-	bases                    map[uint64]base
-	refs                     []ref
-	segments, added, removed []segment // of all indexes, and those that a CreateIndex names
-	autoCleanup              bool      // Lance cleans up within commits
-	partial                  bool      // the fragments are listed elsewhere
-	managedBlobs             bool
+	version      int64
+	at           time.Time
+	writer       job.LanceVersion
+	operation    int32  // the number of its field in the transaction; 0: the manifest does not hold that
+	transaction  string // the path of its file
+	bases        map[uint64]base
+	refs         []ref
+	autoCleanup  bool // Lance cleans up within commits
+	partial      bool // the fragments are listed elsewhere
+	managedBlobs bool
+	metadata     map[string]string // of the schema
+
+	segments       []segment // of all indexes
+	added, removed []segment // by a CreateIndex
 }
 
 // base is a place other than its own folder where a dataset has files.
@@ -88,7 +91,7 @@ func (o *outliner) fields(v value) fields {
 
 // readOutline reads a manifest, with or without its refs. The outline is nil if the file has been removed.
 func readOutline(ctx context.Context, in folder, f entry, withRefs bool) (*outline, error) {
-	o := &outliner{outline: outline{bases: map[uint64]base{}}}
+	o := &outliner{outline: outline{bases: map[uint64]base{}, metadata: map[string]string{}}}
 	object, err := in.openFile(ctx, f)
 	if err == nil {
 		defer object.Close()
@@ -157,6 +160,9 @@ func (o *outliner) field(field int32, v value) bool {
 	switch field {
 	case 2:
 		o.fragment(o.fields(v))
+	case 5:
+		f := o.fields(v)
+		o.metadata[f.text(1)] = f.text(2)
 	case 7:
 		f := o.fields(v)
 		o.at = time.Unix(signed(f.number(1)), signed(f.number(2)))

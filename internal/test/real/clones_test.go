@@ -140,3 +140,42 @@ func TestAutoCleanupIsNotSetOff(t *testing.T) {
 	tb.says("COMMITTED", create...)
 	tb.script(`assert lance.dataset(uri).describe_indices()`)
 }
+
+// A stored LanceDB permutation keeps its version of the base table, from our cleanup and from the table's own.
+func TestPermutationsKeepTheirVersion(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 1000, nil)
+	tb.up()
+	tb.script(`
+import pyarrow as pa
+def permute(name, **metadata):
+    plan = pa.table({"row_id": pa.array([1, 0], pa.uint64()), "split_id": pa.array([0, 0], pa.uint64())})
+    lance.write_dataset(plan.replace_schema_metadata(metadata), f"{db}/plans/{name}.lance", mode="overwrite")
+rows = lance.dataset(uri).to_table()
+while lance.write_dataset(rows, uri, mode="overwrite").version < 8:
+    pass
+permute("shuffled", base_version="3")
+permute("shuffled", base_version="5")
+permute("of_a_branch", base_version="4", base_branch="dev")
+permute("of_a_longer_table", base_version="99")
+permute("something_else", base_version="v2")
+`)
+	cleanup := []string{"table", "cleanup", tb.name, "--older-than", "1s"}
+	programs.Eventually(t, patience, func() string {
+		if out := tb.says("", append(cleanup, "--dry-run")...); !strings.Contains(out, "5 versions") {
+			return out
+		}
+		return ""
+	})
+	tb.says("in 5 versions", append(cleanup, "--wait")...)
+	tb.script(`
+ds = lance.dataset(uri)
+assert [v["version"] for v in ds.versions()] == [3, 5, 8]
+ds.tags.create("first", 3)
+ds.optimize.enable_auto_cleanup({"interval": 20, "older_than_seconds": 86400})
+`)
+	create := []string{"index", "create", tb.name, "id", "--dry-run"}
+	tb.says("a stored permutation may use version 5", create...)
+	tb.script(`lance.dataset(uri).tags.create("second", 5)`)
+	tb.says("CREATE", create...)
+}
