@@ -87,6 +87,20 @@ func TestWithFreshHandlesSuchATableIsCompacted(t *testing.T) {
 	})
 }
 
+func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
+	for _, fresh := range []bool{false, true} {
+		play(t, func(w *world) {
+			w.withAppIndex(job.IndexInverted, 0, false)
+			w.edit(func(d *lance.Dataset) {
+				d.Fields[1].Name, d.Indexes[0].Name = "vector", "payload_idx"
+				d.Fields = append(d.Fields, lance.Field{ID: 2, ParentID: lance.TopLevel, Name: "payload", LogicalType: "string"})
+			})
+			w.keep(job.Rule{Tables: "lake/t", FreshHandles: fresh})
+			w.expectMaintenance(3*hour, fresh, fresh)
+		})
+	}
+}
+
 func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
 	play(t, func(w *world) {
 		w.withAppIndex(job.IndexBTree, 1, true)
