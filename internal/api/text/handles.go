@@ -18,6 +18,6 @@ func Held(t upkeep.TableHealth) string {
 	if t.Rule != "" {
 		command = "lancemaster keep " + job.Quoted(t.Rule)
 	}
-	return fmt.Sprintf("%s are kept for version %d, the last that an application wrote; the next write releases them, or, if its handles refresh: %s --fresh-handles",
-		Bytes(t.Handles.Bytes), t.Handles.Version, command)
+	return fmt.Sprintf("%s are kept for version %d, the last that an application wrote, where its handle sees no later index;"+
+		" its next write releases them, or, if it refreshes its handles: %s --fresh-handles", Bytes(t.Handles.Bytes), t.Handles.Version, command)
 }
