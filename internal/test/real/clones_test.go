@@ -136,7 +136,10 @@ func TestAutoCleanupIsNotSetOff(t *testing.T) {
 	tb.says("would set off the table's own cleanup", create...)
 	tb.says("changed rule", "keep", tb.name, "--keep-versions", "30d")
 	tb.says("would set off the table's own cleanup", create...)
-	tb.says("removed", "rule", "remove", tb.name)
+	tb.says("changed rule", "keep", tb.name, "--keep-versions", "1s")
+	tb.script("import time\nlance.dataset(uri).create_scalar_index('kind', 'BITMAP')\ntime.sleep(1.1)")
+	tb.says("would set off the table's own cleanup", create...) // an open handle may be at the last write
+	tb.says("changed rule", "keep", tb.name, "--fresh-handles")
 	tb.says("COMMITTED", create...)
 	tb.script(`assert lance.dataset(uri).describe_indices()`)
 }

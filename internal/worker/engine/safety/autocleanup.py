@@ -88,8 +88,8 @@ def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
         raise Failure(
             Outcome.REFUSED,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
-            "versions that its rule still keeps; allow cleanup with a shorter --keep-versions, or switch the "
-            "table's own off with pylance: dataset.optimize.disable_auto_cleanup()",
+            "versions that its rule still keeps; allow cleanup with a shorter --keep-versions and --fresh-handles, or "
+            "switch the table's own off with pylance: dataset.optimize.disable_auto_cleanup()",
         )
 
 
