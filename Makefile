@@ -294,6 +294,11 @@ upkeep-trial: build pylance $(BIN)/tools/versitygw ## Kill workers and masters d
 		$(GO) test -tags real -count=1 -v -timeout 24h -run '^TestUpkeepTrial$$' ./internal/test/real/ | tee '$(BIN)/upkeep-trial.log'
 	@grep '^upkeep trial: .* passed' '$(BIN)/upkeep-trial.log'
 
+.PHONY: powercut
+powercut: build pytest ## Cut the power of an ext4 image during runs; CUTS=200, SEED=n (root, loop devices, mkfs.ext4, strace)
+	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine/tests/traced.py
+	'$(LANCEMASTER_PYTHON)' -B internal/test/powercut/powercut.py '$(BIN)/lancemaster' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
+
 .PHONY: model
 model: ## Model-check the dispatch and commit protocols (spin, gcc)
 	@bash docs/contributing/model/run.sh
