@@ -17,6 +17,7 @@ measure() {
 }
 
 measure StaleTables test/real
+measure Syncing test/real
 measure StaleTablesOnS3 test/real
 measure IdleTables test/real
 measure JobsPerSecond test/testcluster
