@@ -69,10 +69,10 @@ def master(
 
 
 @contextmanager
-def application(python: Path, log: Path) -> Iterator[Callable[..., Any]]:
-    """Run application.py, and yield a function that calls one of its methods."""
-    script, pipe = Path(__file__).with_name("application.py"), subprocess.PIPE
-    with log.open("w") as out, running(python, script, stdin=pipe, stdout=pipe, stderr=out) as process:
+def application(log: Path, *command: str | Path) -> Iterator[Callable[..., Any]]:
+    """Run an application, and yield a function that calls one of its methods."""
+    pipe = subprocess.PIPE
+    with log.open("w") as out, running(*command, stdin=pipe, stdout=pipe, stderr=out) as process:
 
         def call(method: str, table: Path, **arguments: Any) -> Any:
             assert process.stdout

@@ -20,7 +20,8 @@ import processes
 from history import History
 from scenarios import Scenario, Version, scenarios
 
-AT_ONCE = 8  # histories, which mostly wait
+AT_ONCE = 16  # histories, which mostly wait
+APPLICATION = Path(__file__).with_name("application.py")
 
 
 def version_of(environment: Path) -> Version:
@@ -31,7 +32,7 @@ def play(args: argparse.Namespace, root: Path, master: Callable[..., str], envir
     name = f"{s.name}-{environment.name}"
     kept, twin = (root / folder / f"{name}.lance" for folder in ("kept", "twins"))
     try:
-        with processes.application(environment / "bin/python", root / f"{name}.log") as app:
+        with processes.application(root / f"{name}.log", environment / "bin/python", APPLICATION) as app:
             dice = Random(f"{args.seed} {name}")
             history = History(s, version_of(environment), dice, kept, twin, master, app, args.pause)
             print(f"ok   {name}: {history.run(args.epochs)}", flush=True)

@@ -1,0 +1,120 @@
+"""Runs real libraries on maintained tables, each beside an untouched twin; see docs/contributing/testing.md."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).parents[1] / "twins"))
+from cases import CASES, LIBRARIES, RETENTION, Case
+from processes import PATIENCE, Failed, application
+from story import Story
+
+QUIET = {
+    "AGNO_TELEMETRY": "false",
+    "ANONYMIZED_TELEMETRY": "false",
+    "AWS_EC2_METADATA_DISABLED": "true",
+    "CREWAI_DISABLE_TELEMETRY": "true",
+    "CREWAI_DISABLE_TRACKING": "true",
+    "CREWAI_DISABLE_VERSION_CHECK": "true",
+    "CREWAI_TRACING_ENABLED": "false",
+    "LANGSMITH_TRACING": "false",
+    "LITELLM_LOCAL_MODEL_COST_MAP": "true",
+    "OTEL_SDK_DISABLED": "true",
+    "OPENBLAS_NUM_THREADS": "1",  # its idle threads spin
+}
+
+
+def maintain(program: Path, folder: Path, case: Case, stories: list[Story]) -> None:
+    """Run the README's line. Where versions are to go, run it again once those that it replaced have expired."""
+    for pause in [0, RETENTION + 1] if case.cleans else [0]:
+        time.sleep(pause)
+        command = [program, "run", folder, *case.flags(), "--python", sys.executable, "-o", "json"]
+        ran = subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
+        with folder.with_name("run.log").open("a") as log:
+            print(ran.stderr, ran.stdout, file=log)
+        if ran.returncode:
+            raise Failed(f"lancemaster run has the exit status {ran.returncode}: {ran.stderr}")
+        for job in json.loads(ran.stdout)["jobs"]:
+            for story in stories:
+                if job["state"] == "COMMITTED" and job["target"]["locator"].endswith(str(story.kept)):
+                    story.jobs[job["intent"]["mutation"]] += 1
+
+
+def advance(story: Story, steps: Iterator[None]) -> str:
+    """Play a story up to the next run. Return how it has ended, or nothing if it goes on."""
+    try:
+        next(steps)
+    except StopIteration:
+        print(f"ok   {story.name}: {story.summary()}", flush=True)
+        return "passed"
+    except Failed as failure:
+        print(f"FAIL {story.name}, after {dict(story.jobs)}: {failure}", flush=True)
+        return "failed"
+    return ""
+
+
+def play(program: Path, folder: Path, case: Case, stories: list[Story]) -> int:
+    """Play stories in step, so that one run maintains all their tables. Return how many have passed."""
+    playing = [(story, story.play()) for story in stories]
+    passed = 0
+    with ThreadPoolExecutor() as pool:
+        while playing:
+            ends = list(pool.map(lambda pair: advance(*pair), playing))
+            passed += ends.count("passed")
+            playing = [pair for pair, end in zip(playing, ends, strict=True) if not end]
+            try:
+                if playing:
+                    maintain(program, folder, case, stories)
+            except Failed as failure:
+                print(f"FAIL {case.name}: {failure}", flush=True)
+                break
+    return passed
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path, help="the lancemaster binary")
+    parser.add_argument("environments", type=Path, help="a folder with an environment for each library")
+    parser.add_argument("--only", default="", help="a regular expression for the names of the stories")
+    args = parser.parse_args()
+    chosen = [
+        (c, lib) for c in CASES for lib in LIBRARIES if c.fits(lib) and re.search(args.only, f"{c.name}-{lib.name}")
+    ]
+    if not chosen:
+        parser.error("nothing to run; check --only")
+    root = Path(tempfile.mkdtemp(prefix="applications-")).resolve()
+    os.environ.update(QUIET, XDG_DATA_HOME=str(root))
+    passed = 0
+    with ExitStack() as stack:
+        apps = {
+            lib: stack.enter_context(application(root / f"{lib.name}.log", *lib.command(args.environments / lib.name)))
+            for lib in dict.fromkeys(lib for _, lib in chosen)
+        }
+        for case in CASES:
+            kept, twins = (root / case.name / side for side in ("kept", "twins"))
+            stories = [
+                Story(lib, case, kept / lib.name / "items.lance", twins / lib.name / "items.lance", apps[lib])
+                for c, lib in chosen
+                if c == case
+            ]
+            passed += play(args.program, kept, case, stories)
+    print(f"applications: {passed} passed, {len(chosen) - passed} failed")
+    if passed < len(chosen):
+        sys.exit(f"tables and logs are in {root}")
+    shutil.rmtree(root)
+
+
+if __name__ == "__main__":
+    main()

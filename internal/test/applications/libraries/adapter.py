@@ -1,0 +1,73 @@
+"""What the adapters share. Each input line names a method, a table and arguments, and gets an answer."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import warnings
+from pathlib import Path
+from typing import Any
+
+import lancedb
+
+from embedding import embed
+
+Document = dict[str, Any]  # id, text and kind
+Hits = list[tuple[str, float | None]]  # texts with their scores, the best first
+
+
+class Adapter:
+    """An application with one store, which stays open.
+
+    A subclass calls its library in open, create, add, upsert, delete and search, and in hybrid if it has that.
+    """
+
+    store: Any
+    embedder: Any = None
+
+    def __init__(self, path: Path) -> None:
+        self.uri = str(path.parent)
+        self.name = path.stem
+
+    def open(self) -> None:
+        raise NotImplementedError
+
+    def handle(self) -> Any:
+        """Return the LanceDB table that the library would use now."""
+        return self.store.table
+
+    def text_of(self, row: dict[str, Any]) -> str:
+        return row["text"]
+
+    def follow(self, recipe: str) -> None:
+        """Open the store with the code of the manual."""
+        self.open()
+        variables = {"uri": self.uri, "embedder": self.embedder, "store": self.store}
+        exec(recipe, variables)
+        self.store = variables.get("table", variables["store"])
+
+    def texts(self, fresh: bool) -> list[str]:
+        table = lancedb.connect(self.uri).open_table(self.name) if fresh else self.handle()
+        return sorted(self.text_of(row) for row in table.to_arrow().drop_columns("vector").to_pylist())
+
+    def uses_index(self) -> bool:
+        return "ANNSubIndex" in self.handle().search(embed(""), vector_column_name="vector").explain_plan()
+
+    @classmethod
+    def serve(cls) -> None:
+        warnings.simplefilter("ignore")
+        answers = os.fdopen(os.dup(1), "w")
+        os.dup2(2, 1)  # libraries log to stdout
+        applications: dict[tuple[str, str], Adapter] = {}
+        for line in sys.stdin:
+            method, path, arguments = json.loads(line)
+            key = (path, arguments.pop("who", ""))
+            try:
+                if key not in applications:
+                    applications[key] = cls(Path(path))
+                answer = {"value": getattr(applications[key], method)(**arguments)}
+            except BaseException as error:  # a panic in Lance is no Exception
+                answer = {"error": repr(error)}
+            print(json.dumps(answer), file=answers, flush=True)
+        os._exit(0)  # some versions abort while the interpreter shuts down
