@@ -192,6 +192,20 @@ $(BIN)/twins/lancedb-%/done:
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas)
 	touch '$@'
 
+# Each library has an environment of its own, since they need different versions of LanceDB.
+APPLICATIONS := typescript $(basename $(notdir $(wildcard internal/test/applications/requirements/*.txt)))
+
+.PHONY: applications
+applications: build pylance $(APPLICATIONS:%=$(BIN)/applications/%/done) ## LlamaIndex, LangChain, Agno and others on maintained tables; ONLY=regexp (npm)
+	'$(LANCEMASTER_PYTHON)' -B internal/test/applications/applications.py '$(BIN)/lancemaster' '$(BIN)/applications' --only '$(ONLY)'
+$(BIN)/applications/%/done: internal/test/applications/requirements/%.txt
+	python3 -m venv --clear '$(@D)'
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'
+	touch '$@'
+$(BIN)/applications/typescript/done:
+	npm install --silent --no-audit --no-fund --prefix '$(@D)' @lancedb/lancedb@$(LANCEDB_NODE)
+	touch '$@'
+
 # The releases whose programs must keep working. They are built from the history, so a shallow clone will not do.
 RELEASES := 0d1a8c6 dc7a447 7db2d446
 
