@@ -30,7 +30,6 @@ WRITEBACK = 600  # seconds that the kernel gets to write a file once that is due
 CLOCK_TICK = 2  # seconds; within one, a folder can change and keep its timestamp
 PASSES = 3  # of one sync, while others keep writing
 POLL = 0.01  # seconds between two checks for new commits
-REST = 4  # times as long as a background sync took, which leaves the disk to a busy application
 THREADS = 16  # the kernel merges their cache flushes
 FILES_PER_THREAD = 50
 WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
@@ -118,7 +117,7 @@ class Syncer:
                     if stamp != seen:
                         seen = stamp
                         self.sync()
-                done.wait(REST * (time.monotonic() - began))
+                done.wait(time.monotonic() - began)  # leaves half of the time to a busy application
 
         thread = threading.Thread(target=follow, daemon=True)
         thread.start()
