@@ -51,27 +51,36 @@ class History:
             before = self.work()
             events = {event: self.dice.randrange(1, ROUNDS) for event in self.scenario.events}
             for turn in range(ROUNDS):
+                if turn == ROUNDS - 1:  # so that a compaction comes after the last write
+                    self.master("keep", self.name, "--never=compact")
                 for _ in range(WRITES):
                     self.write()
                     self.space()
                     time.sleep(uniform(0, self.pause))
-                self.compare(recall=turn == ROUNDS - 1)  # while jobs run
+                self.compare(fresh=turn % 2 == 1, recall=turn == ROUNDS - 1)  # while jobs run
                 wait(self.pending)
                 for event, when in events.items():
                     if when == turn:
                         self.happen(event)
-            rest = self.expire()
-            self.compare()
+            behind = self.idle()
+            rest = self.release()
+            self.compare(fresh=True)
             self.check_work(before)
             self.own_optimize()
-            self.compare()
-        return f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention; {self.recall}{self.work()}"
+            self.compare(fresh=False)
+        space = f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention"
+        return f"{space}; idled {behind} versions behind; {self.recall}{self.work()}"
 
     def create(self) -> None:
-        self.app("create", self.twin, **self.new_rows(self.scenario.rows))
+        self.app("create", self.twin, stable_ids=self.scenario.stable_ids, **self.new_rows(self.scenario.rows))
+        if lance.dataset(self.twin).has_stable_row_ids != self.scenario.stable_ids:
+            raise Failed("the table has the wrong kind of row ids")
+        if self.scenario.blobs and not any(self.twin.rglob("*.blob")):
+            raise Failed("the table has no blob files")
         for column, options in self.scenario.indexes.items():
             self.app("index", self.twin, column=column, **options)
         shutil.copytree(self.twin, self.kept)
+        self.app("version", self.kept)  # opens the handle before any maintenance
         self.parameters = parameters(self.twin)
         asked = dict(index.partition(":")[::2] for index in self.scenario.asked)
         for column in sorted(asked.keys() - self.scenario.indexes.keys()):
@@ -93,7 +102,12 @@ class History:
         self.next_id += count
         self.revision += 1
         ids = list(range(self.next_id - count, self.next_id))
-        return {"ids": ids, "revision": self.revision, "dimension": self.scenario.dimension}
+        return {
+            "ids": ids,
+            "revision": self.revision,
+            "dimension": self.scenario.dimension,
+            "blobs": self.scenario.blobs,
+        }
 
     def both(self, method: str, **arguments: Any) -> tuple[Any, Any]:
         return self.app(method, self.twin, **arguments), self.app(method, self.kept, **arguments)
@@ -156,18 +170,24 @@ class History:
         jobs = json.loads(self.master("job", "list", "--table", self.name, "--state", "pending,running"))["jobs"]
         return str(jobs or "")
 
-    def expire(self) -> float:
-        """Let retention pass. The application pauses, as its calls might outlast so short a retention."""
+    def idle(self) -> int:
+        """Have the only writer idle past the retention, and go on. Return by how many versions it fell behind."""
+        self.both("append", **self.new_rows(1))
+        self.master("keep", self.name, "--never=")
+        self.expire(fresh_handles=False)
+        behind = self.app("version", self.kept, fresh=True) - self.app("version", self.kept)
+        if self.version >= MAINTAINED and self.indexed and not behind:
+            raise Failed("idling proves nothing: no job has committed since the last write")
+        if self.scenario.stable_ids and self.app("row_ids", self.kept) != self.app("row_ids", self.kept, fresh=True):
+            raise Failed("maintenance has changed stable row ids")
+        self.compare(fresh=False)
+        self.write()
+        return behind
 
-        def old_versions() -> str:
-            count = len(list(self.kept.glob("_versions/*.manifest"))) - 1
-            return f"{count} old versions remain" if count > len(self.references) else ""
-
-        self.master("keep", self.name, "--keep-versions=3s")
-        wait(lambda: self.pending(space_excuses=False) or old_versions())
-        self.master("keep", self.name, "--keep-versions=")
-        self.own_rewrites = 0
-        wait(self.unfinished)
+    def release(self) -> float:
+        """Let the last version of the application go, too. Return the share of the twin's space that remains."""
+        self.expire(fresh_handles=True)
+        self.both("refresh")
         # A type that the scenario names is kept whatever its recall, and the table says so. A chosen one has no excuse.
         problems = [text for text in self.show()["problems"] or [] if self.chosen or " has recall 0." not in text]
         if self.version >= MAINTAINED and problems:
@@ -175,6 +195,20 @@ class History:
         if (share := self.space()) >= 1 and not self.references:  # each of which keeps a version
             raise Failed(f"after retention the table takes {share:.2f} times its twin's space")
         return share
+
+    def expire(self, fresh_handles: bool) -> None:
+        """Let retention pass. The application pauses, as its calls might outlast so short a retention."""
+
+        def old_versions() -> str:
+            oldest = self.app("version", self.kept, fresh=fresh_handles)
+            count = sum(version_of(manifest) < oldest for manifest in self.kept.glob("_versions/*.manifest"))
+            return f"{count} old versions remain" if count > len(self.references) else ""
+
+        self.master("keep", self.name, "--keep-versions=3s", f"--fresh-handles={fresh_handles}")
+        wait(lambda: self.pending(space_excuses=False) or old_versions())
+        self.master("keep", self.name, "--keep-versions=", "--fresh-handles=false")
+        self.own_rewrites = 0
+        wait(self.unfinished)
 
     def space(self) -> float:
         share = (stored(self.kept) - self.own_rewrites) / (stored(self.twin) + self.head_start)
@@ -193,22 +227,24 @@ class History:
         if idle := [key for key, amount in self.work().items() if due[key] and amount == before[key]]:
             raise Failed(f"the epoch proves nothing: no {', '.join(idle)}")
 
-    def compare(self, recall: bool = True) -> None:
+    def compare(self, fresh: bool, recall: bool = True) -> None:
+        """Query through a fresh handle or the open one. All rows are always read through both."""
+        self.same("digest")
         for reference in [{}, *self.references]:
-            self.same("digest", **reference)
+            self.same("digest", fresh=True, **reference)
         for where in (f"id >= {self.next_id - 300}", f"id = {self.dice.randrange(self.next_id)}", "kind = 3"):
-            self.same("filter", where=where)
+            self.same("filter", fresh=fresh, where=where)
         if "text" in self.indexed:
-            self.compare_hits()
+            self.compare_hits(fresh)
         if recall and "vector" in self.indexed:
-            self.compare_recall()
+            self.compare_recall(fresh)
         now = parameters(self.kept)
         if now.keys() != self.indexed or any(now[column] != was for column, was in self.parameters.items()):
             raise Failed(f"the indexes were {self.parameters}, and are {now}")
 
-    def compare_recall(self) -> None:
+    def compare_recall(self, fresh: bool) -> None:
         ids = [*self.dice.sample(range(self.next_id), 10), *range(self.next_id - 10, self.next_id)]
-        twin, kept = self.both("recall", ids=ids, dimension=self.scenario.dimension)
+        twin, kept = self.both("recall", fresh=fresh, ids=ids, dimension=self.scenario.dimension)
         if kept["refined"] < twin["refined"] - RECALL_SLACK or (self.chosen and kept["plain"] < TARGET - TARGET_SLACK):
             raise Failed(f"recall is {kept}, and {twin} on the twin")
         newest = [m for index in self.show().get("quality", []) for m in index.get("history", [])[-1:]]
@@ -220,15 +256,20 @@ class History:
         if twin != kept:
             raise Failed(f"{method} {arguments} gives {kept!s:.200}, and {twin!s:.200} on the twin")
 
-    def compare_hits(self) -> None:
+    def compare_hits(self, fresh: bool) -> None:
         """Some versions miss phrases in unindexed rows. So more hits than on the twin are fine, if they are right."""
         options = self.scenario.indexes.get("text", {})
         queries = ["owl"] + ['"red fox"'] * options.get("with_position", False) + ["北京"] * ("icu" in options.values())
         for query in queries:
-            twin, kept = self.both("hits", query=query)
+            twin, kept = self.both("hits", fresh=fresh, query=query)
             truth = set(self.app("filter", self.twin, where="text LIKE '%{}%'".format(query.strip('"'))))
             if not twin or len(kept) != len(set(kept)) or not truth & set(twin) <= set(kept) <= truth | set(twin):
                 raise Failed(f"{query} has {len(kept)} hits, {len(twin)} on the twin, and is in {len(truth)} rows")
+
+
+def version_of(manifest: Path) -> int:
+    number = int(manifest.stem)
+    return min(number, 2**64 - 1 - number)  # newer tables count down, so that a listing begins with the latest
 
 
 def stored(table: Path) -> int:

@@ -9,7 +9,8 @@ from typing import Any
 Version = tuple[int, ...]  # of lancedb
 
 MAINTAINED = (0, 25, 3)  # the tables of older applications only get cleanup
-CURRENT = (0, 42)  # has branches and the icu tokenizer
+STABLE_IDS = (0, 30)
+CURRENT = (0, 42)  # has branches, blobs and the icu tokenizer
 
 
 @dataclass
@@ -21,11 +22,14 @@ class Scenario:
     indexes: dict[str, dict[str, Any]] = field(default_factory=dict)  # that the application builds, by column
     asked: list[str] = field(default_factory=list)  # indexes in the rule; without a type, the worker chooses
     events: list[str] = field(default_factory=list)  # each happens once in an epoch
+    stable_ids: bool = False
+    blobs: bool = False
 
 
 def scenarios(version: Version, dice: Random) -> list[Scenario]:
     maintained, current = version >= MAINTAINED, version >= CURRENT
     upserts = [("upsert", 4)] * maintained  # in older versions they fail by themselves on an indexed key
+    small = [("append", 1), ("append", 1), *upserts, ("delete", 10)]
     mixed = [("append", 1), ("append", 1), ("append", 20), *upserts, ("delete", 10)]
     vector = dice.choice(["IVF_PQ", "IVF_PQ", "IVF_FLAT", *["IVF_SQ", "IVF_RQ"] * current])
     tables = [
@@ -41,7 +45,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             "chosen",
             dice.choice([dice.randrange(2000, 10_000), dice.randrange(12_000, 16_000)]),  # exact, or quantized
             256,
-            [("append", 1), ("append", 1), *upserts, ("delete", 10)],
+            small,
             asked=["vector"],
         ),
         Scenario(
@@ -72,4 +76,9 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             events=["clone", "tag"] * maintained + ["branch"] * current,
         ),
     ]
+    if version >= STABLE_IDS:
+        # With an index, older versions find an upserted row twice, or lack a feature flag.
+        tables.append(Scenario("stable", 2000, 256, small, asked=["vector", "id:btree"] * current, stable_ids=True))
+    if current:
+        tables.append(Scenario("blobs", 300, 0, mixed, indexes={"id": {}}, stable_ids=True, blobs=True))
     return [s for s in tables if maintained or s.name not in ("tuned", "chosen")]  # they need newer versions

@@ -20,7 +20,7 @@ import processes
 from history import History
 from scenarios import Scenario, Version, scenarios
 
-AT_ONCE = 16  # histories, which mostly wait
+AT_ONCE = 8  # histories, which mostly wait
 APPLICATION = Path(__file__).with_name("application.py")
 
 
