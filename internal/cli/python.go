@@ -14,8 +14,8 @@ import (
 // which it installs if need be. That goes into the user's cache folder, or else into the given one.
 func (a *cli) findPython(ctx context.Context, named, folder string) (string, error) {
 	missing := worker.Check(ctx, named)
-	old, tooOld := errors.AsType[*worker.OldPylanceError](missing)
-	if !tooOld && (!errors.Is(missing, worker.ErrNoPylance) || named != "") {
+	other, differs := errors.AsType[*worker.OtherPylanceError](missing)
+	if !differs && (!errors.Is(missing, worker.ErrNoPylance) || named != "") {
 		return named, missing
 	}
 	if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(filepath.Join(cache, "lancemaster"), 0o700) == nil {
@@ -37,8 +37,8 @@ func (a *cli) findPython(ctx context.Context, named, folder string) (string, err
 		return python, nil
 	}
 	why := "pylance, which builds the indexes, is not installed"
-	if tooOld {
-		why = "your pylance " + old.Version + " stays as it is, and the indexes are built with a newer one"
+	if differs {
+		why = "your pylance " + other.Version + " stays as it is, and the indexes are built with the one that was measured against applications"
 	}
 	a.note("%s; installing a private pylance %s into %s (about 100 MB, once)", why, worker.Pylance, folder)
 	return worker.Install(ctx, folder, named)

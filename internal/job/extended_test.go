@@ -196,10 +196,14 @@ func TestRulesWithExtensionsNeedLevel2(t *testing.T) {
 	}
 }
 
+func checkFeatures(s *job.Spec, snapshot job.Snapshot) *job.Refusal {
+	return s.Features(snapshot).Check(s.OldestReader, s.Mutation, s.IndexType)
+}
+
 func TestFeaturesThatOldReadersLack(t *testing.T) {
 	doubles := job.Snapshot{SchemaContract: `{"flds":[{"nt":"fixed_size_list","vet":"float64"}]}`}
 	flat := job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexIVFFlat, OldestReader: job.Lance(4, 0)}
-	if job.CheckFeatures(&flat, doubles) == nil || job.CheckFeatures(&flat, job.Snapshot{}) != nil {
+	if checkFeatures(&flat, doubles) == nil || checkFeatures(&flat, job.Snapshot{}) != nil {
 		t.Error("IVF_FLAT needs Lance 6 on float64 alone")
 	}
 	if types := flat.UnreadableTypes(doubles); types["IVF_FLAT"] == "" || types["IVF_SQ"] != "" {
@@ -207,7 +211,7 @@ func TestFeaturesThatOldReadersLack(t *testing.T) {
 	}
 	icu := job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexInverted, PropertiesJSON: `{"base_tokenizer":"icu"}`}
 	for reader, refused := range map[job.LanceVersion]bool{job.Lance(7, 0): true, job.Lance(8, 0): false, 0: false} {
-		if icu.OldestReader = reader; (job.CheckFeatures(&icu, job.Snapshot{}) != nil) != refused {
+		if icu.OldestReader = reader; (checkFeatures(&icu, job.Snapshot{}) != nil) != refused {
 			t.Errorf("icu for %v: refused must be %t", reader, refused)
 		}
 	}

@@ -41,8 +41,6 @@ type IndexTypeDef struct {
 	Columns []ColumnKind
 	Params  []Param
 	MinRows int64 // with fewer, Lance makes an index that covers nothing
-	// Since is the oldest Lance that searches, writes and optimizes a table with such an index of ours.
-	Since LanceVersion
 	// Multiple is what the dimension of vectors must be a multiple of; 0: of nothing.
 	Multiple int32
 	// Announced types go only to backends that say that they build them, the others to every backend.
@@ -67,92 +65,92 @@ var (
 // LABEL_LIST takes.
 var indexTypes = []IndexTypeDef{
 	{
-		Name: IndexIVFPQ, Since: Lance(0, 33), Help: "vector search with product quantization; small", MinRows: pqCodes,
+		Name: IndexIVFPQ, Help: "vector search with product quantization; small", MinRows: pqCodes,
 		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors,
 		Params: trained(metric, codeBits, partitionsOf(codePartition), numSubVectors),
 	},
 	{
-		Name: IndexBTree, Since: Lance(0, 39), Help: "equality and range filters", MinRows: 1, Details: "BTreeIndexDetails",
+		Name: IndexBTree, Help: "equality and range filters", MinRows: 1, Details: "BTreeIndexDetails",
 		Columns:     []ColumnKind{integers, floats, decimals, texts, dates, timestamps},
 		MoreColumns: []ColumnKind{booleans, times, durations, binaries, fixedBinary},
 		Params:      []Param{optionalNumber("zone_size", "rows per page", 1, 1<<24, "4096")},
 	},
 	{
-		Name: IndexBitmap, Since: Lance(0, 19), Help: "equality filters on columns of low cardinality", MinRows: 1, Details: "BitmapIndexDetails",
+		Name: IndexBitmap, Help: "equality filters on columns of low cardinality", MinRows: 1, Details: "BitmapIndexDetails",
 		Columns:     []ColumnKind{booleans, integers, texts, dates},
 		MoreColumns: []ColumnKind{floats, decimals, timestamps, times, durations, binaries, fixedBinary},
 	},
 	{
-		Name: IndexInverted, Since: Lance(0, 39), Aliases: []string{"FTS"}, Help: "full-text search", MinRows: 1, Details: "InvertedIndexDetails",
+		Name: IndexInverted, Aliases: []string{"FTS"}, Help: "full-text search", MinRows: 1, Details: "InvertedIndexDetails",
 		Columns: []ColumnKind{texts}, MoreColumns: []ColumnKind{textLists, documents}, Announced: true, Params: textParams,
 	},
 	{
-		Name: IndexIVFFlat, Since: Lance(0, 33), Help: "vector search without quantization; as large as the column", MinRows: 1,
+		Name: IndexIVFFlat, Help: "vector search without quantization; as large as the column", MinRows: 1,
 		Columns: []ColumnKind{vectors}, MoreColumns: anyVectors, Announced: true,
 		Params: trained(metric, partitionsOf(plainPartition)),
 	},
 	{
-		Name: IndexIVFSQ, Since: Lance(0, 33), Help: "vector search with scalar quantization; a quarter of the column", MinRows: 1,
+		Name: IndexIVFSQ, Help: "vector search with scalar quantization; a quarter of the column", MinRows: 1,
 		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
 		Params: trained(metric, partitionsOf(codePartition)),
 	},
 	{
-		Name: IndexIVFRQ, Since: Lance(8, 0), Help: "vector search with RaBitQ quantization; small, and fast to build", MinRows: 1, Multiple: 8,
+		Name: IndexIVFRQ, Help: "vector search with RaBitQ quantization; small, and fast to build", MinRows: 1, Multiple: 8,
 		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
 		Params: trained(metric, dimensionBits, partitionsOf(plainPartition)),
 	},
 	{
-		Name: IndexIVFHNSWFlat, Since: Lance(0, 39), Help: "vector search on an HNSW graph; larger than the column", MinRows: 1,
+		Name: IndexIVFHNSWFlat, Help: "vector search on an HNSW graph; larger than the column", MinRows: 1,
 		Columns: []ColumnKind{vectors}, MoreColumns: anyVectors, Announced: true,
 		Params: trained(effort, neighbours, metric, partitionsOf(graphPartition), graphLevels),
 	},
 	{
-		Name: IndexIVFHNSWPQ, Since: Lance(0, 39), Help: "HNSW with product quantization; small", MinRows: pqCodes,
+		Name: IndexIVFHNSWPQ, Help: "HNSW with product quantization; small", MinRows: pqCodes,
 		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
 		Params: trained(effort, neighbours, metric, codeBits, partitionsOf(graphPartition), numSubVectors, graphLevels),
 	},
 	{
-		Name: IndexIVFHNSWSQ, Since: Lance(0, 39), Help: "HNSW with scalar quantization; higher recall than PQ, and larger", MinRows: 1,
+		Name: IndexIVFHNSWSQ, Help: "HNSW with scalar quantization; higher recall than PQ, and larger", MinRows: 1,
 		Columns: []ColumnKind{vectors}, MoreColumns: floatVectors, Announced: true,
 		Params: trained(effort, neighbours, metric, partitionsOf(graphPartition), graphLevels),
 	},
 	{
-		Name: IndexLabelList, Since: Lance(4, 0), Help: "filters on the elements of a list", MinRows: 1, Details: "LabelListIndexDetails",
+		Name: IndexLabelList, Help: "filters on the elements of a list", MinRows: 1, Details: "LabelListIndexDetails",
 		Columns: []ColumnKind{lists}, MoreColumns: []ColumnKind{otherLists}, Announced: true,
 	},
 	{
-		Name: IndexNGram, Since: Lance(14, 0), Help: "substring search by n-grams", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
+		Name: IndexNGram, Help: "substring search by n-grams", MinRows: 1, Details: "NGramIndexDetails", Columns: []ColumnKind{texts}, Announced: true,
 	},
 	{
-		Name: IndexZoneMap, Since: Lance(15, 0), Help: "range filters on nearly sorted columns, by skipping zones; tiny", MinRows: 1, Details: "ZoneMapIndexDetails",
+		Name: IndexZoneMap, Help: "range filters on nearly sorted columns, by skipping zones; tiny", MinRows: 1, Details: "ZoneMapIndexDetails",
 		Columns:     []ColumnKind{booleans, integers, floats, decimals, texts, dates, timestamps},
 		MoreColumns: []ColumnKind{times, durations, binaries, fixedBinary}, Announced: true,
 		Params: []Param{optionalNumber("rows_per_zone", "rows per zone", 1, 1<<31-1, "8192")},
 	},
 	{
-		Name: IndexBloomFilter, Since: Lance(1, 0), Aliases: []string{"BLOOM_FILTER"}, Help: "equality filters, by skipping zones; small", MinRows: 1, Details: "BloomFilterIndexDetails",
+		Name: IndexBloomFilter, Aliases: []string{"BLOOM_FILTER"}, Help: "equality filters, by skipping zones; small", MinRows: 1, Details: "BloomFilterIndexDetails",
 		Columns: []ColumnKind{integers, wideFloats, texts, dates, timestamps}, MoreColumns: []ColumnKind{times, binaries}, Announced: true,
 		Params: bloomParams,
 	},
 	{
-		Name: IndexIVFHNSWRQ, Since: Lance(15, 0), Help: "HNSW with RaBitQ quantization", MinRows: 1, Multiple: 8,
+		Name: IndexIVFHNSWRQ, Help: "HNSW with RaBitQ quantization", MinRows: 1, Multiple: 8,
 		Columns: []ColumnKind{vectors, doubleVectors, multivectors}, Announced: true, Extended: true,
 		Params: trained(effort, neighbours, metric, dimensionBits, partitionsOf(graphPartition), graphLevels),
 	},
 	{
-		Name: IndexFM, Since: Lance(8, 0), Help: "search for substrings of any length; larger than the column", MinRows: 1, Details: "FMIndexDetails",
+		Name: IndexFM, Help: "search for substrings of any length; larger than the column", MinRows: 1, Details: "FMIndexDetails",
 		Columns: []ColumnKind{texts}, Announced: true, Extended: true,
 	},
 	{
-		Name: IndexMinHash, Since: Lance(15, 0), Aliases: []string{"MINHASH_LSH"}, Help: "near-duplicate detection in text", MinRows: 1, Details: "MinHashLshIndexDetails",
+		Name: IndexMinHash, Aliases: []string{"MINHASH_LSH"}, Help: "near-duplicate detection in text", MinRows: 1, Details: "MinHashLshIndexDetails",
 		Columns: []ColumnKind{texts}, Announced: true, Extended: true, Params: minHashParams,
 	},
 	{
-		Name: IndexJSON, Since: Lance(11, 0), Help: "filters on one JSON key", MinRows: 1, Details: "JsonIndexDetails",
+		Name: IndexJSON, Help: "filters on one JSON key", MinRows: 1, Details: "JsonIndexDetails",
 		Columns: []ColumnKind{documents}, Announced: true, Extended: true, Params: []Param{jsonPath},
 	},
 	{
-		Name: IndexRTree, Since: Lance(2, 0), Help: "spatial filters", MinRows: 1, Details: "RTreeIndexDetails",
+		Name: IndexRTree, Help: "spatial filters", MinRows: 1, Details: "RTreeIndexDetails",
 		Columns: []ColumnKind{geometries}, Announced: true, Extended: true,
 		Params: []Param{optionalNumber("page_size", "entries per page", 2, 1<<24, "4096")},
 	},

@@ -38,12 +38,9 @@ func TestIndexTypesPage(t *testing.T) {
 		if d.Multiple > 0 {
 			columns = append(columns, fmt.Sprintf("with a multiple of %d dimensions", d.Multiple))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, d.Since.Number(), builders)
+		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, d.Name.Since().Number(), builders)
 	}
 	b.WriteString(pageNotes)
-	for _, f := range job.Features() {
-		fmt.Fprintf(&b, "| %s %s | %s |\n", strings.Trim(strings.ReplaceAll(fmt.Sprint(f.Types), " ", " or "), "[]"), f, f.Since.Number())
-	}
 	writeProperties(&b)
 	b.WriteString(pageEnd)
 	unsupported := readPylance(t).Unsupported
@@ -65,11 +62,8 @@ const pageNotes = `
 
 Without ` + "`--type`" + `, the worker [chooses one](builds.md#how-the-type-is-chosen). Other backends get the first that fits the column.
 
-"Oldest Lance" is the oldest version that can search, write and optimize a table with such an index. The build is refused if
-[an older application](../maintenance.md#older-applications) uses the table. Some columns and parameters need a newer one:
-
-| index | oldest Lance |
-|---|---|
+"Oldest Lance" is the oldest version for which the type is built. Some tables, columns and parameters need a
+[newer one](older-applications.md).
 `
 
 const pageEnd = `

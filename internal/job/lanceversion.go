@@ -3,6 +3,7 @@ package job
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 )
 
@@ -14,17 +15,6 @@ const lanceMajor = 1000
 
 // Lance returns the version major.minor.
 func Lance(major, minor int32) LanceVersion { return LanceVersion(major*lanceMajor + minor) }
-
-// lanceDBReleases says which Lance the releases 0.minor.patch of Python's lancedb contain. One in between counts as the
-// one before it.
-var lanceDBReleases = []struct {
-	minor, patch int32
-	lance        LanceVersion
-}{
-	{15, 0, Lance(0, 19)}, {21, 2, Lance(0, 25)}, {24, 3, Lance(0, 33)}, {25, 3, Lance(0, 39)}, {26, 1, Lance(1, 0)},
-	{29, 2, Lance(2, 0)}, {30, 0, Lance(3, 0)}, {30, 2, Lance(4, 0)}, {32, 0, Lance(6, 0)}, {33, 0, Lance(7, 0)},
-	{34, 0, Lance(8, 0)}, {36, 0, Lance(9, 0)}, {38, 0, Lance(11, 0)}, {39, 0, Lance(12, 0)}, {42, 1, Lance(15, 0)},
-}
 
 // AncientLance stands for a release that is older than all that were measured.
 const AncientLance LanceVersion = 1
@@ -47,12 +37,19 @@ func (v *LanceVersion) UnmarshalText(text []byte) error {
 		*v = max(*v, Lance(major, minor))
 		return nil
 	}
-	for _, r := range lanceDBReleases {
-		if major > 0 || minor > r.minor || minor == r.minor && patch >= r.patch {
-			*v = r.lance
+	// A release between two measured ones counts as the one before it.
+	for _, r := range measured.Releases {
+		if slices.Compare(numbers(r.LanceDB), []int32{major, minor, patch}) <= 0 {
+			*v = r.Lance.Version()
 		}
 	}
 	return nil
+}
+
+func numbers(release string) []int32 {
+	n := make([]int32, 3)
+	_, _ = fmt.Sscanf(release, "%d.%d.%d", &n[0], &n[1], &n[2]) // a test reads each
+	return n
 }
 
 // MarshalText writes the version like lance-3.0.
@@ -63,9 +60,12 @@ func (v LanceVersion) Number() string { return fmt.Sprintf("%d.%d", v/lanceMajor
 
 // String names the version for people, most of whom know only their lancedb's.
 func (v LanceVersion) String() string {
-	for _, r := range lanceDBReleases {
-		if r.lance == v {
-			return fmt.Sprintf("Lance %s (lancedb 0.%d.%d)", v.Number(), r.minor, r.patch)
+	if v == Unreleased {
+		return "a future Lance"
+	}
+	for _, r := range measured.Releases {
+		if r.Lance.Version() == v {
+			return fmt.Sprintf("Lance %s (lancedb %s)", v.Number(), r.LanceDB)
 		}
 	}
 	return "Lance " + v.Number()

@@ -1,90 +1,131 @@
 package job
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 )
 
-// What an application's Lance must be at least, as measured with pylance 15 in the worker. The table of index types has
-// the same for each type.
+// Features are what is known of a table and an index, by their names in the table of findings. Those that only the rows
+// show, such as NULLs, are for the worker to find.
+type Features []string
+
+const (
+	stableRowIDs   = "stable_row_ids"
+	manySegments   = "segments"
+	oldTextFormat  = "format_version=1"
+	newTextFormat  = "format_version=2"
+	stableRowIDBit = 2 // in a manifest's feature flags
+)
+
 var (
-	// CurrentLance reads all that workers write.
-	CurrentLance = Lance(15, 0)
-	// textFormat2Since works with the default format of full-text indexes. Older ones get format 1.
-	textFormat2Since = Lance(6, 0)
-	optimizeSince    = Lance(0, 39)
-	compactSince     = Lance(0, 33)
+	columnFeatures = map[string]ColumnKind{
+		"column=float64": doubleVectors, "column=uint8": bitVectors, "column=multivector": multivectors,
+		"column=json": documents, "column=list": textLists, "column=float": floats, "column=timestamp": timestamps,
+	}
+	featureWords = map[string]string{
+		stableRowIDs: "stable row ids", manySegments: "several segments", "nulls": "NULLs in the column",
+		"leading_nulls": "NULLs in a column before it", "rewritten_columns": "partial upserts of the column",
+	}
+	measuredJobs = map[Mutation]string{
+		MutationCreate: "build", MutationReplace: "build", MutationOptimize: "optimize", MutationCompact: "compact", MutationCleanup: "cleanup",
+	}
+	// newTextFormatSince works with the default format of full-text indexes. Older readers get format 1.
+	newTextFormatSince = worst(func(f Finding) bool { return f.Job == "build" && slices.Contains(f.Features, newTextFormat) }).since
 )
 
-// CheckReader refuses work whose result an application on an old Lance could not use. types are those of the indexes
-// that the work writes. One that is not known passes: the worker, which can find it out, checks UnreadableTypes.
-func CheckReader(reader LanceVersion, m Mutation, types ...IndexType) *Refusal {
-	var what string
-	var need LanceVersion
-	switch m {
-	case MutationOptimize:
-		what, need = "an optimized index", optimizeSince
-	case MutationCompact:
-		what, need = "a compaction", compactSince
-	default:
+// TableFeatures returns the features that the reader flags of a manifest show.
+func TableFeatures(flags uint64) Features {
+	if flags&stableRowIDBit != 0 {
+		return Features{stableRowIDs}
 	}
-	for _, t := range types {
-		if since := t.since(m); since > need {
-			what, need = fmt.Sprintf("the %s index that this writes", t), since
-		}
-	}
-	return tooOld(reader, what, need)
+	return nil
 }
 
-func tooOld(reader LanceVersion, what string, need LanceVersion) *Refusal {
-	if !reader.Before(need) {
+func (have Features) String() string {
+	words := make([]string, len(have))
+	for i, feature := range have {
+		words[i] = cmp.Or(featureWords[feature], feature)
+	}
+	return strings.Join(words, " and ")
+}
+
+// need is the Lance that some work needs, and the finding that says so.
+type need struct {
+	since LanceVersion
+	Finding
+}
+
+func worst(applies func(Finding) bool) (n need) {
+	for _, f := range measured.Findings {
+		if applies(f) && f.Since() > n.since {
+			n = need{f.Since(), f}
+		}
+	}
+	return n
+}
+
+// need returns what a job needs of a reader on a table with these features and indexes of these types.
+func (have Features) need(reader LanceVersion, m Mutation, types ...IndexType) need {
+	format := newTextFormat
+	if reader.Before(newTextFormatSince) {
+		format = oldTextFormat
+	}
+	lacks := func(feature string) bool { return feature != format && !slices.Contains(have, feature) }
+	n := worst(func(f Finding) bool {
+		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && !slices.ContainsFunc(f.Features, lacks)
+	})
+	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != MutationCleanup && measuredJobs[m] != "" {
+		return need{oldest, Finding{Symptoms: []string{"not measured"}}}
+	}
+	return n
+}
+
+// Check refuses work after which an application would be worse off. types are those of the indexes that the work writes.
+// One that is not known passes: the worker finds it out, and checks the same table.
+func (have Features) Check(reader LanceVersion, m Mutation, types ...IndexType) *Refusal {
+	reader = cmp.Or(reader, CurrentLance)
+	n := have.need(reader, m, types...)
+	if !reader.Before(n.since) {
 		return nil
 	}
-	return refuse(CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer", reader, what, need),
-		"upgrade the application; if you have, say so with --oldest-reader lance-"+need.Number())
-}
-
-// Feature is a column type or a parameter that needs a newer Lance than its type of index does.
-type Feature struct {
-	Types           []IndexType
-	Column          *ColumnKind
-	Property, Value string
-	Since           LanceVersion
-}
-
-var features = []Feature{
-	{Types: []IndexType{IndexIVFFlat, IndexIVFHNSWFlat}, Column: &doubleVectors, Since: Lance(6, 0)},
-	{Types: []IndexType{IndexIVFHNSWFlat}, Column: &bitVectors, Since: Lance(15, 0)},
-	{Types: []IndexType{IndexInverted}, Column: &documents, Since: Lance(11, 0)},
-	{Types: []IndexType{IndexInverted}, Property: tokenizer.Name, Value: "icu", Since: Lance(8, 0)},
-	{Types: []IndexType{IndexInverted}, Property: tokenizer.Name, Value: "icu/split", Since: Lance(9, 0)},
-	{Types: []IndexType{IndexInverted}, Property: tokenizer.Name, Value: "code", Since: Lance(9, 0)},
-	{Types: []IndexType{IndexInverted}, Property: "block_size", Value: "256", Since: Lance(9, 0)},
-	{Types: []IndexType{IndexInverted}, Property: "document_granularity", Value: "list_element", Since: Lance(15, 0)},
-}
-
-// Features returns all of them.
-func Features() []Feature { return slices.Clone(features) }
-
-func (f Feature) String() string {
-	if f.Column != nil {
-		return "on " + f.Column.Name
+	what := "this job"
+	if n.Type != "" {
+		what = fmt.Sprintf("the %s index that this writes", n.Type)
 	}
-	return "with " + f.Property + "=" + f.Value
+	if shown := slices.DeleteFunc(slices.Clone(n.Features), isTextFormat); len(shown) > 0 {
+		what += ", with " + shown.String() + ","
+	}
+	faults := strings.Join(n.Symptoms, ", ")
+	if n.since == Unreleased {
+		return refuse(CodeReaderTooOld, fmt.Sprintf("%s has faults in every release of Lance: %s", what, faults), "use another type of index")
+	}
+	return refuse(CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer (faults before that: %s)", reader, what, n.since, faults),
+		"upgrade the application; if you have, say so with --oldest-reader lance-"+n.since.Number())
 }
 
-// need returns the Lance that an index of a type needs with the job's column and properties, and the feature that does.
-func (s *Spec) need(t IndexType, snapshot Snapshot) (need Feature) {
-	need.Since = t.since(s.Mutation)
-	column, properties := snapshot.column(), s.Properties()
-	for _, f := range features {
-		has := f.Column != nil && f.Column.has(column) || f.Column == nil && properties[f.Property] == f.Value
-		if has && f.Since > need.Since && slices.Contains(f.Types, t) {
-			need = f
+func isTextFormat(feature string) bool { return feature == oldTextFormat || feature == newTextFormat }
+
+// CheckReader is Check for a table of which no feature is known.
+func CheckReader(reader LanceVersion, m Mutation, types ...IndexType) *Refusal {
+	return Features{}.Check(reader, m, types...)
+}
+
+// Features returns those of the job's column and properties.
+func (s *Spec) Features(snapshot Snapshot) (have Features) {
+	column := snapshot.column()
+	for feature, kind := range columnFeatures {
+		if kind.has(column) {
+			have = append(have, feature)
 		}
 	}
-	return need
+	for name, value := range s.Properties() {
+		have = append(have, name+"="+lower(value))
+	}
+	slices.Sort(have)
+	return have
 }
 
 // column reads the type in the contract, if there is one.
@@ -103,37 +144,25 @@ func (s Snapshot) column() (c Column) {
 	return c
 }
 
-// CheckFeatures refuses a build with a feature that the job's oldest reader lacks. A worker with a choice avoids them.
-func CheckFeatures(s *Spec, snapshot Snapshot) *Refusal {
-	f := s.need(s.IndexType, snapshot)
-	if f.Types == nil || s.Goal.Choose {
-		return nil
-	}
-	return tooOld(s.OldestReader, fmt.Sprintf("%s %s", s.IndexType, f), f.Since)
-}
-
 // UnreadableTypes returns the types of the indexes that a job must not write, and which Lance each needs.
 func (s *Spec) UnreadableTypes(snapshot Snapshot) map[string]string {
 	types := map[string]string{}
+	have := s.Features(snapshot)
 	for _, d := range indexTypes {
-		if since := s.need(d.Name, snapshot).Since; s.OldestReader.Before(since) {
+		if since := have.need(s.OldestReader, s.Mutation, d.Name).since; s.OldestReader.Before(since) {
 			types[string(d.Name)] = since.String()
 		}
 	}
 	return types
 }
 
+// Since is the oldest Lance for which a plain index of this type may be built.
+func (t IndexType) Since() LanceVersion { return t.since(MutationCreate) }
+
 // since is the oldest Lance that can use an index of this type after a mutation.
-func (t IndexType) since(m Mutation) LanceVersion {
-	d, _ := findIndexType(string(t))
-	// A compaction only remaps the row addresses in an index, which leaves the early formats readable.
-	if m == MutationDrop || m == MutationCleanup || m == MutationCompact && d.Since <= optimizeSince {
-		return 0
-	}
-	return d.Since
-}
+func (t IndexType) since(m Mutation) LanceVersion { return Features{}.need(AncientLance, m, t).since }
 
 // NeedsOldTextFormat reports whether the job builds a full-text index for a reader that lacks the default format.
 func (s *Spec) NeedsOldTextFormat() bool {
-	return s.IndexType == IndexInverted && s.OldestReader.Before(textFormat2Since)
+	return s.IndexType == IndexInverted && s.OldestReader.Before(newTextFormatSince)
 }

@@ -97,6 +97,10 @@ func (c *child) start(w *Worker, dir string, ray bool, hidden []string) (err err
 	if err := errors.Join(os.CopyFS(dir, engine), os.Mkdir(c.temp, 0o700)); err != nil {
 		return err
 	}
+	findings := filepath.Join(dir, "engine", "safety", "compatibility.json")
+	if err := os.WriteFile(findings, []byte(job.CompatibilityJSON), 0o600); err != nil {
+		return err
+	}
 	if c.group, err = w.limits.group(); err != nil {
 		return err
 	}

@@ -7,29 +7,40 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
 )
 
 // Pylance is the release of pylance that Install installs.
 const Pylance = "15.0.0"
 
-// oldestPylance is the first major version that the engine works with.
-const oldestPylance = 13
-
 // installTime bounds an installation.
 const installTime = 20 * time.Minute
 
-// OldPylanceError says that a Python has a pylance that is too old for a worker. It may be just right for an application.
-type OldPylanceError struct{ Python, Version string }
+// OtherPylanceError says that a Python has a pylance that workers do not write with. It may be just right for an application.
+type OtherPylanceError struct{ Python, Version string }
 
-func (e *OldPylanceError) Error() string {
-	return fmt.Sprintf("%s has pylance %s, and a worker needs %d or newer", e.Python, e.Version, oldestPylance)
+func (e *OtherPylanceError) Error() string {
+	return fmt.Sprintf("%s has pylance %s, and workers change tables only with pylance %s", e.Python, e.Version, major(Pylance))
 }
 
 // Unwrap makes it an ErrNoPylance.
-func (*OldPylanceError) Unwrap() error { return ErrNoPylance }
+func (*OtherPylanceError) Unwrap() error { return ErrNoPylance }
+
+// checkVersion accepts only the major version whose jobs were measured against LanceDB's releases.
+func checkVersion(python, version string) error {
+	if major(version) != major(job.Measured().Pylance) {
+		return &OtherPylanceError{python, version}
+	}
+	return nil
+}
+
+func major(version string) string {
+	number, _, _ := strings.Cut(version, ".")
+	return number
+}
 
 // Installed returns the Python that Install has made in a folder, if it is there and works.
 func Installed(ctx context.Context, folder string) (python string, ok bool) {
@@ -76,7 +87,7 @@ func recentPython(ctx context.Context, named string) (string, error) {
 // pylanceVersion looks for pylance, but not in the current folder, where anybody may have put a file of that name.
 const pylanceVersion = "import sys; sys.path = [p for p in sys.path if p]; import lance; print(lance.__version__)"
 
-// Check tells whether a Python has a pylance that a worker can use. An empty name is the default, as in Config.
+// Check tells whether a Python has a pylance that a worker can write with. An empty name is the default, as in Config.
 func Check(ctx context.Context, python string) error {
 	path, err := findPython(python)
 	if err != nil {
@@ -89,12 +100,7 @@ func Check(ctx context.Context, python string) error {
 	if err != nil {
 		return fmt.Errorf("%w for %s: %w: %s", ErrNoPylance, path, err, lastLine(stderr.Bytes()))
 	}
-	version := string(lastLine(out))
-	major, _, _ := strings.Cut(version, ".")
-	if n, _ := strconv.Atoi(major); n < oldestPylance {
-		return &OldPylanceError{path, version}
-	}
-	return nil
+	return checkVersion(path, string(lastLine(out)))
 }
 
 func lastLine(out []byte) []byte {

@@ -88,6 +88,10 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, w.folder.remove())
 	}
+	if other := checkVersion(w.python, w.found.Pylance); other != nil {
+		w.log.Warn("this worker only checks indexes, and takes no job that changes a table", "reason", other.Error(),
+			"next", "make a separate environment with pylance=="+Pylance+", and name its Python with --python")
+	}
 	about := w.Status()
 	w.log.Info("the worker takes jobs", "python", w.python, "engine", about.GetEngine(), "slots", about.GetSlots(),
 		"short_slots", about.GetShortSlots(), "job_memory", w.sizes.memory)

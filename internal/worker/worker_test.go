@@ -486,3 +486,12 @@ func TestAWorkerWithRayAnnouncesNoMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheMeasuredMajorVersionOfPylanceWrites(t *testing.T) {
+	for version, writes := range map[string]bool{Pylance: true, "15.2.1": true, "14.0.3": false, "16.0.0b1": false, "1.5.0": false} {
+		err := checkVersion("python3", version)
+		if _, other := errors.AsType[*OtherPylanceError](err); other == writes || other != errors.Is(err, ErrNoPylance) {
+			t.Errorf("pylance %s: %v", version, err)
+		}
+	}
+}

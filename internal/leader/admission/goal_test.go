@@ -33,12 +33,12 @@ func TestGoalOfARequest(t *testing.T) {
 	}{
 		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, job.IndexIVFPQ, false},
 		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, job.IndexBTree, false},
-		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine}, choose, job.IndexIVFPQ, false},
+		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, OldestReader: job.CurrentLance}, choose, job.IndexIVFPQ, false},
 		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, job.Goal{}, job.IndexIVFPQ, false},
 		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, job.Goal{}, job.IndexIVFPQ, false},
 		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, job.Goal{Choose: true, Recall: 1}, job.IndexIVFPQ, true},
 		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, job.Goal{MaxSize: 9}, job.IndexBTree, true},
-		"an old reader":     {request{Table: "typed", Column: "id", OldestReader: job.Lance(0, 30)}, choose, job.IndexBTree, true},
+		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, job.IndexIVFPQ, true},
 		"rows unknown": {
 			request{Catalog: "lake", Table: "s3://bucket/t.lance", Column: "vec", DatasetVersion: 7, SchemaContract: vecContract},
 			choose, job.IndexIVFFlat, true,

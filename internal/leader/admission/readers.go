@@ -33,21 +33,29 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		}
 	}
 	reader := p.oldestReader(job.OldestReader(writers, rule))
+	if refusal := checkFindings(p, d, reader); refusal != nil {
+		return refusal
+	}
 	if !reader.Before(job.CurrentLance) {
 		return nil
 	}
-	usable := func(t job.IndexType) bool { return job.CheckReader(reader, p.spec.Mutation, t) == nil }
-	if refusal := job.CheckReader(reader, p.spec.Mutation, written(p, d)...); refusal != nil && !slices.ContainsFunc(p.choices, usable) {
-		return refusal
-	}
 	p.spec.OldestReader = reader
-	if refusal := job.CheckFeatures(&p.spec, p.snapshot); refusal != nil {
-		return refusal
-	}
 	if p.level < 2 && !p.spec.NeedsProtocol() { // jobs that depend on it are refused until the level has risen
 		p.spec.OldestReader = 0
 	}
 	return nil
+}
+
+// checkFindings refuses what is measured to harm the reader. A worker with a choice needs only one safe type.
+func checkFindings(p *plan, d *lance.Dataset, reader job.LanceVersion) *job.Refusal {
+	have := p.spec.Features(p.snapshot)
+	if d != nil {
+		have = append(have, job.TableFeatures(d.ReaderFlags)...)
+	}
+	if slices.ContainsFunc(p.choices, func(t job.IndexType) bool { return have.Check(reader, p.spec.Mutation, t) == nil }) {
+		return nil
+	}
+	return have.Check(reader, p.spec.Mutation, written(p, d)...)
 }
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker

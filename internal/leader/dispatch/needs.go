@@ -14,6 +14,7 @@ type needs struct {
 	worker   bool // only a lancemaster worker will do
 	protocol bool // job.WorkerProtocol
 	goal     bool // somebody has set a recall target or a size bound
+	writes   bool
 	nullable bool
 	memory   int64         // that was too little
 	mutation string        // that a worker must announce; empty: all do it
@@ -25,7 +26,7 @@ func needsOf(rec *job.Record) needs {
 	spec := &rec.Spec
 	n := needs{
 		short: rec.Short(), local: job.LocatorScheme(rec.Target.Locator) == "file",
-		worker: rec.OnlySettles() || len(spec.Inherited()) > 0, nullable: rec.Snapshot.Nullable(),
+		worker: rec.OnlySettles() || len(spec.Inherited()) > 0, nullable: rec.Snapshot.Nullable(), writes: !spec.Mutation.Kind().ReadOnly,
 	}
 	if spec.Mutation.Upkeep() {
 		n.mutation = spec.Mutation.String()
@@ -67,6 +68,8 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return fmt.Sprintf("has too little memory: the job needs more than %d MB", n.memory>>20)
 	case n.local && !w.LocalFiles:
 		return unseen
+	case n.writes && !mayWrite(w):
+		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, job.Measured().Pylance)
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
 	case n.goal && w.Protocol < job.WorkerProtocol:
@@ -79,6 +82,17 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return "builds no " + string(n.index)
 	}
 	return ""
+}
+
+// mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not offers only checks, but
+// workers of earlier releases offer everything with an older pylance.
+func mayWrite(w *job.WorkerInfo) bool {
+	var major int32
+	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
+		return true
+	}
+	onlyChecks := slices.Equal(w.Mutations, []string{job.MutationCheck.String()})
+	return !onlyChecks && job.Lance(major+1, 0) > job.CurrentLance
 }
 
 // unmetPlain is unmet for a backend that is no lancemaster worker.

@@ -65,7 +65,7 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == job.MutationReplace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
-	if refusal := job.CheckReader(p.reader, c.Mutation, types...); refusal != nil {
+	if refusal := p.checkReader(c.Mutation, types...); refusal != nil {
 		stop(refusal.Message)
 	} else if c.Mutation == job.MutationCreate && p.Care.Known().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
@@ -73,6 +73,11 @@ func (p *planner) check(c *Chore) {
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck, c.Waits = true, refusal.Error() // the level rises by itself
 	}
+}
+
+// checkReader refuses work on indexes of these types that is measured to harm the table's application.
+func (p *planner) checkReader(m job.Mutation, types ...job.IndexType) *job.Refusal {
+	return job.TableFeatures(p.Manifest.ReaderFlags).Check(p.reader, m, types...)
 }
 
 // nameable says why no job can name an index.

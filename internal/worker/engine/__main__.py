@@ -6,7 +6,7 @@ import sys
 
 from engine.protocol import Pipes
 
-OLDEST = 13  # of pylance; what is older was never tried
+OLDEST = 13  # of pylance, even to check indexes; what is older was never tried
 MISSING_PACKAGE = 3  # exit code
 
 try:

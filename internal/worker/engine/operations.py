@@ -6,6 +6,9 @@ import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import lance
+from lance import LanceDataset
+
 from engine import faults
 from engine.indexes.create import create
 from engine.indexes.drop import drop
@@ -16,7 +19,7 @@ from engine.maintenance.optimize import optimize
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Result, Supervisor
 from engine.quality.check import check
-from engine.safety import diskwatch, owner
+from engine.safety import compatibility, diskwatch, flags, owner, readers
 from engine.settle import settle
 
 
@@ -26,6 +29,7 @@ class Operation:
     idempotent: bool = False  # it proves nothing from the table's history, so it may cache what it reads
     reads_data: bool = True  # or only manifests
     creates_files: bool = True
+    trial: Callable[[Job, LanceDataset], None] | None = None  # of its commit, unless it makes its own
     frees_space: bool = False  # so it may use the disk's reserve
     read_only: bool = False  # so it needs no precautions
 
@@ -34,12 +38,17 @@ class Operation:
 OPERATIONS = {
     "CREATE": Operation(create),
     "REPLACE": Operation(create),
-    "DROP": Operation(drop, reads_data=False, frees_space=True),
+    "DROP": Operation(drop, reads_data=False, frees_space=True, trial=flags.check_drop),
     "OPTIMIZE": Operation(optimize, idempotent=True),
-    "COMPACT": Operation(compact, idempotent=True),
+    "COMPACT": Operation(compact, idempotent=True, trial=flags.check_compaction),
     "CLEANUP": Operation(cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True),
     "CHECK": Operation(check, idempotent=True, read_only=True),
 }
+
+
+def offered() -> list[str]:
+    """Return the kinds of jobs that this pylance may do. What any other than the measured one writes is not known."""
+    return [name for name, operation in OPERATIONS.items() if operation.read_only or compatibility.may_write()]
 
 
 def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
@@ -64,13 +73,23 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     if operation.read_only and not job.request.get("settle"):
+        readers.check_segments(job, job.table.open())
         return operation.run(job)
+    if not compatibility.may_write():
+        wanted = compatibility.pylance()
+        why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}; install that"
+        raise Failure(Outcome.FAILED, why, retry=True)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.get("settle"):
             return settle(job)
         if operation.idempotent:
             job.table.cache()
         job.check_store()
+        ds = job.table.open()
+        readers.check_segments(job, ds)
+        readers.check_maintenance(job, ds)
+        if operation.trial:
+            operation.trial(job, ds)
         with contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted):
             return operation.run(job)
 

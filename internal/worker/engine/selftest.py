@@ -18,9 +18,10 @@ from engine.indexes.build import build
 from engine.indexes.create import attempt, create
 from engine.indexes.kinds import KINDS, NEEDED
 from engine.job import Cluster, Job
-from engine.operations import OPERATIONS
+from engine.operations import offered
 from engine.outcome import Failure, Outcome, brief
 from engine.protocol import Request, Result, Supervisor
+from engine.safety import compatibility
 from engine.settle import settle
 
 Query = tuple[str, dict[str, Any]]  # a column, and a scan that finds one row by its index
@@ -45,6 +46,8 @@ QUERIES: dict[str, Query] = {
 def run(cluster: Cluster | None = None) -> Result:
     """Say what this worker can do."""
     try:
+        if not compatibility.may_write():
+            return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": offered()}
         if cluster:
             cluster.connect()
         with tempfile.TemporaryDirectory() as folder:
@@ -52,8 +55,7 @@ def run(cluster: Cluster | None = None) -> Result:
             check_seal(f"{folder}/sealed")
     except BaseException as error:  # a panic in Lance is no Exception
         return {"outcome": Outcome.FAILED, "message": brief(error)}
-    does = list(OPERATIONS)
-    return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": types, "does": does}
+    return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": types, "does": offered()}
 
 
 def job_on_new_table(uri: str, column: str, index_type: str) -> Job:

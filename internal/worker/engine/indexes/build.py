@@ -47,7 +47,7 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None) -> Index:
     """Write the files of an index over all rows. Nobody sees them before the commit."""
     recipe = recipe or requested(job, ds)
     column, name, settings = job.request["column_name"], recipe.type, recipe.settings
-    readers.check_build(job, ds, name)
+    readers.check_build(job, ds, name, settings)
     disk.require_for_index(job.table.uri, ds, column, name)
     job.supervisor.memory(memory(ds, name, column, ds.count_rows()))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]

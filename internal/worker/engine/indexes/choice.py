@@ -23,6 +23,7 @@ from engine.outcome import Failure, Outcome, size
 from engine.quality import columns, truth
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.truth import K, Query, Recall
+from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
 RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
@@ -67,6 +68,7 @@ class Chooser:
     def __init__(self, job: Job, space: Space, queries: list[Query]) -> None:
         self.job, self.space, self.queries = job, space, queries
         self.rows = space.ds.count_rows()
+        self.readers = readers.Build(job, space.ds)
         self.centroids = functools.cache(self._centroids)
         self.trial = functools.cache(self._trial)
 
@@ -95,7 +97,8 @@ class Chooser:
                     built.add(candidate)
                     yield candidate
         if not tried:
-            raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; name a --type")
+            why = self.objection(Candidate("IVF_FLAT", WHOLE)) or "name a --type"
+            raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; {why}")
         if not built:  # the table itself has the last word
             most = max(recall.value for recall in tried.values())
             enough = most if most >= target else most - HEADROOM
@@ -129,7 +132,11 @@ class Chooser:
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
-        return candidate.type not in self.job.request.get("unreadable_index_types", {})
+        return not self.objection(candidate)
+
+    def objection(self, candidate: Candidate) -> str:
+        bits = {"num_bits": candidate.bits} if candidate.type == "IVF_RQ" else {}
+        return self.readers.objection(candidate.type, {"metric": self.space.metric, **bits})
 
     def fits(self, candidate: Candidate) -> bool:
         most = self.job.request.get("max_index_bytes")

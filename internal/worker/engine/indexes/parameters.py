@@ -14,6 +14,7 @@ from engine.indexes.kinds import ARGUMENTS, KINDS
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.quality import columns
+from engine.safety import readers
 
 HALF_BYTE = 4  # bits of the codes of which two share a byte
 
@@ -79,6 +80,7 @@ def with_tokenizer(job: Job, ds: LanceDataset, found: Parameters) -> Parameters:
     if tokenizers.is_text(column_of(job, ds).to_arrow()):
         values = columns.sample(ds, columns.path(ds, job.request["column_name"]), tokenizers.SAMPLE)["value"]
         texts = [value if isinstance(value, str) else " ".join(filter(None, value)) for value in values.to_pylist()]
-    found, why = tokenizers.choose(texts, found, job.request.get("oldest_reader"))
+    icu = not readers.Build(job, ds).objection("INVERTED", found | {"base_tokenizer": "icu"})
+    found, why = tokenizers.choose(texts, found, icu)
     job.warnings += filter(None, [why])
     return found

@@ -12,6 +12,7 @@ from engine.indexes import tokenizers
 from engine.indexes.parameters import column_of
 from engine.job import Job
 from engine.quality import columns
+from engine.safety import readers
 
 SAMPLE = 4096
 FEW = 1000  # different values; with more, a bitmap for each is larger and slower to build than a tree
@@ -34,8 +35,8 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)
     few = pa.types.is_boolean(kind) or (not ordered and has_few(values))
     ranked = ["BITMAP", "BTREE"] if few else ["BTREE"]
-    readable = [found for found in ranked if found not in job.request.get("unreadable_index_types", {})]
-    return (readable or ranked)[0], hints
+    build = readers.Build(job, ds)
+    return next((found for found in ranked if not build.objection(found, {})), ranked[0]), hints
 
 
 def has_few(values: pa.ChunkedArray) -> bool:

@@ -18,7 +18,6 @@ OPENING, WORDS = 400, 20  # the characters and the words of a text that stand fo
 NOTABLE = 0.02  # share of the texts
 SAMPLE, LONGEST = 1000, 10_000  # texts from which a tokenizer is chosen, and characters of each
 AUTO = "auto"  # in place of a tokenizer's name
-ICU_SINCE = 8  # the first major version of Lance that has it
 # Most Chinese words have two characters, and some have one.
 SHORT_NGRAMS = {"min_ngram_length": 1, "max_ngram_length": 2, "stem": False, "remove_stop_words": False}
 
@@ -75,23 +74,23 @@ def misfit(tokenizer: Tokenizer, texts: list[str]) -> str | None:
     if name != "raw" and (missed := sum(misses(tokenizer, text) for text in texts)) > NOTABLE * len(texts):
         return (
             f"a search for their words misses {missed} {of}, which the tokenizer {name} does not split into words; "
-            f"with Lance {ICU_SINCE} (lancedb 0.34) or newer, rebuild it with --replace --set base_tokenizer=icu"
+            "rebuild it with --replace --set base_tokenizer=icu"
         )
     if 2 * (empty := sum(not tokenizer(text) for text in texts)) > len(texts):
         return f"{empty} {of} have no token, so no search finds them; check base_tokenizer and max_token_length"
     return None
 
 
-def choose(texts: list[str], settings: dict[str, Any], reader: str | None) -> tuple[dict[str, Any], str]:
-    """Add a tokenizer that the oldest reader has to the settings. Say why, unless it is the usual one."""
+def choose(texts: list[str], settings: dict[str, Any], icu: bool) -> tuple[dict[str, Any], str]:
+    """Add a tokenizer to the settings; icu only if the readers have it. Say why, unless it is the usual one."""
     texts, simple = [text[:LONGEST] for text in texts if text.strip()], Tokenizer({})
     missed = sum(misses(simple, text) for text in texts)
     why = f"{missed} of {len(texts)} sampled texts have no spaces between their words"
-    if missed > NOTABLE * len(texts) and (not reader or int(reader.split(".")[0]) >= ICU_SINCE):
+    if missed > NOTABLE * len(texts) and icu:
         # It would drop the stop words of all languages, and those of one are ordinary words of another.
         return {"remove_stop_words": False} | settings | {"base_tokenizer": "icu"}, f"the tokenizer is icu: {why}"
     # N-grams make poor searches of other languages, and have no positions.
     if 2 * missed > len(texts) and not settings.get("with_position"):
-        why += f", and Lance {reader} lacks the better icu"
+        why += ", and the application's Lance lacks the better icu"
         return settings | SHORT_NGRAMS | {"base_tokenizer": "ngram"}, f"the tokenizer is ngram: {why}"
     return settings | {"base_tokenizer": "simple"}, ""

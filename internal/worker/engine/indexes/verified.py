@@ -21,6 +21,7 @@ from engine.quality import columns, preview, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
+from engine.safety import flags
 
 BUILDS = 3  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
@@ -71,6 +72,7 @@ class Verifier:
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
         with self.exam.timed(), preview.with_segment(self.job.table, self.ds, segment, recipe.type) as (ds, index):
+            flags.check_preview(self.job, self.ds, ds)
             found = self.exam.measure(ds, index)
             warnings = [*self.job.warnings, *found.get("warnings", [])]
             aim = self.target or DEFAULT_TARGET

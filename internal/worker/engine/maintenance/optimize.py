@@ -10,7 +10,7 @@ from engine.maintenance.rewrite import lost
 from engine.maintenance.segments import Index
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import disk, readers
+from engine.safety import disk, flags, readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
 
@@ -66,11 +66,13 @@ def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[st
         if not any(d.name == name for d in ds.describe_indices()):
             return ds, []
         try:
+            flags.check_optimize(job, ds, name)
             return ds, optimized(Index(job, ds, name))
         except BaseException as error:
             if not lost(error):
                 raise
         ds = job.table.open()
+        readers.check_segments(job, ds)
     raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
 
 

@@ -1,16 +1,15 @@
-"""Shows a table as it will be, without a commit to it: a private shallow clone, which reads the table's files."""
+"""Shows a table as it will be, without a commit to it."""
 
 from __future__ import annotations
 
 import contextlib
-import uuid
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-import lance
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
+from engine.clone import cloned
 from engine.commit import stub
 from engine.indexes.definition import type_of
 from engine.maintenance.optimize import spoiled
@@ -22,9 +21,6 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
     Preview = tuple[LanceDataset, IndexDescription]
-
-# An older pylance writes a clone through the store of its source, whatever the clone's address says.
-CLONES_ACROSS_STORES = int(lance.__version__.split(".")[0]) >= 15  # noqa: PLR2004
 
 
 @contextlib.contextmanager
@@ -49,28 +45,6 @@ def optimized(table: Table, ds: LanceDataset, index: IndexDescription) -> Iterat
         if index.num_rows_indexed < ds.count_rows() and index.name not in spoiled(ds):
             clone.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=0)
         yield described(clone, index.name)
-
-
-@contextlib.contextmanager
-def cloned(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
-    """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers."""
-    name, clone = uuid.uuid4(), None
-    if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
-        ds = lance.dataset(table.uri, ds.version, storage_options=table.options)
-
-    def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
-        return ds.shallow_clone(uri, ds.version, options, session=lance.Session(index_cache_size_bytes=cache))
-
-    with contextlib.ExitStack() as stack:
-        if CLONES_ACROSS_STORES:
-            clone = clone_to(f"memory://{name}", {})
-        # From another store, Lance cannot open the vector indexes of old writers.
-        if clone is None or len(clone.describe_indices()) < len(ds.describe_indices()):
-            stack.callback(table.discard, f"_indices/{name}")
-            clone = clone_to(f"{table.uri}/_indices/{name}", table.options)
-        if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
-            clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
-        yield clone
 
 
 def described(ds: LanceDataset, name: str) -> Preview:

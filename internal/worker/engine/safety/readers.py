@@ -1,32 +1,69 @@
-"""Refuses work that would harm a table's readers in ways that its manifest does not show the master."""
+"""Refuses work that would harm a table's readers. The master has refused what the manifest alone shows."""
 
 from __future__ import annotations
 
 import re
 
+import lance
 from lance import LanceDataset
 
-from engine.indexes.definition import type_of
+from engine.indexes.definition import Parameters, type_of
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
+from engine.safety import compatibility, manifest
+from engine.safety.compatibility import Finding
+from engine.safety.features import Features, described
 
-# With these indexes, an older Lance takes NULL for a match of != and NOT, also in deletes.
-EXACT, NULLS_SINCE = ("BTREE", "BITMAP"), 3
+JOBS = {"OPTIMIZE": "optimize", "COMPACT": "compact", "CLEANUP": "cleanup"}  # by mutation
+WORK = {"build": "building", "optimize": "optimizing", "compact": "compacting", "cleanup": "cleaning up"}
 
 
-def check_build(job: Job, ds: LanceDataset, index_type: str) -> None:
-    request, column = job.request, job.request["column_name"]
-    if index_type in request.get("unreadable_index_types", {}):
-        raise Failure(Outcome.REFUSED, too_old(request, index_type))
-    reader = request.get("oldest_reader")
-    if not reader or int(reader.split(".")[0]) >= NULLS_SINCE or index_type not in EXACT:
-        return
-    if any(batch.column(0).null_count for batch in ds.to_batches(columns=[column])):
+class Build:
+    """Says which indexes a job may build on its column."""
+
+    def __init__(self, job: Job, ds: LanceDataset) -> None:
+        self.request = job.request
+        self.features = Features(ds, job.request["column_name"])
+
+    def objection(self, index_type: str, parameters: Parameters) -> str:
+        return objection(self.request, "build", index_type, self.features, parameters)
+
+    def risks(self, index_type: str, parameters: Parameters) -> list[str]:
+        """Return the findings that do not apply today, but would after some writes of the application."""
+        found = []
+        for finding in compatibility.findings(self.request, "build", index_type):
+            missing = [feature for feature in finding.features if not self.features.has(feature, **parameters)]
+            if missing and all(map(self.features.may_get, missing)):
+                found.append(f"{described(missing).strip()}, this index would need {need(finding)}")
+        return found
+
+
+def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Parameters) -> None:
+    build = Build(job, ds)
+    if why := build.objection(index_type, parameters):
+        raise Failure(Outcome.REFUSED, why)
+    job.warnings += build.risks(index_type, parameters)
+
+
+def check_maintenance(job: Job, ds: LanceDataset) -> None:
+    """Refuse a job that harms the table as a whole. Optimize and compaction look at each index themselves."""
+    name = JOBS.get(job.request["mutation_type"])
+    reasons = [objection(job.request, name, "", Features(ds), {})] if name else []
+    if name == "cleanup":
+        reasons += unreadable(job.request, ds).values()
+    for why in filter(None, reasons):
+        raise Failure(Outcome.REFUSED, why)
+
+
+def check_segments(job: Job, ds: LanceDataset) -> None:
+    """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
+    seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments}
+    if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
         raise Failure(
             Outcome.REFUSED,
-            f"the table is used with Lance {reader}, whose filters and deletes would match the NULLs in {column!r} "
-            f"with a {index_type} index; upgrade the application to Lance 3.0 (lancedb 0.30.0) or newer",
+            f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have "
+            "written; upgrade lancemaster and its pylance, or drop that index with the library that made it",
         )
 
 
@@ -43,14 +80,31 @@ def check_foreign_indexes(job: Job, harm: str) -> None:
 
 
 def unreadable(request: Request, ds: LanceDataset) -> dict[str, str]:
-    """Return the indexes that the table's application could not use once we have written them, each with the reason."""
-    types = request.get("unreadable_index_types", {})
-    return {d.name: too_old(request, type_of(d)) for d in ds.describe_indices() if type_of(d) in types}
+    """Return the indexes with which the job would harm the application, each with the reason."""
+    job = JOBS[request["mutation_type"]]
+    reasons = {d.name: objection(request, job, type_of(d), Features.of(ds, d), {}) for d in ds.describe_indices()}
+    return {name: why for name, why in reasons.items() if why}
 
 
-def too_old(request: Request, index_type: str) -> str:
-    needed = request["unreadable_index_types"][index_type]
-    return (
-        f"the table is used with Lance {request['oldest_reader']}, and the {index_type} index that this writes needs "
-        f"{needed} or newer; upgrade the application"
-    )
+def handle_segments(request: Request, index_type: str) -> bool:
+    """Say whether the application handles an index of several segments."""
+    return not any("segments" in found.features for found in compatibility.findings(request, "optimize", index_type))
+
+
+def objection(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> str:
+    """Say why a job must not be done, if a finding or the master is against it."""
+    used = f"the table is used with Lance {'.'.join(map(str, compatibility.reader(request)))}"
+    if needed := request.get("unreadable_index_types", {}).get(index_type):
+        return f"{used}, and the {index_type} index that this writes needs {needed} or newer; upgrade the application"
+    for finding in compatibility.findings(request, job, index_type):
+        if all(features.has(feature, **parameters) for feature in finding.features):
+            what = f"{WORK[job]} {index_type or 'it'}{described(finding.features)}"
+            cure = "upgrade the application" if finding.fixed_in() else "use another type of index"
+            return f"{used}, and {what} needs {need(finding)}; {cure}"
+    return ""
+
+
+def need(finding: Finding) -> str:
+    fixed = finding.fixed_in()
+    release = f"{compatibility.name(fixed)} or newer" if fixed else "a Lance that is not released yet"
+    return f"{release} (faults before that: {', '.join(finding.symptoms)})"

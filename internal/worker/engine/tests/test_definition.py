@@ -140,12 +140,6 @@ def test_the_largest_segment_says_what_the_graph_is(uri):
     assert described(uri)["hnsw"]["max_connections"] == 48
 
 
-def test_a_reader_that_mistakes_nulls_gets_no_index_over_them(uri):
-    assert "NULLs in 'id'" in run(request(uri, oldest_reader="0.39.0"))["message"]
-    assert run(request(uri, oldest_reader="3.0.0"))["outcome"] == Outcome.DONE
-    assert run(request(uri, column="meta.source", index_name="full", oldest_reader="0.39.0"))["outcome"] == Outcome.DONE
-
-
 @pytest.mark.parametrize("mutation", ["COMPACT", "CLEANUP"])
 def test_a_table_with_a_tantivy_index_is_left_alone(uri, mutation):
     Path(uri, "_indices", "fts").mkdir(parents=True)

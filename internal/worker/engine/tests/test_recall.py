@@ -14,9 +14,10 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from engine import clone
 from engine.indexes import choice, verified
 from engine.outcome import Outcome
-from engine.quality import preview, shortlist, truth
+from engine.quality import shortlist, truth
 from engine.quality.space import Space
 from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request, run
@@ -297,7 +298,7 @@ def test_the_oldest_file_format(tmp_path):
 def test_a_clone_beside_the_table_leaves_nothing(uri, monkeypatch):
     measured(named(uri, "IVF_SQ"))
     table(uri, embeddings(500, 3), mode="append")
-    monkeypatch.setattr(preview, "CLONES_ACROSS_STORES", False)
+    monkeypatch.setattr(clone, "lacks_indexes", lambda *_: True)
     measured(named(uri, "IVF_SQ", "REPLACE", no_worse=True))
     assert len(list(Path(uri).glob("_indices/*"))) == 2
 

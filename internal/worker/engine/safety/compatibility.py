@@ -1,0 +1,79 @@
+"""What `make compatibility` has measured of LanceDB's releases. internal/job/compatibility.go reads the same table."""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import lance
+
+from engine.protocol import Request
+from engine.safety.manifest import Flags
+
+Version = tuple[int, ...]  # major and minor
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A job harms applications up to a version of Lance, on tables that have all of the features."""
+
+    job: str
+    type: str  # of index; empty: whatever indexes the table has
+    features: list[str]
+    up_to: str
+    symptoms: list[str]
+
+    def fixed_in(self) -> dict[str, Any] | None:
+        """Return the first release that is known to be free of it."""
+        return next((r for r in table()["releases"] if version(r["lance"]) > version(self.up_to)), None)
+
+
+@functools.cache
+def table() -> dict[str, Any]:
+    """In the source tree the file is a link. A worker writes its own copy there."""
+    return dict(json.loads(Path(__file__).with_suffix(".json").read_text()))
+
+
+def version(text: str) -> Version:
+    return tuple(map(int, text.removeprefix("lance-").split(".")[:2]))
+
+
+def name(release: dict[str, Any]) -> str:
+    return f"Lance {release['lance'].removeprefix('lance-')} (lancedb {release['lancedb']})"
+
+
+def pylance() -> str:
+    """Return the pylance whose jobs were measured."""
+    return str(table()["pylance"])
+
+
+def may_write() -> bool:
+    return lance.__version__.split(".")[0] == pylance().split(".")[0]
+
+
+def reader(request: Request) -> Version:
+    return version(request.get("oldest_reader") or pylance())
+
+
+def findings(request: Request, job: str, index_type: str) -> Iterator[Finding]:
+    """Yield those that can hit the application, which may run any Lance from its oldest reader on."""
+    for entry in table()["findings"]:
+        if entry["job"] == job and entry["type"] == index_type:
+            finding = Finding(**entry)
+            fixed = finding.fixed_in()
+            if not fixed or reader(request) < version(fixed["lance"]):
+                yield finding
+
+
+def unknown_flags(request: Request, flags: Flags) -> Flags:
+    """Return those of the flags that some release from the oldest reader on does not accept."""
+    releases = table()["releases"]
+    first = max(0, sum(version(r["lance"]) <= reader(request) for r in releases) - 1)
+    unknown = Flags()
+    for release in releases[first:]:
+        unknown |= flags - Flags(**release["flags"])
+    return unknown

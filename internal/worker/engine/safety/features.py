@@ -1,0 +1,106 @@
+"""Finds in a table the features that internal/test/compatibility/cases.py gives to the tables that it measures."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+from lance import LanceDataset
+
+from engine.indexes import definition
+from engine.indexes.definition import Parameters
+from engine.quality import columns
+from engine.quality.space import STREAMED
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+TEXT_FORMAT = 2  # by default; the one after it comes with parameters that are features of their own
+WORDS = {
+    "stable_row_ids": "stable row ids",
+    "nulls": "NULLs in the column",
+    "leading_nulls": "NULLs in a column before it",
+    "rewritten_columns": "partial upserts of the column",
+}
+
+
+class Features:
+    """Those of an index, or without a column those of the table. Rows are read only when a finding asks."""
+
+    def __init__(self, ds: LanceDataset, column: str = "", parameters: Parameters | None = None) -> None:
+        self.ds, self.column = ds, column
+        self.parameters = {"metric": "l2", "format_version": TEXT_FORMAT} | (parameters or {})
+
+    @classmethod
+    def of(cls, ds: LanceDataset, index: IndexDescription) -> Features:
+        details = definition.flattened(index.details or {})
+        parameters = {definition.VECTOR_DETAILS.get(key, key): value for key, value in details.items()}
+        parameters["format_version"] = max([1, *(min(s.index_version, TEXT_FORMAT) for s in index.segments)])
+        return cls(ds, index.field_names[0] if index.field_names else "", parameters)
+
+    def has(self, feature: str, **parameters: object) -> bool:
+        name, _, value = feature.partition("=")
+        if name == "column":
+            return kind_of(self.field.to_arrow()) == value
+        if value:
+            return str((self.parameters | parameters).get(name)).lower() == value
+        return feature in WORDS and bool(getattr(self, feature))
+
+    def may_get(self, feature: str) -> bool:
+        """Say whether the application's later writes can give the table a feature."""
+        if feature == "nulls":
+            return bool(self.field.to_arrow().nullable)
+        return bool(self.leading) if feature == "leading_nulls" else feature == "rewritten_columns"
+
+    @property
+    def field(self) -> Any:  # the stub of LanceField lacks to_arrow
+        return self.ds.lance_schema.field_case_insensitive(self.column)
+
+    @property
+    def leading(self) -> list[str]:
+        """Return the nullable columns before the indexed one. In a partial upsert, any of them can be the first."""
+        names = ["`" + field.name.replace("`", "``") + "`" for field in self.ds.schema]
+        path = columns.path(self.ds, self.column)
+        before = names[: names.index(path)] if path in names else []  # a nested field is no key
+        return [name for name, field in zip(before, self.ds.schema, strict=False) if field.nullable]
+
+    @property
+    def stable_row_ids(self) -> bool:
+        return self.ds.has_stable_row_ids
+
+    @functools.cached_property
+    def nulls(self) -> bool:
+        return self.may_get("nulls") and self.any_null(columns.path(self.ds, self.column))
+
+    @functools.cached_property
+    def leading_nulls(self) -> bool:
+        return any(map(self.any_null, self.leading))
+
+    @functools.cached_property
+    def rewritten_columns(self) -> bool:
+        """A partial upsert adds a file with the new values to each fragment that it changes."""
+        ids = {self.field.id(), *(child.id() for child in self.field.children())}
+        return any(ids.intersection(file.fields) for f in self.ds.get_fragments() for file in f.metadata.files[1:])
+
+    def any_null(self, path: str) -> bool:
+        return any(batch.column(0).null_count for batch in self.ds.to_batches(columns={"value": path}, **STREAMED))
+
+
+def kind_of(field: pa.Field) -> str:
+    extension = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode()
+    if getattr(field.type, "extension_name", extension).endswith(".json"):
+        return "json"
+    kind = getattr(field.type, "storage_type", field.type)
+    if pa.types.is_fixed_size_list(kind):
+        return {pa.float64(): "float64", pa.uint8(): "uint8"}.get(kind.value_type, "")
+    if pa.types.is_list(kind) or pa.types.is_large_list(kind):
+        return "multivector" if pa.types.is_fixed_size_list(kind.value_type) else "list"
+    if pa.types.is_floating(kind):
+        return "float"
+    return "timestamp" if pa.types.is_timestamp(kind) else ""
+
+
+def described(features: list[str]) -> str:
+    """Return the end of a sentence about an index, such as " with stable row ids"."""
+    return " with " + " and ".join(WORDS.get(feature, feature) for feature in features) if features else ""

@@ -1,0 +1,89 @@
+"""Reads what pylance does not show of a manifest: its feature flags, and the index segments that pylance ignores."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from lance import LanceDataset
+
+from engine.table import Table
+
+# Fields of Lance's protobuf messages.
+INDEX_SECTION, READER_FLAGS, WRITER_FLAGS = 6, 9, 10  # of Manifest
+SEGMENT_ID, SEGMENT_NAME = 1, 3  # of IndexMetadata
+VARINT, DELIMITED, WIDTHS = 0, 2, {1: 8, 5: 4}  # wire types
+LENGTH = 4  # bytes before each message of the file
+LAST_VERSION = 2**64 - 1
+
+
+@dataclass(frozen=True)
+class Flags:
+    """The features that a library must know to read a table, and to write it."""
+
+    reader: int = 0
+    writer: int = 0
+
+    def __or__(self, other: Flags) -> Flags:
+        return Flags(self.reader | other.reader, self.writer | other.writer)
+
+    def __sub__(self, other: Flags) -> Flags:
+        return Flags(self.reader & ~other.reader, self.writer & ~other.writer)
+
+
+def flags(ds: LanceDataset) -> Flags:
+    found = top(ds)
+    return Flags(found.get(READER_FLAGS, 0), found.get(WRITER_FLAGS, 0))
+
+
+def segments(table: Table, ds: LanceDataset) -> dict[str, str]:
+    """Return the name of the index for the id of each segment."""
+    offset = top(ds).get(INDEX_SECTION)
+    if offset is None:
+        return {}
+    path = f"_versions/{LAST_VERSION - ds.version:020}.manifest"
+    try:
+        length = table.files.read(path, offset, LENGTH)
+    except OSError as error:
+        older = f"_versions/{ds.version}.manifest"  # the first naming scheme
+        if not table.files.contains(older):
+            raise error from None
+        path = older
+        length = table.files.read(path, offset, LENGTH)
+    size = int.from_bytes(length, "little")
+    section = table.files.read(path, offset + LENGTH, size) if size else b""
+    entries = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
+    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e.get(SEGMENT_NAME, b"").decode() for e in entries}
+
+
+def top(ds: LanceDataset) -> dict[int, Any]:
+    return dict(fields(ds._ds.serialized_manifest()))
+
+
+def fields(message: bytes) -> Iterator[tuple[int, Any]]:
+    """Yield the number and the value of each field, which is an integer or bytes."""
+    at = 0
+    while at < len(message):
+        tag, at = varint(message, at)
+        number, wire = divmod(tag, 8)
+        if wire == VARINT:
+            value, at = varint(message, at)
+            yield number, value
+            continue
+        length, at = varint(message, at) if wire == DELIMITED else (WIDTHS[wire], at)
+        yield number, message[at : at + length]
+        at += length
+
+
+def varint(message: bytes, at: int) -> tuple[int, int]:
+    """Return the number at an offset, and the offset after it."""
+    value = shift = 0
+    while True:
+        more, bits = divmod(message[at], 128)
+        value |= bits << shift
+        shift += 7
+        at += 1
+        if not more:
+            return value, at

@@ -1,0 +1,162 @@
+"""What is refused for the sake of older applications. `make compatibility` measures the table that says so."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+
+import lance
+import pyarrow as pa
+import pytest
+
+from engine import operations, selftest
+from engine.outcome import Outcome
+from engine.safety import compatibility
+from engine.safety.features import Features
+from engine.tests.conftest import ROWS, rows
+from engine.tests.test_engine import request, run
+
+ROW_ADDRESSES = "writer feature flag 2^18"
+
+
+@pytest.fixture
+def findings(monkeypatch) -> list[dict]:
+    """Replace the measured findings by a list that the test fills."""
+    table = compatibility.table() | {"findings": []}
+    monkeypatch.setattr(compatibility, "table", lambda: table)
+    return table["findings"]
+
+
+def finding(job: str, kind: str, *features: str, up_to: str = "lance-9.0") -> dict:
+    return {"job": job, "type": kind, "features": list(features), "up_to": up_to, "symptoms": ["filter"]}
+
+
+def job(uri: str, mutation: str, reader: str | None, **more) -> dict:
+    asked = request(uri, mutation, older_than_ms=0, **more)
+    return run(asked | ({"oldest_reader": reader} if reader else {}))
+
+
+def refusal(uri: str, mutation: str, reader: str | None, **more) -> str:
+    before = lance.dataset(uri).version
+    ended = job(uri, mutation, reader, **more)
+    assert (ended["outcome"], lance.dataset(uri).version) == (Outcome.REFUSED, before), ended
+    return ended["message"]
+
+
+def done(uri: str, mutation: str, reader: str | None, **more) -> dict:
+    ended = job(uri, mutation, reader, **more)
+    assert ended["outcome"] == Outcome.DONE, ended
+    return ended
+
+
+@pytest.fixture
+def stable(tmp_path) -> str:
+    path = str(tmp_path / "stable")
+    lance.write_dataset(rows(ROWS), path, max_rows_per_file=ROWS // 3, enable_stable_row_ids=True)
+    return path
+
+
+def test_a_finding_holds_for_every_reader_that_may_meet_an_affected_release(uri, findings):
+    findings.append(finding("build", "BTREE", up_to="lance-4.0"))
+    for reader in ("0.19.0", "4.0.0", "5.0.0"):  # no LanceDB has Lance 5, so it is not known to be free of it
+        assert "needs Lance 6.0 (lancedb 0.32.0) or newer" in refusal(uri, "CREATE", reader)
+    done(uri, "CREATE", "4.0.0", kind="BITMAP", index_name="other")
+    done(uri, "CREATE", "6.0.0")
+
+
+def test_a_fault_of_the_newest_release_holds_for_every_table(uri, findings):
+    findings.append(finding("build", "BTREE", "nulls", up_to="lance-15.0"))
+    assert "not released yet" in refusal(uri, "CREATE", None)
+    warnings = done(uri, "CREATE", None, column="meta.source")["measurements"][0]["warnings"]
+    assert any("with NULLs in the column, this index would need" in warning for warning in warnings)
+
+
+def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path):
+    empty = pa.nulls(ROWS, pa.list_(pa.float32(), 4))
+    first, last = (str(tmp_path / name) for name in ("first", "last"))
+    lance.write_dataset(pa.table({"vector": empty, "id": range(ROWS)}), first)
+    lance.write_dataset(pa.table({"id": range(ROWS), "vector": empty}), last)
+    assert "NULLs in a column before it" in refusal(first, "CREATE", "9.0.0")
+    done(last, "CREATE", "9.0.0")
+    done(first, "CREATE", "12.0.0")
+
+
+@pytest.mark.parametrize(
+    ("metric", "reader", "quantized"), [("cosine", "11.0.0", False), ("cosine", "14.0.0", True), ("l2", "11.0.0", True)]
+)
+def test_the_choice_avoids_doubled_cosine_distances(uri, monkeypatch, metric, reader, quantized):
+    monkeypatch.setattr("engine.indexes.choice.SMALL", 0)
+    asked = {"column": "vector", "kind": "IVF_PQ", "properties_json": json.dumps({"metric": metric})}
+    built = done(uri, "CREATE", reader, choose=True, min_recall=0.8, **asked)["measurements"][0]["type"]
+    assert built.endswith(("_SQ", "_RQ")) == quantized, built
+
+
+def test_maintenance_skips_only_the_affected_index(uri, findings):
+    findings += [finding(name, "IVF_FLAT", "metric=cosine") for name in ("optimize", "compact")]
+    ds = lance.dataset(uri)
+    for metric in ("cosine", "l2"):
+        ds.create_index("vector", "IVF_FLAT", name=metric, metric=metric, num_partitions=1)
+    lance.write_dataset(rows(50, ROWS), uri, mode="append")
+    message = done(uri, "OPTIMIZE", "9.0.0", index_name="")["message"]
+    assert ("rows in l2" in message, "skipped cosine" in message) == (True, True), message
+    assert "metric=cosine" in refusal(uri, "COMPACT", "9.0.0", index_name="")
+    done(uri, "COMPACT", "10.0.0", index_name="")
+
+
+def test_features_are_found_in_the_table(uri):
+    ds = lance.dataset(uri)
+    assert not Features(ds, "vector").has("rewritten_columns")
+    ds.create_scalar_index("id", "BTREE")
+    ds.merge_insert("id").when_matched_update_all().execute(rows(5).select(["id", "vector"]))
+    ds = lance.dataset(uri)
+    assert [name for name in ("text", "vector") if Features(ds, name).has("rewritten_columns")] == ["vector"]
+    names = ["nulls", "leading_nulls", "stable_row_ids", "column=list", "metric=l2"]
+    assert [name for name in names if Features(ds, "id").has(name)] == ["nulls", "metric=l2"]
+    assert [name for name in names if not Features(ds, "TAGS").has(name)] == ["stable_row_ids"]
+
+
+@pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("id", "ZONEMAP"), ("tags", "LABEL_LIST")])
+def test_no_build_adds_a_flag_that_the_reader_lacks(stable, findings, tmp_path, column, kind):
+    assert ROW_ADDRESSES in refusal(stable, "CREATE", "14.0.0", column=column, kind=kind)
+    assert not list(tmp_path.glob("stable/_indices/*/*"))
+    done(stable, "CREATE", "14.0.0", column="vector", kind="IVF_FLAT", index_name="vectors")
+    done(stable, "CREATE", None, column=column, kind=kind)
+
+
+def recommit(uri: str, **changes) -> None:
+    """Commit an index of the first fragment, with other metadata than pylance gives it."""
+    ds = lance.dataset(uri)
+    segment = ds.create_index_uncommitted("id", "BTREE", name="idx", fragment_ids=[0])
+    operation = lance.LanceOperation.CreateIndex([dataclasses.replace(segment, **changes)], [])
+    lance.LanceDataset.commit(uri, operation, read_version=ds.version)
+
+
+def test_no_optimize_adds_a_flag_that_the_reader_lacks(stable, findings):
+    recommit(stable, index_version=0)  # as Lance 14 writes it; in the first fragment, ids and addresses are equal
+    assert ROW_ADDRESSES in refusal(stable, "OPTIMIZE", "12.0.0")
+    done(stable, "COMPACT", "12.0.0", index_name="")
+    done(stable, "DROP", "12.0.0")
+
+
+@pytest.mark.parametrize("mutation", ["CREATE", "DROP", "OPTIMIZE", "COMPACT", "CLEANUP", "CHECK"])
+def test_no_job_runs_beside_a_segment_that_pylance_ignores(uri, mutation):
+    recommit(uri, name="future", index_version=99)
+    assert "cannot read all of future" in refusal(uri, mutation, None)
+
+
+def test_the_segments_of_a_table_with_the_first_naming_scheme_are_read(tmp_path):
+    uri = str(tmp_path)
+    lance.write_dataset(rows(ROWS), uri, enable_v2_manifest_paths=False)
+    recommit(uri, name="future", index_version=99)
+    assert "cannot read all of future" in refusal(uri, "CREATE", None)
+
+
+@pytest.mark.parametrize("version", ["14.0.3", "16.0.0"])
+def test_another_pylance_only_checks(uri, monkeypatch, version):
+    done(uri, "CREATE", None)
+    monkeypatch.setattr(lance, "__version__", version)
+    assert (selftest.run()["does"], selftest.run()["types"]) == (["CHECK"], [])
+    for mutation in operations.OPERATIONS.keys() - {"CHECK"}:
+        assert "changes tables only with 15" in job(uri, mutation, None)["message"]
+    assert "changes tables only with 15" in job(uri, "CREATE", None, settle=True)["message"]
+    assert (done(uri, "CHECK", None)["outcome"], len(lance.dataset(uri).versions())) == (Outcome.DONE, 2)
