@@ -1,0 +1,82 @@
+"""An application of any LanceDB release. Each input line names a function, a table and a case; each gets an answer."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import sys
+import warnings
+from pathlib import Path
+from typing import Any
+
+import lancedb.index
+
+import rows
+from cases import STABLE, VECTORS, Case
+from probes import Probes
+
+FRAGMENT = 170  # rows
+CONFIGS = {"FM": "Fm", "NGRAM": "NGram", "ZONEMAP": "ZoneMap", "RTREE": "RTree"}  # create_scalar_index lacks them
+
+
+def opened(path: Path) -> Any:
+    return lancedb.connect(path.parent).open_table(path.stem)
+
+
+def create(path: Path, case: Case) -> None:
+    """Write three fragments, and delete some rows of each."""
+    options = {"storage_options": {"new_table_enable_stable_row_ids": "true"}} if STABLE in case.features else {}
+    table = lancedb.connect(path.parent, **options).create_table(path.stem, schema=rows.schema(case))
+    for start in range(0, 3 * FRAGMENT, FRAGMENT):
+        Probes(case, table).add([rows.row(case, key, key) for key in range(start, start + FRAGMENT)])
+    table.delete("id % 37 = 36")
+
+
+def index(path: Path, case: Case) -> None:
+    """Build the index with this release, in its own format."""
+    table, parameters = opened(path), case.parameters
+    parameters.pop("format_version", None)
+    if case.type in VECTORS:
+        known = inspect.signature(table.create_index).parameters
+        parameters = {name: value for name, value in parameters.items() if name in known or name != "max_iterations"}
+        table.create_index(vector_column_name="vector", index_type=case.type, **parameters)
+    elif case.type == "INVERTED":
+        table.create_fts_index("value", use_tantivy=False, **parameters)
+    elif config := getattr(lancedb.index, CONFIGS.get(case.type, ""), None):
+        for column in case.indexed:
+            table.create_index(column, config=config())
+    else:
+        for column in case.indexed:
+            table.create_scalar_index(column, index_type=case.type)
+
+
+def grow(path: Path, case: Case) -> None:
+    Probes(case, opened(path)).grow()
+
+
+def probe(path: Path, case: Case) -> dict[str, str]:
+    return Probes(case, opened(path)).run()
+
+
+def read(path: Path, _: Case) -> None:
+    opened(path).count_rows()
+
+
+def append(path: Path, case: Case) -> None:
+    opened(path).add(rows.arrow(case, [rows.row(case, -1, 0)]))
+
+
+def main() -> None:
+    warnings.simplefilter("ignore")
+    functions = {function.__name__: function for function in (create, index, grow, probe, read, append)}
+    for line in sys.stdin:
+        name, path, case = json.loads(line)
+        try:
+            answer = {"value": functions[name](Path(path), Case.parse(case))}
+        except BaseException as error:  # a panic in Lance is no Exception
+            answer = {"error": repr(error)[:300]}
+        print(json.dumps(answer), flush=True)
+
+
+if __name__ == "__main__":
+    main()

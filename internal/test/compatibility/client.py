@@ -1,0 +1,45 @@
+"""Keeps one process of application.py for a release, and starts another if it crashes or hangs."""
+
+from __future__ import annotations
+
+import json
+import select
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from cases import Case
+
+PATIENCE = 60  # seconds; a call takes about one, and some releases deadlock
+
+
+class Failed(Exception):
+    """A call raised an error, or its process ended."""
+
+
+class Client:
+    def __init__(self, environment: Path) -> None:
+        self.command = [environment / "bin/python3", Path(__file__).with_name("application.py")]
+        self.process: subprocess.Popen[str] | None = None
+
+    def call(self, function: str, table: Path, case: Case) -> Any:
+        if not self.process:
+            pipe = subprocess.PIPE
+            self.process = subprocess.Popen(self.command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, text=True)
+        assert self.process.stdout
+        print(json.dumps([function, str(table), str(case)]), file=self.process.stdin, flush=True)
+        answered = select.select([self.process.stdout], [], [], PATIENCE)[0]
+        line = self.process.stdout.readline() if answered else ""
+        if not line:
+            self.close()
+            raise Failed("the application crashed" if answered else "the application hangs")
+        answer = json.loads(line)
+        if "error" in answer:
+            raise Failed(answer["error"])
+        return answer["value"]
+
+    def close(self) -> None:
+        if self.process:
+            with self.process:
+                self.process.kill()
+            self.process = None

@@ -1,0 +1,70 @@
+"""Runs the engine's jobs without the table of findings, so that none is refused for an old reader."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import uuid
+from pathlib import Path
+from unittest import mock
+
+import lance
+
+from cases import Case
+from client import Failed
+from engine import operations
+from engine.commit import Guard
+from engine.indexes.build import build
+from engine.indexes.create import attempt
+from engine.job import Job
+from engine.maintenance import tiers
+from engine.maintenance.optimize import spoiled
+from engine.maintenance.segments import Index
+from engine.outcome import Outcome
+from engine.protocol import Request, Supervisor
+from engine.safety import compatibility
+
+NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
+unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)
+
+
+def request(table: Path, mutation: str) -> Request:
+    return {
+        "mutation_type": mutation,
+        "invocation_id": str(uuid.uuid4()),
+        "dataset_uri": str(table),
+        "admitted_dataset_version": lance.dataset(table).version,
+        "index_name": "",
+        "oldest_reader": lance.__version__,
+        "older_than_ms": 0,
+    }
+
+
+@unguarded
+def index(table: Path, case: Case) -> None:
+    """Build and commit. The verification is left out: it takes seconds, and uses only our own Lance."""
+    properties = case.parameters
+    text_format = properties.pop("format_version", None)
+    for column in case.indexed:
+        asked = request(table, "CREATE")
+        asked |= {"index_name": f"{column}_idx", "column_name": column, "index_type": case.type}
+        asked["properties_json"] = json.dumps(properties)
+        if text_format:
+            asked["text_format_version"] = text_format
+        job = Job(asked, Supervisor())
+        guard, ds = Guard(job), job.table.open()
+        guard.commit(attempt(guard, ds, build(job, ds)))
+
+
+@unguarded
+def maintain(table: Path, job: str, split: bool) -> None:
+    """With `split`, new rows get a segment of their own, as they do in a large index. Otherwise they are merged."""
+    asked = request(table, job.upper())
+    with (
+        mock.patch.object(tiers, "cheap_tail", return_value=0),
+        contextlib.nullcontext() if split else mock.patch.object(Index, "segmented", return_value=False),
+    ):
+        result = operations.run(asked, Supervisor())
+    # A job that does nothing proves nothing, unless the engine leaves that index alone for every reader.
+    if result["outcome"] != Outcome.DONE and not spoiled(lance.dataset(table)):
+        raise Failed(result["message"])

@@ -1,0 +1,187 @@
+"""Measures one LanceDB release: which probes are right on the twin, and wrong after a job."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import lance
+
+import flags
+import jobs
+from cases import FIRST, JOBS, NO_INDEX, SEGMENTS, STABLE, TEXT_SEARCH, Case
+from client import Client, Failed
+from engine.outcome import brief
+from engine.safety import manifest
+from engine.table import Table
+
+Wrong = dict[str, str]  # "symptom: probe", and the error if there was one
+MAINTENANCE = JOBS[1:]
+MISSING = r"(?i)not ?found|no such file"
+TRIES = 3  # some releases hang at random, on the twin as well
+
+
+class Release:
+    def __init__(self, client: Client, folder: Path) -> None:
+        self.client, self.folder = client, folder
+        self.numbers = itertools.count()
+        self.tables: dict[str, Path] = {}
+        self.twins: dict[str, Wrong] = {}
+        self.lance = flags.writer(self.plain(Case(NO_INDEX)))
+
+    def place(self) -> Path:
+        """Each table has a path of its own, since Lance caches by path."""
+        return self.folder / "scratch" / str(next(self.numbers)) / "t.lance"
+
+    def copy(self, table: Path) -> Path:
+        return Path(shutil.copytree(table, self.place()))
+
+    def plain(self, case: Case) -> Path:
+        """Return the table of a case, without an index."""
+        if case.twin not in self.tables:
+            table = self.folder / str(next(self.numbers)) / "t.lance"
+            self.client.call("create", table, case)
+            if STABLE in case.features and not lance.dataset(table).has_stable_row_ids:
+                raise Failed("it ignores the option for stable row ids")
+            self.tables[case.twin] = table
+        return self.tables[case.twin]
+
+    def known_flags(self, field: int) -> list[int]:
+        table = self.plain(Case(NO_INDEX))
+        return [bit for bit in range(flags.BITS) if flags.accepts(self.client, self.copy(table), field, bit)]
+
+    def probe(self, table: Path, case: Case, tries: int = TRIES) -> Wrong:
+        used = self.copy(table)
+        try:
+            wrong: Wrong = self.client.call("probe", used, case)
+        except Failed as failure:
+            return self.probe(table, case, tries - 1) if tries > 1 else {"table unusable: any use": str(failure)}
+        if index_names(table) - index_names(used):
+            wrong["index erased: by its writes"] = ""
+        return wrong
+
+    def measure(self, case: Case, wanted: list[str]) -> dict[str, Wrong]:
+        """Return what each of the jobs makes worse."""
+        try:
+            plain = self.plain(case)
+        except Failed as failure:  # nothing shows that a job which writes is harmless
+            return {job: {"no such table: create": str(failure)} for job in wanted if job != "cleanup"}
+        try:
+            return self.compare(case, plain, wanted)
+        finally:
+            shutil.rmtree(self.folder / "scratch", ignore_errors=True)
+
+    def harmless(self, case: Case) -> bool:
+        """Say whether no job does harm, without finding out which one would."""
+        try:
+            plain = self.plain(case)
+            ours = self.copy(plain)
+            own = functools.cache(lambda: self.own_index(case, plain))
+            if attempt(lambda: jobs.index(ours, case)) or self.after_build(case, plain, ours, own):
+                return False
+            return not self.trial(case, own() or ours)(*MAINTENANCE)
+        except Failed:
+            return False
+
+    def compare(self, case: Case, plain: Path, wanted: list[str]) -> dict[str, Wrong]:
+        if not case.type:
+            return self.after_maintenance(case, plain, wanted)
+        own = functools.cache(lambda: self.own_index(case, plain))
+        ours = self.copy(plain)
+        failed = attempt(lambda: jobs.index(ours, case))
+        if SEGMENTS in case.features:
+            return {"optimize": failed or self.after_split(case, own() or ours)}
+        found: dict[str, Wrong] = {}
+        if "build" in wanted:
+            found["build"] = failed or self.after_build(case, plain, ours, own)
+        built = found.get("build")
+        maintenance = [job for job in MAINTENANCE if job in wanted]
+        if case.minor and not built:
+            return found
+        # Maintenance turns the application's own index into one of ours, so it shows the faults of both.
+        if indexed := own():
+            return found | self.after_maintenance(case, indexed, maintenance)
+        # Another program may have built the index in an older format, which a rewrite would turn into ours.
+        if (built or "build" not in wanted) and self.lance != lance.__version__:
+            return found | {
+                job: built or {"cannot build it itself: create": ""} for job in maintenance if job != "cleanup"
+            }
+        return found | self.after_maintenance(case, ours, maintenance)
+
+    def own_index(self, case: Case, plain: Path) -> Path | None:
+        table = self.copy(plain)
+        if attempt(lambda: self.client.call("index", table, case)):
+            return None
+        return table
+
+    def after_build(self, case: Case, plain: Path, ours: Path, own: Callable[[], Path | None]) -> Wrong:
+        wrong = self.probe(ours, case)
+        if wrong and case.twin not in self.twins:
+            self.twins[case.twin] = self.probe(plain, case)
+        excused = {probe for probe in self.twins.get(case.twin, ()) if not probe.startswith(TEXT_SEARCH)}
+        # A text search needs an index, so there the twin has the application's own.
+        if any(probe.startswith(TEXT_SEARCH) for probe in wrong) and (indexed := own()):
+            excused.update(probe for probe in self.probe(indexed, case) if probe.startswith(TEXT_SEARCH))
+        return {probe: error for probe, error in wrong.items() if probe not in excused}
+
+    def trial(self, case: Case, indexed: Path) -> Callable[..., Wrong]:
+        """Return a function that runs jobs in a row on a table with new rows, and says what they make worse."""
+        twin = self.copy(indexed)
+        self.client.call("grow", twin, case)
+        excused = functools.cache(lambda: self.probe(twin, case))
+
+        @functools.cache
+        def worse(*row: str, split: bool = False) -> Wrong:
+            table = self.copy(twin)
+            for job in row:
+                if failed := attempt(functools.partial(jobs.maintain, table, job, split)):
+                    return failed
+            return {probe: error for probe, error in self.probe(table, case).items() if is_new(probe, excused())}
+
+        return worse
+
+    def after_split(self, case: Case, indexed: Path) -> Wrong:
+        return self.trial(case, indexed)("optimize", split=True)
+
+    def after_maintenance(self, case: Case, indexed: Path, wanted: list[str]) -> dict[str, Wrong]:
+        """Run the jobs in a row. Only if that does harm, find out which of them does."""
+        if not wanted:
+            return {}
+        worse = self.trial(case, indexed)
+        if not worse(*wanted):
+            return {}
+        found: dict[str, Wrong] = {}
+        harmless: list[str] = []
+        for job in wanted:
+            found[job] = worse(*harmless, job)
+            if job == "cleanup":  # it only removes files, so other differences are chance
+                found[job] = {probe: error for probe, error in found[job].items() if re.search(MISSING, error)}
+            if not found[job]:
+                harmless.append(job)
+        return found
+
+
+def is_new(probe: str, twin: Wrong) -> bool:
+    """After writes, the layout decides when a fault of the release shows, so any stage of the twin counts."""
+    query, _, stage = probe.partition(" @ ")
+    if stage == FIRST:
+        return probe not in twin
+    return all(known.partition(" @ ")[0] != query for known in twin)
+
+
+def attempt(work: Callable[[], object]) -> Wrong:
+    try:
+        work()
+    except BaseException as error:  # a panic in Lance is no Exception
+        if isinstance(error, KeyboardInterrupt):
+            raise
+        return {"the job fails: with our pylance": brief(error)}
+    return {}
+
+
+def index_names(table: Path) -> set[str]:
+    return set(manifest.segments(Table(str(table), None), lance.dataset(table)).values())
