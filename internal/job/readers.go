@@ -116,12 +116,12 @@ func CheckReader(reader LanceVersion, m Mutation, types ...IndexType) *Refusal {
 // Features returns those of the job's column and properties.
 func (s *Spec) Features(snapshot Snapshot) (have Features) {
 	column := snapshot.column()
-	for feature, kind := range columnFeatures {
+	for feature, kind := range columnFeatures { //order: sorted below
 		if kind.has(column) {
 			have = append(have, feature)
 		}
 	}
-	for name, value := range s.Properties() {
+	for name, value := range s.Properties() { //order: sorted below
 		have = append(have, name+"="+lower(value))
 	}
 	slices.Sort(have)
