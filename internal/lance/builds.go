@@ -13,8 +13,7 @@ type segment struct {
 	uuid, name string
 	builtFrom  int64 // the version of the table
 	empty      bool
-	// mergesLikeBuild says that an optimize of this type notes the present version, as a build does.
-	mergesLikeBuild bool
+	fullText   bool // the one type whose optimize never notes the present version, as a build does
 }
 
 func (o *outliner) segment(f fields) segment {
@@ -22,7 +21,7 @@ func (o *outliner) segment(f fields) segment {
 	id, _ := uuid(f.last(1), "") // the index section is checked where it is read
 	return segment{
 		uuid: id, name: f.text(3), builtFrom: signed(f.number(4)), empty: len(f.last(5).bytes) == emptyBitmap,
-		mergesLikeBuild: !details.Vector() && job.IndexTypeOfDetails(details.details()) != job.IndexInverted,
+		fullText: job.IndexTypeOfDetails(details.details()) == job.IndexInverted,
 	}
 }
 
@@ -60,13 +59,14 @@ func (o *outline) built() []segment {
 // buildFinder picks the application's builds out of outlines that come in any order.
 type buildFinder struct {
 	read       map[int64]bool
+	known      map[int64]bool // from an earlier reading, which also had the version before
 	compacted  map[int64]bool // versions
 	origins    map[int64]bool // versions from which a segment was built
 	candidates []*outline
 }
 
 func newBuildFinder() *buildFinder {
-	return &buildFinder{read: map[int64]bool{}, compacted: map[int64]bool{}, origins: map[int64]bool{}}
+	return &buildFinder{read: map[int64]bool{}, known: map[int64]bool{}, compacted: map[int64]bool{}, origins: map[int64]bool{}}
 }
 
 func (b *buildFinder) add(o *outline) {
@@ -75,7 +75,7 @@ func (b *buildFinder) add(o *outline) {
 	for _, s := range o.segments {
 		b.origins[s.builtFrom] = true
 	}
-	if len(o.added) > 0 && !o.guarded() {
+	if len(o.added) > 0 && !o.guarded() && !b.known[o.version] {
 		b.candidates = append(b.candidates, o)
 	}
 }
@@ -97,7 +97,7 @@ func (b *buildFinder) builds() (certain, doubtful []job.AppBuild) {
 		}
 		for _, s := range o.built() {
 			build := job.AppBuild{Key: job.NormalizeIndexName(s.name), At: o.millis()}
-			if s.mergesLikeBuild && o.mayBeOurs() {
+			if !s.fullText && o.mayBeOurs() {
 				doubtful = append(doubtful, build)
 			} else {
 				certain = append(certain, build)

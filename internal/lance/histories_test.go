@@ -43,8 +43,12 @@ func TestHistories(t *testing.T) {
 		for table, want := range map[string][2]map[string]int{
 			"replaced":   {{"text_idx": 2}, {}},
 			"maintained": {{}, {"id_idx": 3}},
+			"optimized":  {{}, {"id_idx": 1}},
 		} {
 			h, err := r.History(t.Context(), root+table, s.options(), History{})
+			if err == nil { // a second reading adds nothing
+				h, err = r.History(t.Context(), root+table, s.options(), h)
+			}
 			certain, doubtful := buildsByIndex(h.Builds), buildsByIndex(h.DoubtfulBuilds)
 			if err != nil || !maps.Equal(certain, want[0]) || !maps.Equal(doubtful, want[1]) {
 				t.Errorf("%s has the builds %v and perhaps %v, want %v: %v", root+table, certain, doubtful, want, err)

@@ -39,9 +39,12 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 			h = History{}
 		}
 		list = slices.DeleteFunc(list, func(m manifest) bool { return m.modified.Before(h.through) })
+		finder := newBuildFinder()
+		for _, m := range list {
+			finder.known[m.version] = m.version <= h.Version && m.modified.Equal(h.through)
+		}
 		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
 		h.Version = newest.version
-		finder := newBuildFinder()
 		err = eachOutline(ctx, in, sample(list, historySamples), false, func(o *outline) {
 			finder.add(o)
 			at := o.millis()

@@ -55,6 +55,13 @@ for _ in range(3):
     maintain(ds)
 build_as_a_job(ds)
 
+ds = new("optimized")
+ds.create_scalar_index("id", "BTREE")
+ds.insert(rows())
+ds.insert(rows())
+ds.optimize.compact_files()
+ds.optimize.optimize_indices(num_indices_to_merge=1)
+
 ds = new("replaced")
 for _ in range(2):
     ds.create_scalar_index("text", "INVERTED", replace=True)

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,12 +9,17 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-// clockSkew is how far a worker's clock may be ahead, so that its commit seems to come after the end of its job.
-const clockSkew = time.Minute
+const (
+	// clockSkew is how far a worker's clock may be ahead, so that its commit seems to come after the end of its job.
+	clockSkew = time.Minute
+	// firstSight is how far back doubtful builds count in a table that this journal has never optimized. Earlier ones are
+	// more likely those of a cron job, or of a master with another journal.
+	firstSight = time.Hour
+)
 
 // appBuilds returns the recent builds of the application. Those that may be an optimize of ours count only after the last.
 func (p *planner) appBuilds() []job.AppBuild {
-	optimized := p.last(job.MutationOptimize)
+	optimized := cmp.Or(p.last(job.MutationOptimize), p.Now.Add(-firstSight))
 	for _, b := range p.status.Backoffs {
 		if b.Mutation == job.MutationOptimize { // a job that failed may have committed, too
 			optimized = job.Later(optimized, b.RetryAt.Time())
@@ -34,25 +40,21 @@ func (p *planner) appManaged(builds []job.AppBuild) (names []string) {
 
 // replacingLibraries replace a full-text index within their hybrid search. The history would show that only after a search
 // has failed, so their tables are known by their columns.
-var replacingLibraries = []struct {
-	index   string
-	columns []string
-}{
-	{"text_idx", []string{"id", "doc_id", "metadata._node_content"}}, // llama-index
-	{"payload_idx", []string{"id", "vector", "payload"}},             // agno
+var replacingLibraries = [][]string{
+	{"id", "metadata._node_content"}, // llama-index
+	{"id", "vector", "payload"},      // agno
 }
 
+// libraryReplaces reports whether an index is that of such a library. One that the rule asks for is ours.
 func (p *planner) libraryReplaces(x health.IndexHealth) bool {
+	if x.Type != job.IndexInverted || !slices.Contains(p.extra, x.Name) {
+		return false
+	}
 	lacks := func(path string) bool {
 		_, err := p.Manifest.Column(path)
 		return err != nil
 	}
-	for _, library := range replacingLibraries {
-		if x.Type == job.IndexInverted && x.Name == library.index && !slices.ContainsFunc(library.columns, lacks) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(replacingLibraries, func(columns []string) bool { return !slices.ContainsFunc(columns, lacks) })
 }
 
 // leaveAlone stops a task that would make the application's next replacement of an index lose its commit. Lance does not

@@ -89,9 +89,9 @@ func For(in Input) Plan {
 	in.Written = job.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
 	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
+	p.compare()
 	appBuilds := p.appBuilds()
 	p.managed = p.appManaged(appBuilds)
-	p.compare()
 	p.observe()
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}

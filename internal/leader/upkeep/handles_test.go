@@ -119,6 +119,15 @@ func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
 	})
 }
 
+func TestOptimizesFromBeforeTheJournalAreNoBuildsOfTheApplication(t *testing.T) {
+	play(t, func(w *world) {
+		w.withAppIndex(job.IndexBTree, 3, true)
+		w.wait(2 * hour)
+		w.keep(job.Rule{Tables: "lake/t"})
+		w.expectMaintenance(hour, true, true)
+	})
+}
+
 func TestFreshHandlesReleaseVersionsAtOnce(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
