@@ -67,9 +67,9 @@ func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *job.Rule,
 			return err
 		}
 		p.spec.KeepSince = rule.KeepsSince(care, job.Millis(s.now().UnixMilli()))
-		if !rule.FreshHandles && lastWrite != 0 { // an open handle may be at that version
-			p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
-		}
+	}
+	if p.level >= 2 && lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
+		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
 	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != job.MutationCreate)
 }

@@ -4,7 +4,7 @@ protocol.py      what the worker and this process say to each other
 operations.py    the table of job kinds; a new kind is one module and one line there
 commit.py        how a job commits at most once; settle.py finds out whether it did
 faults.py        what an error of Lance means; damage.py finds the file
-listing.py       a table's files with their sizes and times
+listing.py       a table's files with their sizes and times; history.py, its recent commits
 indexes/         index types, and the jobs that create and drop an index
 quality/         queries an index, before its commit or in a check
 maintenance/     the idempotent jobs: optimize, compact, clean up

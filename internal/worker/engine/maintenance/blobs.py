@@ -21,26 +21,26 @@ EXTENSION = "lance.blob.v2"
 
 class Blobs:
     def __init__(self, table: Table, ds: LanceDataset) -> None:
-        self._table, self._ds = table, ds
+        self._table = table
         self.possible = any(map(holds_blobs, ds.lance_schema.fields()))
         self._bytes: dict[str, int] = {}  # by folder
-        if self.possible:  # one listing serves all
-            self.folders(f.metadata for f in ds.get_fragments())
+        if self.possible:
+            self._bytes = self._list(ds)
+
+    def _list(self, ds: LanceDataset) -> dict[str, int]:
+        found = Counter({folder_of(file.path): 0 for f in ds.get_fragments() for file in f.data_files()})
+        for file in listing.files(self._table, ds, listing.BLOBS):
+            found[file.path.rpartition("/")[0]] += file.size
+        return dict(found)
 
     def folders(self, fragments: Iterable[FragmentMetadata]) -> dict[str, int]:
         """Return the folders of the fragments that have blob files, with their bytes."""
         if not self.possible:
             return {}
         names = [folder_of(file.path) for f in fragments for file in f.files]
-        if any(name not in self._bytes for name in names):
-            self._list(names)
+        for name in set(names) - self._bytes.keys():  # written since the listing
+            self._bytes[name] = sum(map(self._table.files.size, self._table.files.under(name)))
         return {name: self._bytes[name] for name in names if self._bytes[name]}
-
-    def _list(self, names: list[str]) -> None:
-        found: Counter[str] = Counter()
-        for file in listing.files(self._table, self._ds, listing.BLOBS):
-            found[file.path.rpartition("/")[0]] += file.size
-        self._bytes |= {name: found[name] for name in names}
 
     def live_bytes(self, f: FragmentMetadata) -> int:
         """Estimate the size of a fragment with its blobs, and without its deleted rows."""

@@ -19,6 +19,7 @@ from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.safety import autocleanup, disk, readers
 from engine.safety.writers import Writers
+from engine.table import Table
 
 IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
 
@@ -35,7 +36,7 @@ def compact(job: Job) -> Result:
             "somebody compacted with defer_index_remap; replace all indexes, then drop __lance_frag_reuse",
         )
     blobs = Blobs(job.table, ds)
-    fragments = describe(ds, blobs)
+    fragments = describe(ds, blobs, own_bases(job.table, ds))
     run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(fragments)])
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
@@ -213,7 +214,20 @@ def changed_since(ds: LanceDataset, version: int) -> set[int]:
     return changed(list(metadata(ds.checkout_version(version)).values()), metadata(ds))
 
 
-def describe(ds: LanceDataset, blobs: Blobs) -> list[tiers.Fragment]:
+def own_bases(table: Table, ds: LanceDataset) -> set[int]:
+    """Return the bases that hold the own files of a table. The others are tables, such as the source of a clone."""
+
+    def is_table(path: str) -> bool:
+        try:
+            Table(path, table.options).open()
+        except (Failure, OSError, ValueError):
+            return False
+        return True
+
+    return {number for number, base in ds.base_paths().items() if not (base.is_dataset_root and is_table(base.path))}
+
+
+def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Fragment]:
     """Describe the fragments for tiers.py. Where an old writer noted no file sizes, rows stand in for bytes."""
     covering = defaultdict(set)
     for segment in (s for d in ds.describe_indices() for s in d.segments):
@@ -221,8 +235,6 @@ def describe(ds: LanceDataset, blobs: Blobs) -> list[tiers.Fragment]:
             covering[fragment].add(segment.uuid)
     stored = metadata(ds).values()
     sized = all(file.file_size_bytes for f in stored for file in f.files)
-    # The source of a shallow clone has no name. A clone may copy from it, which lets the source free those files.
-    bases = {number for number, base in ds.base_paths().items() if base.name or not base.is_dataset_root}
     return [
         tiers.Fragment(
             f.id,

@@ -13,6 +13,7 @@ from typing import cast
 import lance
 from lance import LanceDataset
 
+from engine import history
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.safety.branches import spares_branches
@@ -20,7 +21,7 @@ from engine.safety.branches import spares_branches
 PREFIX = "lance.auto_cleanup."
 SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
 SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 2_630_016, "year": 31_557_600}
-# The application's own writes remove a version soon after it has expired. One that is this overdue is on a quiet table.
+# The writes of an application that is not idle remove a version soon after it has expired, at most this much later.
 OVERDUE = timedelta(days=1)
 THINNING = "2days"  # the age from which keep_one applies by default
 
@@ -75,21 +76,23 @@ def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
         return
     age = least_age(found)
     since = job.request["keep_since_ms"] / 1000
-    until = (datetime.now().astimezone() - age - min(age, OVERDUE)).timestamp()
-    history = ds.versions()
+    expired = (datetime.now().astimezone() - age).timestamp()
+    idle = history.written(ds, history.last_version(ds, but=history.OURS)) < expired
+    until = expired if idle else expired - min(age, OVERDUE).total_seconds()
+    versions = ds.versions()
     kept = {tag["version"] for tag in ds.tags.list().values()}
     kept.update(branch["parent_version"] for branch in ds.branches.list().values() if not branch["parent_branch"])
     if (retained := number(found.get("retain_versions", "")) - ahead) > 0:
-        kept.update(v["version"] for v in history[-retained:])
+        kept.update(v["version"] for v in versions[-retained:])
     if ahead == 1:  # Lance spares the version that a commit is based on
         kept.add(ds.version)
-    written = [cast(datetime, v["timestamp"]).timestamp() for v in history if v["version"] not in kept]
+    written = [cast(datetime, v["timestamp"]).timestamp() for v in versions if v["version"] not in kept]
     if count := sum(since <= at < until for at in written):
         raise Failure(
             Outcome.REFUSED,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
-            "versions that its rule still keeps; allow cleanup with a shorter --keep-versions and --fresh-handles, or "
-            "switch the table's own off with pylance: dataset.optimize.disable_auto_cleanup()",
+            "versions that its rule or an open handle still needs; give it a rule with a shorter --keep-versions and "
+            "--fresh-handles, or switch its own cleanup off with pylance: dataset.optimize.disable_auto_cleanup()",
         )
 
 

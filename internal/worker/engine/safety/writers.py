@@ -10,14 +10,11 @@ import os
 import signal
 import sys
 import time
-from datetime import datetime
 from pathlib import Path
-from typing import cast
 
-from lance import LanceDataset, LanceOperation
+from lance import LanceDataset
 
-from engine import listing
-from engine.commit import read
+from engine import history, listing
 from engine.listing import File
 from engine.safety import disk, diskwatch
 from engine.table import Table
@@ -25,7 +22,7 @@ from engine.table import Table
 PATIENCE, POLL = 3.0, 0.1  # seconds; an ordinary write commits within the first
 SILENCE = 3600  # seconds without a new file, after which a backfill counts as dead
 ABANDONED = 86_400  # seconds, also for a file that seems to be open: network file systems cannot tell
-LOOK_BACK = 64  # versions
+REST = 10  # times as long as a listing of an object store took, before the next one
 
 
 class Writers:
@@ -36,29 +33,38 @@ class Writers:
         self.own: set[str] = set()  # paths that the job has written
         self.waited = False  # the last check took time, so the table may have a newer version
         self._dead: set[File] = set()
+        self._next_listing = 0.0
 
     def at_work(self, ds: LanceDataset) -> str:
         """Return a file that somebody is still writing or has yet to commit, or nothing."""
-        before = self._uncommitted(ds)
-        self.waited = bool(before)
-        if not before or self._commits_rows(ds.version):
+        self.waited = False
+        began = time.monotonic()
+        if began < self._next_listing:
             return ""
-        after = self._uncommitted(self.table.open())
+        before = self._uncommitted(ds)
+        if not disk.local(self.table.uri):
+            self._next_listing = began + (1 + REST) * (time.monotonic() - began)
+        if not before:
+            return ""
+        self.waited = True
+        committed = self._commits_rows(ds.version, early=all(map(is_data, before)))
+        # An index build survives a commit of rows. A backfill has ended with it, one way or the other.
+        after = {file for file in self._uncommitted(self.table.open()) if not (committed and is_data(file))}
         for file in sorted(after, key=lambda file: -file.modified):
             if file not in before or self._unfinished(ds, file):
                 return file.path
         self._dead |= after
         return ""
 
-    def _commits_rows(self, version: int) -> bool:
-        """Wait briefly for a commit of rows. That is the writer's own, or else the writer has lost already."""
+    def _commits_rows(self, version: int, early: bool) -> bool:
+        """Wait briefly, and say whether rows were committed meanwhile. With early, that ends the wait."""
         deadline = time.monotonic() + PATIENCE
-        while time.monotonic() < deadline:
-            time.sleep(POLL if disk.local(self.table.uri) else PATIENCE / 3)
+        while True:
+            time.sleep(POLL if early and disk.local(self.table.uri) else PATIENCE / 3)
             ds = self.table.open()
-            if ds.version > version and last_row_change(ds) > version:
-                return True
-        return False
+            committed = ds.version > version and last_row_change(ds) > version
+            if (committed and early) or time.monotonic() >= deadline:
+                return committed
 
     def _uncommitted(self, ds: LanceDataset) -> set[File]:
         known = self.own | {f"data/{file.path}" for f in ds.get_fragments() for file in f.data_files()}
@@ -73,17 +79,17 @@ class Writers:
         if not files:
             return files
         # Older files are those of old versions, or of a commit that has lost.
-        since = {"data": written(ds, last_row_change(ds)), "_indices": written(ds, ds.version)}
-        return {file for file in files if file.modified > since[file.path.split("/")[0]]}
+        rows, newest = history.written(ds, last_row_change(ds)), history.written(ds, ds.version)
+        return {f for f in files if (f.modified > rows if is_data(f) else f.modified > newest or is_temporary(f))}
 
     def _unfinished(self, ds: LanceDataset, file: File) -> bool:
         """Say whether a file that has not grown belongs to a slow writer all the same."""
         young = file.modified > time.time() - SILENCE
         folder = disk.local(self.table.uri)
         is_open = open_elsewhere(folder / file.path) if folder else False
-        if not file.path.endswith((".lance", ".idx")):  # a temporary name, until the file is complete
+        if is_temporary(file):
             return young if is_open is None else is_open
-        return bool(is_open) or (young and file.path.startswith("data/") and self._holds_other_columns(ds, file))
+        return bool(is_open) or (young and is_data(file) and self._holds_other_columns(ds, file))
 
     def _holds_other_columns(self, ds: LanceDataset, file: File) -> bool:
         """A backfill writes such files. Those with all columns are of an append, or of a compaction that was killed."""
@@ -94,23 +100,16 @@ class Writers:
 
 
 def last_row_change(ds: LanceDataset) -> int:
-    """Return the newest version that did more than change indexes."""
-    for version in range(ds.version, max(ds.version - LOOK_BACK, 0), -1):
-        try:
-            tx = read(ds, version)
-        except (OSError, ValueError):  # it was cleaned up
-            return version + 1
-        if not tx or not isinstance(tx.operation, LanceOperation.CreateIndex):
-            return version
-    return max(ds.version - LOOK_BACK, 0) + 1
+    return history.last_version(ds, but=history.WITHOUT_ROWS)
 
 
-def written(ds: LanceDataset, version: int) -> float:
-    """Return when a version was committed, or 0 if it is gone."""
-    try:
-        return cast(datetime, ds.checkout_version(version).get_version()["timestamp"]).timestamp()
-    except (OSError, ValueError):
-        return 0
+def is_data(file: File) -> bool:
+    return file.path.startswith("data/")
+
+
+def is_temporary(file: File) -> bool:
+    """Lance gives a file its name once it is complete."""
+    return not file.path.endswith((".lance", ".idx"))
 
 
 def open_elsewhere(path: Path) -> bool | None:

@@ -67,11 +67,11 @@ def test_the_blobs_of_an_abandoned_rewrite_are_removed(tmp_path, monkeypatch):
     assert blob_bytes(tmp_path) == 3 * BLOB
 
 
-@pytest.mark.parametrize("is_dataset_root", [False, True])
-def test_rows_stay_in_their_base(tmp_path, is_dataset_root):
+@pytest.mark.parametrize(("name", "is_dataset_root"), [("cold", False), ("cold", True), (None, True)])
+def test_rows_stay_in_their_base(tmp_path, name, is_dataset_root):
     uri = str(tmp_path / "table")
-    base = lance.DatasetBasePath(str(tmp_path / "cold"), name="cold", is_dataset_root=is_dataset_root)
-    ds = lance.write_dataset(rows(60), uri, initial_bases=[base], target_bases=["cold"], max_rows_per_file=20)
+    base = lance.DatasetBasePath(str(tmp_path / "cold"), name=name, is_dataset_root=is_dataset_root)
+    ds = lance.write_dataset(rows(60), uri, initial_bases=[base], target_bases=[base.path], max_rows_per_file=20)
     ds.delete("id < 10")
     ended = keep(uri, "COMPACT")
     assert (ended["outcome"], "3 fragments stay" in ended["message"]) == (Outcome.NOTHING_TO_DO, True)

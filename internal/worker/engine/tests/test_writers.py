@@ -62,7 +62,8 @@ def postponed(ended: dict) -> bool:
 @pytest.mark.parametrize("until", [WITHIN_A_FRAGMENT, BETWEEN_FRAGMENTS])
 def test_a_backfill_ends_well_and_then_the_table_is_compacted(uri, until):
     with backfill(uri, until) as process:
-        lance.dataset(uri).create_scalar_index("id", "BTREE")  # a commit that does not end the backfill
+        lance.dataset(uri).create_scalar_index("id", "BTREE")  # commits that do not end the backfill
+        lance.dataset(uri).update_config({"owner": "search"})
         assert postponed(keep(uri, "COMPACT"))
         process.communicate(b"\n")
     assert process.returncode == 0
@@ -117,6 +118,20 @@ def test_a_growing_file_postpones_it(uri, monkeypatch, path):
 
     grow()
     monkeypatch.setattr(time, "sleep", grow)
+    assert postponed(keep(uri, "COMPACT"))
+
+
+def test_an_index_build_postpones_it_beside_appends(uri, monkeypatch):
+    file = Path(uri, "_indices", str(uuid.UUID(int=1)), ".tmpAbc123")
+    file.parent.mkdir(parents=True)
+    file.touch()
+    append(uri)
+
+    def grow_and_append(_):
+        file.write_bytes(file.read_bytes() + b"more")
+        append(uri)
+
+    monkeypatch.setattr(time, "sleep", grow_and_append)
     assert postponed(keep(uri, "COMPACT"))
 
 
