@@ -10,6 +10,7 @@ import (
 // OpenHandles says what only an application can do to gain from maintenance.
 const OpenHandles = `An application that has a table open gains nothing yet: a LanceDB handle stays at the version that it last opened or wrote.
 Connect with read_consistency_interval, call table.checkout_latest(), or restart it; docs/applications.md has recipes.
+After a compaction it must do so before it adds a column or builds an index.
 Cleanup keeps the last version that it wrote. Once its handles refresh, add --fresh-handles to release that space.`
 
 // Held says what cleanup keeps for a table's open handles, and how to release it.
@@ -19,5 +20,5 @@ func Held(t upkeep.TableHealth) string {
 		command = "lancemaster keep " + job.Quoted(t.Rule)
 	}
 	return fmt.Sprintf("%s are kept for version %d, the last that an application wrote, where its handle sees no later index;"+
-		" its next write releases them, or, if it refreshes its handles: %s --fresh-handles", Bytes(t.Handles.Bytes), t.Handles.Version, command)
+		" past the retention, its next write releases them, or, if it refreshes its handles: %s --fresh-handles", Bytes(t.Handles.Bytes), t.Handles.Version, command)
 }

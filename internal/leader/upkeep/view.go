@@ -183,9 +183,8 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (TableHealth, er
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {
-			return TableHealth{}, err
-		}
-		if held.Bytes > 0 {
+			out.Notes = append(out.Notes, "what is kept for open handles is not known: "+err.Error())
+		} else if held.Bytes > 0 {
 			out.Handles = &held
 		}
 	}
