@@ -187,9 +187,19 @@ TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG)
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
 		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
+
+# One release of LanceDB for each version of Lance.
+MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
+MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))
+
+.PHONY: compatibility
+compatibility: pylance $(MEASURED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1
+	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
+	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
+
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'
-	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas)
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
 	touch '$@'
 
 # Each library has an environment of its own, since they need different versions of LanceDB.

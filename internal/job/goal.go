@@ -67,7 +67,10 @@ func (c Column) RowsFor(guess IndexType) int64 {
 
 // needsChoice reports whether the guess must not be built as it stands.
 func (s *Spec) needsChoice() bool {
-	return s.Goal.Choose && (s.IndexType == IndexIVFFlat || s.OldestReader.Before(s.IndexType.since(s.Mutation)))
+	if !s.Goal.Choose {
+		return false
+	}
+	return s.IndexType == IndexIVFFlat || s.Features(Snapshot{}).Check(s.OldestReader, s.Mutation, s.IndexType) != nil
 }
 
 // CheckGoal refuses a goal that is malformed, or that the job or the cluster cannot take.

@@ -135,7 +135,7 @@ func (p *planner) kindOf(x job.RuleIndex, column job.Column) (job.IndexType, *jo
 	if refusal != nil && (len(choices) > 0 || job.LacksOnlyRows(x.Properties(), column, p.Settings)) {
 		return "", &job.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
 	}
-	if i := slices.IndexFunc(choices, func(t job.IndexType) bool { return job.CheckReader(p.reader, job.MutationCreate, t) == nil }); i >= 0 {
+	if i := slices.IndexFunc(choices, func(t job.IndexType) bool { return p.checkReader(job.MutationCreate, t) == nil }); i >= 0 {
 		return choices[i], nil
 	}
 	return usual, refusal

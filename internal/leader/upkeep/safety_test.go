@@ -145,7 +145,7 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 		if why := w.worst().Undone(); !strings.Contains(why, "vanished twice") {
 			t.Errorf("the table says %q", why)
 		}
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, OldestReader: job.Lance(3, 0)})
+		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, OldestReader: job.Lance(11, 0)})
 		w.expect(hour, "create t", 1)
 	})
 }

@@ -8,8 +8,9 @@ from typing import Any
 
 Version = tuple[int, ...]  # of lancedb
 
-MAINTAINED = (0, 25, 3)  # the tables of older applications only get cleanup
+MAINTAINED = (0, 30)  # the tables of older applications may only get cleanup
 STABLE_IDS = (0, 30)
+RIGHT_FILTERS, RIGHT_COSINE = (0, 34), (0, 41)  # older ones get no BITMAP, and no work on quantized cosine indexes
 CURRENT = (0, 42)  # has branches, blobs and the icu tokenizer
 
 
@@ -32,6 +33,9 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
     small = [("append", 1), ("append", 1), *upserts, ("delete", 10)]
     mixed = [("append", 1), ("append", 1), ("append", 20), *upserts, ("delete", 10)]
     vector = dice.choice(["IVF_PQ", "IVF_PQ", "IVF_FLAT", *["IVF_SQ", "IVF_RQ"] * current])
+    graph = {"vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400}}
+    if maintained and version < RIGHT_COSINE:
+        vector, graph = "IVF_FLAT", {}
     tables = [
         Scenario(
             "wide",
@@ -54,7 +58,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             0,
             [("append", 100), ("append", dice.choice([1, 100])), *upserts],
             indexes={"id": {}},
-            asked=["text:inverted", "kind:bitmap"] * maintained,
+            asked=["text:inverted"] * maintained + ["kind:bitmap"] * (version >= RIGHT_FILTERS),
         ),
         Scenario(
             "tuned",
@@ -62,7 +66,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
             256,
             mixed,
             indexes={
-                "vector": {"index_type": "IVF_HNSW_SQ", "m": 48, "ef_construction": 400},
+                **graph,
                 "text": {"base_tokenizer": "icu" if current else "whitespace", "with_position": True},
                 "id": {},
             },

@@ -10,7 +10,7 @@ from engine.indexes.create import committed
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import autocleanup
+from engine.safety import autocleanup, flags, readers
 
 
 def settle(job: Job) -> Result:
@@ -36,6 +36,8 @@ def settle(job: Job) -> Result:
         seal = LanceOperation.CreateIndex([], [stub(guard.id, f"guard-{guard.id}")])
         job.check_store()
         autocleanup.check_branches(ds)
+        readers.check_segments(job, ds)
+        flags.check_seal(job, ds)
         # A seal that lands late does no harm, so its error is reported at once. The master asks again.
         error = guard.send(Transaction(ds.version, seal, uuid=guard.seal))
         if error and not isinstance(error, CommitConflictError):

@@ -14,7 +14,7 @@ from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement, Result
-from engine.safety import autocleanup, memwal
+from engine.safety import autocleanup, memwal, readers
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
@@ -46,6 +46,7 @@ def create(job: Job) -> Result:
         newest = job.table.open()
         guard.check_history(newest)
         autocleanup.check(job, newest)
+        readers.check_segments(job, newest)
         memwal.check_segment(job, newest, segment)
         job.supervisor.ready()
         if version := guard.commit(tx):

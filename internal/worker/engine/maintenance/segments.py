@@ -9,18 +9,19 @@ from typing import TYPE_CHECKING, Any
 from lance import LanceDataset
 
 from engine import figures
+from engine.indexes.definition import type_of
 from engine.indexes.kinds import KINDS
 from engine.job import Job
 from engine.maintenance import tiers
 from engine.maintenance.rewrite import live_bytes
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, disk
+from engine.safety import autocleanup, disk, readers
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 # The first major versions of Lance that handle an index of several segments. Older ones fail to optimize it, and with
-# a scalar index they miss text hits and duplicate rows in upserts.
+# a scalar index they miss text hits and duplicate rows in upserts. The measured table rules out more.
 VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
 SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
 SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
@@ -67,6 +68,8 @@ class Index:
 
     def segmented(self) -> bool:
         """Say whether the index may have several segments."""
+        if not readers.handle_segments(self.job.request, type_of(self.description)):
+            return False
         if reader := self.job.request.get("oldest_reader"):
             major = int(reader.split(".")[0])
         else:  # an older master names no reader, so the file format has to show that the application is recent

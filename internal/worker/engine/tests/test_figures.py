@@ -45,7 +45,7 @@ def test_the_bytes_are_those_on_disk_beside_other_writers(uri, monkeypatch, muta
         ready = progress
 
     name = "idx" if mutation == "REPLACE" else ""
-    ended = operations.run(request(uri, mutation, index_name=name, oldest_reader="3.0.0"), Busy())
+    ended = operations.run(request(uri, mutation, index_name=name, oldest_reader="11.0.0"), Busy())
     after = live(uri) - theirs
     written, replaced = (sum(file.stat().st_size for file in files) for files in (after - before, before - after))
     assert (ended["outcome"], bool(theirs and written and replaced)) == (Outcome.DONE, True), ended

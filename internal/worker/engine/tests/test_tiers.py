@@ -53,7 +53,7 @@ def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     first = segments(uri)
     for i in range(12):
         lance.write_dataset(rows(1, 10_010 + i), uri, mode="append")
-        assert keep(uri, "COMPACT" if i % 6 == 4 else "OPTIMIZE", oldest_reader="8.0.0")["outcome"] == Outcome.DONE
+        assert keep(uri, "COMPACT" if i % 6 == 4 else "OPTIMIZE", oldest_reader="15.0.0")["outcome"] == Outcome.DONE
     ds = lance.dataset(uri)
     assert {name: ids[:-1] for name, ids in segments(uri).items()} == first
     assert [d.num_rows_indexed for d in ds.describe_indices()] == [5012] * 3
@@ -66,8 +66,9 @@ def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     [
         ("0.39.0", {}, 1, 1),
         ("7.0.0", {}, 1, 2),
-        ("12.0.0", {}, 2, 2),
-        ("12.0.0", {"enable_stable_row_ids": True}, 1, 2),
+        ("14.0.0", {}, 1, 2),
+        ("15.0.0", {}, 2, 2),
+        ("15.0.0", {"enable_stable_row_ids": True}, 1, 2),
         (None, {"data_storage_version": "2.1"}, 1, 2),
         (None, {"data_storage_version": "2.2"}, 2, 2),
     ],
