@@ -200,8 +200,8 @@ func TestIndexes(t *testing.T) {
 	c.want("/v1/table/behind/index/a%20b%2F%C3%BC/stats/", `{}`, 404, `no index \"a b/ü\"`)
 
 	// Bodies as the clients send them.
-	c.want("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","metric_type":"cosine","sample_rate":256,"max_iterations":50,"num_bits":8}`, 200, `{"job_id":"1","transaction_id":"1"}`)
-	if status, text := c.repeat("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","metric_type":"cosine","sample_rate":256,"max_iterations":50,"num_bits":8}`); status != 200 || !strings.Contains(text, `"1"`) {
+	c.want("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","metric_type":"dot","sample_rate":256,"max_iterations":50,"num_bits":8}`, 200, `{"job_id":"1","transaction_id":"1"}`)
+	if status, text := c.repeat("/v1/table/typed/create_index/", `{"column":"vec","index_type":"IVF_PQ","metric_type":"dot","sample_rate":256,"max_iterations":50,"num_bits":8}`); status != 200 || !strings.Contains(text, `"1"`) {
 		t.Errorf("the same request again: %d %s", status, text)
 	}
 	c.want("/v1/table/typed/create_index/", `{"column":"title","index_type":"FTS","lance_tokenizer":null,"base_tokenizer":"simple","language":"German","with_position":true,"max_token_length":40,"lower_case":true,"stem":true,"remove_stop_words":true,"custom_stop_words":null,"ascii_folding":true,"min_ngram_length":3,"max_ngram_length":3,"prefix_only":false,"block_size":128,"split_identifiers":false,"split_on_numerics":false,"preserve_original":false,"index_operators":false,"name":"a b/ü"}`, 200, `"2"`)
