@@ -39,7 +39,7 @@ func LeavesChoice(indexType string, properties map[string]string) bool {
 // Choices returns types that a worker with a choice can build on a column; the first is the master's guess. That is the
 // usual type if it fits. The others stand for what a worker falls back on: few rows, or an old reader.
 func Choices(usual string, given map[string]string, c Column, s Settings) (types []IndexType) {
-	for _, asked := range []IndexType{IndexType(usual), IndexIVFFlat, IndexBitmap} {
+	for _, asked := range []IndexType{IndexType(usual), IndexIVFFlat, IndexBitmap, IndexBloomFilter} {
 		column := c
 		column.Rows = c.RowsFor(asked)
 		if kind, _, refusal := ChooseIndex(string(asked), given, column, s, true); refusal == nil && !slices.Contains(types, kind) {
