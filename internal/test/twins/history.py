@@ -17,7 +17,7 @@ from typing import Any
 import lance
 
 from processes import Failed, wait
-from scenarios import CURRENT, MAINTAINED, Scenario, Version
+from scenarios import CURRENT, MAINTAINED, RIGHT_FILTERS, Scenario, Version
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_BOUND = 2
@@ -127,6 +127,8 @@ class History:
     def happen(self, event: str) -> None:
         if event == "replace":
             for column, options in self.scenario.indexes.items():
+                if column == "id" and self.version < RIGHT_FILTERS:
+                    continue  # lancemaster builds no BTREE for such a reader
                 self.app("index", self.twin, column=column, **options)
                 self.master("index", "create", self.name, column, "--replace", "--wait")
         else:
