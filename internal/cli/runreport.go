@@ -203,7 +203,10 @@ func (r *runner) resultText(out *page) {
 	}
 	r.troubleText(out)
 	if res.Advice != "" {
-		fmt.Fprintf(out, "\n%s\n", res.Advice)
+		fmt.Fprintln(out)
+		for line := range strings.SplitSeq(res.Advice, "\n") {
+			fmt.Fprintln(out, line)
+		}
 	}
 }
 
