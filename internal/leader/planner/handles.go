@@ -14,7 +14,7 @@ const (
 	clockSkew = time.Minute
 	// firstSight is how far back doubtful builds count in a table that this journal has never optimized. Earlier ones are
 	// more likely those of a cron job, or of a master with another journal.
-	firstSight = time.Hour
+	firstSight = 10 * time.Minute
 )
 
 // appBuilds returns the recent builds of the application. Those that may be an optimize of ours count only after the last.
