@@ -118,8 +118,8 @@ all older releases, since an application may run any Lance from its oldest reade
 - An optimize skips the affected index. Where only several segments are at fault, it merges them instead.
 - A full-text index gets format 1 where format 2 is at fault.
 - NULLs and partial upserts count as the table shows them at the time of the job. If later writes could make a row apply, the build
-  warns of it. Only workers of this release look for them. An upsert is taken to list its key first, or its columns in
-  the table's order.
+  warns of it. Only workers of this release look for them. A column also comes "before" the key if a partial upsert
+  lists it first. For such NULLs in a later column, a worker with a choice avoids the type, and one that you name gets a warning.
 
 "Faults" are the probes that were right on the twin, and failed or gave wrong results after the job.
 `

@@ -13,6 +13,13 @@ from cases import CASES, Case
 MEASURED = Path(__file__).with_name("measured")
 TABLE = Path(__file__).parents[2] / "job/compatibility.json"
 
+# For users, where a case could not be tried to its end.
+WORDS = {
+    "no such table": "it does not support such a table",
+    "cannot build it itself": "it does not support such an index",
+    "the job fails": "the job fails on its files",
+}
+
 # By case and job, the symptoms. A job that did no harm is missing, and one that was not tried has an empty list.
 Results = dict[str, dict[str, list[str]]]
 
@@ -86,7 +93,8 @@ def finding(releases: dict[str, Measured], case: Case, job: str) -> dict[str, An
     affected = [m for m in releases.values() if m["cases"].get(str(case), {}).get(job)]
     if not affected:
         return None
-    seen = {"up_to": lance_of(affected[-1]), "symptoms": affected[-1]["cases"][str(case)][job]}
+    symptoms = affected[-1]["cases"][str(case)][job]
+    seen = {"up_to": lance_of(affected[-1]), "symptoms": [WORDS.get(symptom, symptom) for symptom in symptoms]}
     return {"job": job, "type": case.type, "features": case.features} | seen
 
 

@@ -30,6 +30,7 @@ class Features:
 
     def __init__(self, ds: LanceDataset, column: str = "", parameters: Parameters | None = None) -> None:
         self.ds, self.column = ds, column
+        self.any_order = False  # an upsert may list its columns in another order than the table
         self.parameters = {"metric": "l2", "format_version": TEXT_FORMAT} | (parameters or {})
 
     @classmethod
@@ -51,19 +52,23 @@ class Features:
         """Say whether the application's later writes can give the table a feature."""
         if feature == "nulls":
             return bool(self.field.to_arrow().nullable)
-        return bool(self.leading) if feature == "leading_nulls" else feature == "rewritten_columns"
+        if feature == "leading_nulls":
+            return bool(self.nullable(before=True)) or any(map(self.any_null, self.nullable(before=False)))
+        return feature == "rewritten_columns"
 
     @property
     def field(self) -> Any:  # the stub of LanceField lacks to_arrow
         return self.ds.lance_schema.field_case_insensitive(self.column)
 
-    @property
-    def leading(self) -> list[str]:
-        """Return the nullable columns before the indexed one. In a partial upsert, any of them can be the first."""
+    def nullable(self, before: bool) -> list[str]:
+        """Return the nullable columns before the indexed one, or after it. A partial upsert can begin with any."""
         names = ["`" + field.name.replace("`", "``") + "`" for field in self.ds.schema]
         path = columns.path(self.ds, self.column)
-        before = names[: names.index(path)] if path in names else []  # a nested field is no key
-        return [name for name, field in zip(before, self.ds.schema, strict=False) if field.nullable]
+        if path not in names:  # a nested field is no key
+            return []
+        key = names.index(path)
+        side = range(key) if before else range(key + 1, len(names))
+        return [names[i] for i in side if self.ds.schema[i].nullable]
 
     @property
     def stable_row_ids(self) -> bool:
@@ -75,7 +80,8 @@ class Features:
 
     @functools.cached_property
     def leading_nulls(self) -> bool:
-        return any(map(self.any_null, self.leading))
+        later = self.nullable(before=False) if self.any_order else []
+        return any(map(self.any_null, self.nullable(before=True) + later))
 
     @functools.cached_property
     def rewritten_columns(self) -> bool:

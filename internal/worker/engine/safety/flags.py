@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Iterator
 
 from lance import LanceDataset, LanceOperation, Transaction
+from lance.fragment import FragmentMetadata, LanceFragment
 
 from engine.clone import cloned
 from engine.commit import stub
@@ -21,6 +22,7 @@ from engine.safety.manifest import Flags
 
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 ROWS = 256  # that stay of a fragment
+COPIED_ROWS = 2  # likewise for a compaction, which copies whole rows with their blobs into memory
 LARGE = 64 << 20  # bytes of an index that a trial does not remap
 
 
@@ -54,7 +56,7 @@ def check_optimize(job: Job, ds: LanceDataset, name: str) -> None:
     covered = {fragment for segment in segments for fragment in segment.fragment_ids}
     some = {f.fragment_id in covered: f.fragment_id for f in ds.get_fragments()}  # one indexed, one not
     if False in some or len(segments) > 1:
-        with trial(job, ds, set(some.values()), set()) as clone:
+        with trial(job, ds, set(some.values()), set(), ROWS) as clone:
             clone.optimize.optimize_indices(index_names=[name], num_indices_to_merge=0)
 
 
@@ -62,17 +64,17 @@ def check_compaction(job: Job, ds: LanceDataset) -> None:
     if not needed(job):
         return
     large = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE}
-    with trial(job, ds, {f.fragment_id for f in ds.get_fragments()[:2]}, large) as clone:
+    with trial(job, ds, {f.fragment_id for f in ds.get_fragments()[:2]}, large, COPIED_ROWS) as clone:
         clone.optimize.compact_files()
 
 
 @contextlib.contextmanager
-def trial(job: Job, ds: LanceDataset, fragments: set[int], dropped: set[str]) -> Iterator[LanceDataset]:
+def trial(job: Job, ds: LanceDataset, fragments: set[int], dropped: set[str], rows: int) -> Iterator[LanceDataset]:
     """Yield a clone with the first rows of some fragments, and check what is done to it."""
     with cloned(job.table, ds, LARGE) as whole:
         clone = without(whole, set())
         check_preview(job, ds, clone)
-        clone = shrunk(without(clone, dropped) if dropped else clone, fragments)
+        clone = shrunk(without(clone, dropped) if dropped else clone, fragments, rows)
         before = manifest.flags(clone)
         yield clone
         check(job, manifest.flags(clone) - before)
@@ -84,9 +86,13 @@ def without(clone: LanceDataset, indexes: set[str]) -> LanceDataset:
     return LanceDataset.commit(clone, Transaction(clone.version, operation))
 
 
-def shrunk(clone: LanceDataset, fragments: set[int]) -> LanceDataset:
+def shrunk(clone: LanceDataset, fragments: set[int], rows: int) -> LanceDataset:
+    def first_rows(f: LanceFragment) -> FragmentMetadata | None:
+        addresses = f.to_table(columns=[], with_row_address=True, limit=rows)["_rowaddr"].to_pylist()
+        return f.delete(f"_rowaddr > {max(addresses, default=0)}")
+
     chosen = [f for f in clone.get_fragments() if f.fragment_id in fragments]
-    kept = [rest for f in chosen if (rest := f.delete(f"_rowaddr >= {(f.fragment_id << 32) + ROWS}"))]
+    kept = [rest for f in chosen if (rest := first_rows(f))]
     gone = {f.fragment_id for f in clone.get_fragments()} - {f.id for f in kept}
     return LanceDataset.commit(clone, Transaction(clone.version, LanceOperation.Delete(kept, sorted(gone), "")))
 

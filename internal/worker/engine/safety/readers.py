@@ -25,6 +25,7 @@ class Build:
     def __init__(self, job: Job, ds: LanceDataset) -> None:
         self.request = job.request
         self.features = Features(ds, job.request["column_name"])
+        self.features.any_order = job.request.get("choose", False)  # with a choice, it takes no risk
 
     def objection(self, index_type: str, parameters: Parameters) -> str:
         return objection(self.request, "build", index_type, self.features, parameters)
@@ -100,6 +101,8 @@ def objection(request: Request, job: str, index_type: str, features: Features, p
         if all(features.has(feature, **parameters) for feature in finding.features):
             what = f"{WORK[job]} {index_type or 'it'}{described(finding.features)}"
             cure = "upgrade the application" if finding.fixed_in() else "use another type of index"
+            if job != "build" and index_type and finding.fixed_in():
+                cure += ", or rebuild the index as a type that is safe for it, with --replace"
             return f"{used}, and {what} needs {need(finding)}; {cure}"
     return ""
 

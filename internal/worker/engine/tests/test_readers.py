@@ -77,7 +77,8 @@ def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path)
     lance.write_dataset(pa.table({"vector": empty, "id": range(ROWS)}), first)
     lance.write_dataset(pa.table({"id": range(ROWS), "vector": empty}), last)
     assert "NULLs in a column before it" in refusal(first, "CREATE", "9.0.0")
-    done(last, "CREATE", "9.0.0")
+    assert "NULLs in a column before it" in done(last, "CREATE", "9.0.0")["measurements"][0]["warnings"][0]
+    assert done(last, "REPLACE", "9.0.0", choose=True)["measurements"][0]["type"] == "BLOOMFILTER"
     assert done(first, "CREATE", "9.0.0", choose=True)["measurements"][0]["type"] == "BLOOMFILTER"
     done(first, "REPLACE", "12.0.0")
 
