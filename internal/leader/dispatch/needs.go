@@ -85,14 +85,14 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 }
 
 // mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not offers only checks, but
-// workers of earlier releases offer everything with any pylance.
+// workers of earlier releases offer everything with an older pylance.
 func mayWrite(w *job.WorkerInfo) bool {
 	var major int32
 	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
 		return true
 	}
 	onlyChecks := slices.Equal(w.Mutations, []string{job.MutationCheck.String()})
-	return !onlyChecks && job.Lance(major, 0) <= job.CurrentLance && job.CurrentLance < job.Lance(major+1, 0)
+	return !onlyChecks && job.Lance(major+1, 0) > job.CurrentLance
 }
 
 // unmetPlain is unmet for a backend that is no lancemaster worker.
