@@ -40,7 +40,7 @@ func (r *Rule) Lacks(old *Rule) (lost []string) {
 		lost = append(lost, "readable by "+old.OldestReader.String())
 	}
 	if r.FreshHandles && !old.FreshHandles && r.Allows(MutationCleanup) {
-		lost = append(lost, "versions kept for open handles")
+		lost = append(lost, "versions kept for open handles, which fail unless they refresh")
 	}
 	return lost
 }

@@ -19,6 +19,6 @@ func Held(t upkeep.TableHealth) string {
 	if t.Rule != "" {
 		command = "lancemaster keep " + job.Quoted(t.Rule)
 	}
-	return fmt.Sprintf("%s are kept for version %d, the last that an application wrote, where its handle sees no later index;"+
+	return fmt.Sprintf("%s are kept for a handle at version %d, the last in which an application changed rows, or at a later one;"+
 		" past the retention, its next write releases them, or, if it refreshes its handles: %s --fresh-handles", Bytes(t.Handles.Bytes), t.Handles.Version, command)
 }

@@ -65,14 +65,35 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == job.MutationReplace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
-	if refusal := p.checkReader(c.Mutation, types...); refusal != nil {
-		stop(refusal.Message)
+	have := job.TableFeatures(p.Manifest.ReaderFlags)
+	if c.Mutation == job.MutationOptimize {
+		have = append(have, p.index(c.Index).Set...)
+	}
+	if refusal := have.Check(p.reader, c.Mutation, types...); refusal != nil {
+		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
+		stop(refusal.Message + "; " + cure + p.otherCure(c))
 	} else if c.Mutation == job.MutationCreate && p.Care.Known().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
 			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck, c.Waits = true, refusal.Error() // the level rises by itself
 	}
+}
+
+// otherCure says how a rule gets past a task that the table's application rules out, as the end of a sentence.
+func (p *planner) otherCure(c *Chore) string {
+	column := p.index(c.Index).Column
+	switch {
+	case c.Mutation == job.MutationCompact:
+		return ", or give the rule --never compact"
+	case c.Mutation == job.MutationOptimize && holdsVectors(p.Manifest, column):
+		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
+	case c.kind == "": // no new index
+		return ""
+	case job.LeavesChoice(string(c.build.Type), c.build.Properties()):
+		return ", or take the index out of the rule: no other type is safe either"
+	}
+	return ", or leave the choice of its type to the worker"
 }
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.

@@ -128,6 +128,22 @@ func TestOptimizesFromBeforeTheJournalAreNoBuildsOfTheApplication(t *testing.T) 
 	})
 }
 
+func TestAnOptimizeThatWouldDoubleDistancesIsNotTried(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "vec_idx", Type: job.IndexIVFPQ, Metric: lance.Cosine, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		w.edit(func(d *lance.Dataset) {
+			d.Define("vec_idx", lance.Definition{Type: job.IndexIVFPQ, Set: []string{"metric=cosine"}})
+		})
+		w.write("t", 1000)
+		w.keep(job.Rule{Tables: "lake/t", OldestReader: job.Lance(9, 0)})
+		w.expect(hour, "optimize t", 0)
+		if why := w.show("t").Undone(); !strings.HasSuffix(why, "--replace --recall 0.95") {
+			t.Errorf("the table says %q", why)
+		}
+	})
+}
+
 func TestFreshHandlesReleaseVersionsAtOnce(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()

@@ -55,10 +55,14 @@ func (r *run) report(c *catchUp, now time.Time) *Remainder {
 
 func (m *Remainder) add(t *table, unfinished bool, now time.Time) {
 	poor := t.poorRecall()
+	var trouble string
 	switch {
 	case t.attention() > 0, t.lowRecall() && !t.due(now):
-		m.Attention = append(m.Attention, UnreadTable{t.name, t.view(nil, nil, now, "").Trouble()})
-		return
+		trouble = t.view(nil, nil, now, "").Trouble()
+		m.Attention = append(m.Attention, UnreadTable{t.name, trouble})
+		if t.failed != "" {
+			return
+		}
 	case t.putOff >= mostPutOff:
 		m.Attention = append(m.Attention, UnreadTable{t.name, "its jobs could not be submitted; the master's log says why"})
 		return
@@ -66,6 +70,9 @@ func (m *Remainder) add(t *table, unfinished bool, now time.Time) {
 		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.name, poor, job.DefaultRecall))
 	}
 	for _, task := range t.outlook.tasks {
+		if trouble == task.Text+": "+task.Waits {
+			continue
+		}
 		if unfinished && task.Due(now) {
 			task.Waits = "the run has ended first"
 		} else if !isPutOff(task, now) || slices.ContainsFunc(t.cache.lacks, task.Builds) {

@@ -102,7 +102,8 @@ def objection(request: Request, job: str, index_type: str, features: Features, p
             what = f"{WORK[job]} {index_type or 'it'}{described(finding.features)}"
             cure = "upgrade the application" if finding.fixed_in() else "use another type of index"
             if job != "build" and index_type and finding.fixed_in():
-                cure += ", or rebuild the index as a type that is safe for it, with --replace"
+                cure += ", or rebuild the index as a safe type: lancemaster index create TABLE COLUMN --replace"
+                cure += " --recall 0.95" if index_type.startswith("IVF") else " --type TYPE"
             return f"{used}, and {what} needs {need(finding)}; {cure}"
     return ""
 
