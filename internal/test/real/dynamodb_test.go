@@ -98,7 +98,7 @@ assert told["location"] == uri and told["storage_options"]["dynamodb_endpoint"],
 	run("table", "optimize", "lake/items", "--wait")
 	run("table", "compact", "lake/items", "--wait")
 	programs.Eventually(t, patience, func() string {
-		run("table", "cleanup", "lake/items", "--older-than", "1s", "--wait")
+		run("table", "cleanup", "lake/items", "--older-than", "1s", "--fresh-handles", "--wait")
 		if tb.health().Versions != 1 {
 			return "there are old versions"
 		}
