@@ -160,7 +160,7 @@ If a release cannot build a type itself, our index stands in. If that is unsafe,
 
 To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other
 column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
-plain build. ` + "`ONLY=regexp`" + ` measures some cases anew, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
+plain build. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
 
 Not measured:
 

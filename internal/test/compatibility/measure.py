@@ -26,7 +26,7 @@ from release import Release, Wrong
 
 
 def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
-    """Measure some cases anew, and keep what is known of the others."""
+    """Measure some cases again, and keep what is known of the others."""
     name = findings.version(environment.name)
     known = {n: m for n, m in findings.measured().items() if m["pylance"] == lance.__version__}
     results = known[name]["cases"] if name in known else {}

@@ -1,6 +1,6 @@
 """Keeps a commit from adding a feature flag that the oldest reader lacks, which would lock the application out.
 
-Lance derives the flags anew in each commit, so any can add one. Each is therefore tried on a clone first. For an
+Lance derives the flags again in each commit, so any can add one. Each is therefore tried on a clone first. For an
 optimize or a compaction, the clone is cut down to a few rows.
 """
 
