@@ -17,9 +17,9 @@ from engine.tests.test_maintenance import keep
 
 COLUMNS = {
     "id": ("BTREE", "ZONEMAP", "BLOOMFILTER"),
-    "meta.source": ("BITMAP",),
+    "meta.source": ("BITMAP", "FM"),  # FM is refused on NULLs
     "tags": ("LABEL_LIST",),
-    "text": ("INVERTED", "NGRAM", "FM", "MINHASHLSH"),
+    "text": ("INVERTED", "NGRAM", "MINHASHLSH"),
     "vector": ("IVF_FLAT", "IVF_PQ", "IVF_SQ", "IVF_RQ", "IVF_HNSW_SQ"),
 }
 
