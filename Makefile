@@ -13,9 +13,9 @@ export CGO_ENABLED := 0
 # A master without credentials would ask the cloud's metadata address for some.
 export AWS_EC2_METADATA_DISABLED := true
 
-# The version is stamped when git can tell it. A source archive has what the Go tool recorded in the binary.
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null)
-STAMP = -ldflags '$(if $(1),-X github.com/lancemaster/lancemaster/internal/config.Version=$(1))'
+VERSION := $(shell sed -n 's/^var Version = "\(.*\)"$$/\1/p' internal/config/version.go)
+# Linker flags for a build that is to report another version than its source holds.
+STAMP = -ldflags '-X github.com/lancemaster/lancemaster/internal/config.Version=$(1)'
 
 # The Python that builds indexes. Unless LANCEMASTER_PYTHON names one with pylance, it is made in bin/.
 LANCEMASTER_PYTHON ?= $(BIN)/python/bin/python3
@@ -59,7 +59,7 @@ $(BIN)/tools/versitygw: .ci/s3server/go.mod .ci/s3server/go.sum
 .PHONY: build
 build: ## Build bin/lancemaster and bin/lanceworker-stub
 	@GO='$(GO)' bash .make/compile.sh ./cmd/lancemaster ./cmd/lanceworker-stub
-	$(GO) build $(call STAMP,$(VERSION)) -o '$(BIN)/' ./cmd/lancemaster ./cmd/lanceworker-stub
+	$(GO) build -o '$(BIN)/' ./cmd/lancemaster ./cmd/lanceworker-stub
 
 .PHONY: pylance
 pylance: $(PYLANCE) ## Install pylance into bin/python, for the demo and the tests
@@ -88,6 +88,10 @@ docs-generate: build ## Regenerate the reference of commands and configuration k
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
 	$(GO) test ./internal/job -run TestSettingsPage -count=1 -rewrite
+
+.PHONY: version
+version: ## Print the version of this source tree
+	@echo $(VERSION)
 
 .PHONY: clean
 clean: ## Remove bin/ and dist/
@@ -217,14 +221,17 @@ $(BIN)/applications/typescript/done:
 	touch '$@'
 
 # The releases whose programs must keep working. They are built from the history, so a shallow clone will not do.
-RELEASES := 0d1a8c6 dc7a447 7db2d446
+COMMIT_0.1.0 := 0d1a8c6
+COMMIT_0.2.0 := dc7a447
+COMMIT_0.3.0 := 7db2d446
+RELEASES := 0.1.0 0.2.0 0.3.0
 
 .PHONY: releases
 releases: build pylance $(BIN)/tools/versitygw $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Upgrades from earlier releases, and their clients; ONLY=regexp (full git history)
 	LANCEMASTER_NEED_PYLANCE=1 LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
 $(BIN)/releases/%/lancemaster:
-	@git cat-file -e '$*^{commit}' || { echo 'release $* is not in this clone; get it with: git fetch --unshallow' >&2; exit 1; }
-	source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive '$*' | tar -x -C "$$source"; \
+	@git cat-file -e '$(COMMIT_$*)^{commit}' || { echo 'release $* is not in this clone; get it with: git fetch --unshallow' >&2; exit 1; }
+	source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive '$(COMMIT_$*)' | tar -x -C "$$source"; \
 		$(GO) -C "$$source" build -buildvcs=false $(call STAMP,$*) -o '$(@D)/' ./cmd/...
 
 # The runner is built, since `go run` would change the PATH of the examples. With the caller's PATH and TMPDIR the Go tool
@@ -350,13 +357,13 @@ bench-build: build pylance ## Overhead of a job over bare pylance
 
 .PHONY: release
 release: $(BIN)/tools/cyclonedx-gomod ## Build the release archives, checksums and SBOMs in dist/
-	@GO='$(GO)' VERSION='$(VERSION)' bash .make/release.sh build dist
-	@GO='$(GO)' VERSION='$(VERSION)' bash .make/release.sh sbom dist
-	@GO='$(GO)' VERSION='$(VERSION)' bash .make/release.sh check dist
+	@GO='$(GO)' bash .make/release.sh build dist
+	@GO='$(GO)' bash .make/release.sh sbom dist
+	@GO='$(GO)' bash .make/release.sh check dist
 
 .PHONY: wheel
 wheel: $(BIN)/hatch/done ## Build the Python wheels in dist/
-	@GO='$(GO)' VERSION='$(VERSION)' PYTHON='$(BIN)/hatch/bin/python3' bash .make/release.sh wheel dist
+	@GO='$(GO)' PYTHON='$(BIN)/hatch/bin/python3' bash .make/release.sh wheel dist
 $(BIN)/hatch/done:
 	python3 -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check hatchling==1.33.0
@@ -364,23 +371,23 @@ $(BIN)/hatch/done:
 
 .PHONY: image
 image: image-context ## Build the image lancemaster:local (buildah or docker)
-	@bash .make/image.sh '$(BIN)/image' deploy/docker/Dockerfile lancemaster:local
+	@bash .make/image.sh '$(BIN)/image' deploy/docker/Dockerfile lancemaster:local $(VERSION)
 
 .PHONY: worker-image
 worker-image: worker-image-context ## Build the image lanceworker:local, with pylance (buildah or docker)
-	@bash .make/image.sh '$(BIN)/worker-image' deploy/docker/worker.Dockerfile lanceworker:local
+	@bash .make/image.sh '$(BIN)/worker-image' deploy/docker/worker.Dockerfile lanceworker:local $(VERSION)
 
 .PHONY: worker-image-context
 worker-image-context: $(BIN)/hatch/done
 	rm -rf '$(BIN)/worker-image'
-	@RELEASE_TARGETS=linux-$(shell $(GO) env GOHOSTARCH) GO='$(GO)' VERSION='$(VERSION)' PYTHON='$(BIN)/hatch/bin/python3' bash .make/release.sh wheel '$(BIN)/worker-image'
+	@RELEASE_TARGETS=linux-$(shell $(GO) env GOHOSTARCH) GO='$(GO)' PYTHON='$(BIN)/hatch/bin/python3' bash .make/release.sh wheel '$(BIN)/worker-image'
 
 # What goes into the image. Its time and paths are fixed, so that equal sources make an equal image.
 .PHONY: image-context
 image-context:
 	rm -rf '$(BIN)/image' && mkdir -p '$(BIN)/image/lib/lancemaster'
 	chmod 0777 '$(BIN)/image/lib/lancemaster'
-	$(GO) build -trimpath $(call STAMP,$(VERSION)) -o '$(BIN)/image/bin/' ./cmd/lancemaster ./cmd/lanceworker-stub
+	$(GO) build -trimpath -o '$(BIN)/image/bin/' ./cmd/lancemaster ./cmd/lanceworker-stub
 	cp "$${CA_BUNDLE:-/etc/ssl/certs/ca-certificates.crt}" '$(BIN)/image/ca-certificates.crt'
 	install -m 0644 deploy/docker/lancemaster.yaml '$(BIN)/image/lancemaster.yaml'
 

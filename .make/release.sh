@@ -19,7 +19,7 @@ export CGO_ENABLED=0 # also for the tools: one build of each package is enough
 read -ra targets <<<"${RELEASE_TARGETS:-linux-amd64 linux-arm64 darwin-arm64}"
 readonly targets
 
-version() { echo "${VERSION:-$(git describe --tags --always --dirty)}"; }
+version() { MAKEFLAGS='' make --silent version; }
 
 epoch() { echo "${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"; }
 
@@ -28,10 +28,8 @@ programs() {
   local target=$1 dir=$2 vcs=-buildvcs=false
   shift 2
   if [[ $(git rev-parse --show-toplevel 2>/dev/null) == "$PWD" ]]; then vcs=-buildvcs=true; fi
-  GOOS=${target%-*} GOARCH=${target#*-} "$GO" build -trimpath "$vcs" -ldflags "-s -w $(stamp)" -o "$dir/" "$@"
+  GOOS=${target%-*} GOARCH=${target#*-} "$GO" build -trimpath "$vcs" -ldflags '-s -w' -o "$dir/" "$@"
 }
-
-stamp() { echo "-X github.com/lancemaster/lancemaster/internal/config.Version=$(version)"; }
 
 build() {
   local out=$1 version epoch target name tree
@@ -40,7 +38,7 @@ build() {
   rm -rf "$out"
   mkdir -p "$out"
   out=$(cd "$out" && pwd)
-  SOURCE_DATE_EPOCH=$epoch "$GO" run -trimpath -ldflags "$(stamp)" ./.make/reference "$out/reference"
+  SOURCE_DATE_EPOCH=$epoch "$GO" run -trimpath ./.make/reference "$out/reference"
   for target in "${targets[@]}"; do
     name=lancemaster-$version-$target
     tree=$out/$name
@@ -60,10 +58,9 @@ build() {
 }
 
 wheel() {
-  local target vcs=
-  if [[ $(git rev-parse --show-toplevel 2>/dev/null) == "$PWD" ]]; then vcs=true; fi
+  local target
   for target in "${targets[@]}"; do
-    SOURCE_DATE_EPOCH=$(epoch) WHEEL_VERSION=$(version) WHEEL_VCS=$vcs GO=$GO GOOS=${target%-*} GOARCH=${target#*-} \
+    SOURCE_DATE_EPOCH=$(epoch) GO=$GO GOOS=${target%-*} GOARCH=${target#*-} \
       "${PYTHON:-python3}" -m hatchling build -t wheel -d "$1"
   done
 }
@@ -141,7 +138,7 @@ reproducible() {
     git clone -q --no-hardlinks "$root" "$work/$n/lancemaster"
     # The second build has a cache of its own, so that it does not get the first one's results.
     if [[ $n != one ]]; then export GOCACHE=$work/cache; fi
-    (cd "$work/$n/lancemaster" && VERSION='' RELEASE_TARGETS="${RELEASE_TARGETS:-$target}" bash .make/release.sh build dist)
+    (cd "$work/$n/lancemaster" && RELEASE_TARGETS="${RELEASE_TARGETS:-$target}" bash .make/release.sh build dist)
   done
   if ! diff "$work/one/lancemaster/dist/SHA256SUMS" "$work/two/deeper/lancemaster/dist/SHA256SUMS"; then
     echo "release: two builds of the same commit differ" >&2

@@ -4,7 +4,7 @@
  * Thrift has no headers. A refused call throws TAdminError, with a typed code
  * for programs and text that says what was refused, why, and what to do next.
  *
- * This is the contract of release 0d1a8c6. Masters serve it where admin.listen
+ * This is the contract of release 0.1.0. Masters serve it where admin.listen
  * is set; new programs use the HTTP API. docs/reference/compatibility.md says what differs now.
  *
  * Times are UTC milliseconds; 0 means that it has not happened. Durations are

@@ -1,7 +1,7 @@
 /**
  * Structs and enums that more than one boundary uses. The numbers are those of
- * the wire contract between an Apache Doris frontend and its backends for Lance
- * index jobs, so that a backend written for that contract works here.
+ * a wire contract for Lance index jobs that was proposed for Apache Doris and
+ * later given up there; see docs/backends/README.md.
  *
  * Numbers are never reused and never change.
  */

@@ -1,7 +1,6 @@
 """Compiles the program for a wheel, and names the wheel after the machines that it is for."""
 
 import os
-import runpy
 import shutil
 import subprocess
 import tempfile
@@ -17,7 +16,13 @@ PLATFORMS = {
     "darwin-arm64": "macosx_11_0_arm64",
     "darwin-amd64": "macosx_11_0_x86_64",
 }
-STAMP = "github.com/lancemaster/lancemaster/internal/config.Version"
+
+
+def is_checkout(root: str) -> bool:
+    """Report whether git can tell the commit. It cannot in a source archive, and refuses a checkout of another user."""
+    if shutil.which("git") is None or not Path(root, ".git").exists():
+        return False
+    return subprocess.run(["git", "rev-parse", "HEAD"], cwd=root, capture_output=True, check=False).returncode == 0
 
 
 class Program(BuildHookInterface):
@@ -33,10 +38,9 @@ class Program(BuildHookInterface):
             raise SystemExit(f"lancemaster does not run on {target}; it runs on {', '.join(PLATFORMS)}")
         self.folder = tempfile.TemporaryDirectory()
         program = Path(self.folder.name, "lancemaster")
-        stamp = runpy.run_path(str(Path(self.root, "deploy/pip/version.py")))["program_version"]()
-        vcs = "true" if os.environ.get("WHEEL_VCS") else "false"  # git refuses a checkout of another user
+        vcs = "true" if is_checkout(self.root) else "false"
         self.app.display_waiting("Compiling lancemaster. The first time takes a few minutes.")
-        flags = ["-trimpath", f"-buildvcs={vcs}", f"-ldflags=-s -w -X {STAMP}={stamp}", f"-o={program}"]
+        flags = ["-trimpath", f"-buildvcs={vcs}", "-ldflags=-s -w", f"-o={program}"]
         env = {**os.environ, "CGO_ENABLED": "0"}
         subprocess.run([go, "build", *flags, "./cmd/lancemaster"], cwd=self.root, env=env, check=True)
         build_data["shared_scripts"][str(program)] = "lancemaster"

@@ -45,7 +45,7 @@ func (p *adminPort) stop(ctx context.Context) error {
 // upgradeDataDir converts the data of the first release. Its programs may still call the port that it had by default.
 func (a *App) upgradeDataDir() error {
 	if old, _ := compat.IsFormat1(datadir.Files(a.cfg.DataDir), time.Millisecond); old && a.cfg.AdminListen == "" {
-		a.log.Warn("the data is of release 0d1a8c6, whose command line and Thrift clients call a port that is not served; if you still use them, set admin.listen",
+		a.log.Warn("the data is of release 0.1.0, whose command line and Thrift clients call a port that is not served; if you still use them, set admin.listen",
 			"former_default", config.FormerAdminListen)
 	}
 	return backup.Upgrade(context.Background(), a.cfg.DataDir, a.log)

@@ -23,13 +23,13 @@ type devAddresses struct {
 	heartbeat string
 }
 
-// devCmd is what release 0d1a8c6 had in place of up --stub.
+// devCmd is what release 0.1.0 had in place of up --stub.
 func (a *cli) devCmd() *cobra.Command {
 	var at devAddresses
 	var o up
 	cmd := a.leaf(&cobra.Command{
 		Use:     "dev",
-		Short:   "Run a master and a stub as release 0d1a8c6 did; lancemaster up replaces it",
+		Short:   "Run a master and a stub as release 0.1.0 did; lancemaster up replaces it",
 		Example: "  lancemaster dev --data /tmp/try --admin-listen 127.0.0.1:0",
 		Hidden:  true,
 	}, func(ctx context.Context, cmd *cobra.Command, _ []string) error {

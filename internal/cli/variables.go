@@ -26,7 +26,7 @@ func (a *cli) warnOfVariables(cfg config.Config) {
 		}
 	}
 	if cfg.ProbesOnly {
-		log.Warn("http.listen serves only health and metrics, as in release 0d1a8c6; to serve the API there, set http.auth, and http.tls if other machines reach it",
+		log.Warn("http.listen serves only health and metrics, as in release 0.1.0; to serve the API there, set http.auth, and http.tls if other machines reach it",
 			"http.listen", cfg.HTTPListen, "api", cfg.AdminListen)
 	}
 }

@@ -34,7 +34,7 @@ type Program struct {
 	Exit    func(status int, message, next string) error
 }
 
-// Line is one command line. It is old if it has a form that only 0d1a8c6 had, and then it means what it meant there.
+// Line is one command line. It is old if it has a form that only 0.1.0 had, and then it means what it meant there.
 // Any other line means what it means today, and its JSON gets the old fields whose names are free.
 // The zero value changes nothing.
 type Line struct {
@@ -47,7 +47,7 @@ type Line struct {
 	answered bool
 }
 
-// oldCommand is a command of 0d1a8c6.
+// oldCommand is a command of 0.1.0.
 type oldCommand struct {
 	// flags adds those that it had and today's lacks.
 	flags func(*pflag.FlagSet)
@@ -63,9 +63,9 @@ type oldCommand struct {
 }
 
 // oldAnnotation marks the flags that make a line old.
-const oldAnnotation = "0d1a8c6"
+const oldAnnotation = "0.1.0"
 
-// IsOldFlag reports whether only 0d1a8c6 documented a flag.
+// IsOldFlag reports whether only 0.1.0 documented a flag.
 func IsOldFlag(f *pflag.Flag) bool { return f.Annotations[oldAnnotation] != nil }
 
 func markOld(f *pflag.Flag) { f.Annotations = map[string][]string{oldAnnotation: {}} }
@@ -105,7 +105,7 @@ func addOldFlags(to *pflag.FlagSet, define func(*pflag.FlagSet)) {
 	})
 }
 
-// IsOldOutput reports whether a value of -o is one that only 0d1a8c6 documented.
+// IsOldOutput reports whether a value of -o is one that only 0.1.0 documented.
 func IsOldOutput(form string) bool { return form == "yaml" || form == "name" }
 
 // Check reads the line once it is parsed. It refuses what the command cannot print, before anything is done.
@@ -131,7 +131,7 @@ func (l *Line) Run(ctx context.Context, args []string, today func([]string) erro
 	return l.known.run(ctx, l, today)
 }
 
-// Old reports whether the line has a form that only 0d1a8c6 had.
+// Old reports whether the line has a form that only 0.1.0 had.
 func (l *Line) Old() bool { return l.old }
 
 // Color is the value of --color.

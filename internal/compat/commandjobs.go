@@ -81,7 +81,7 @@ func (l *Line) ListJobs(query url.Values, page, today func(url.Values) (api.Jobs
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeInvalid && !l.given("page-token", "dataset") {
 		return list, l.program.Usagef("%s", p.Detail) // the program itself checked the other flags
 	}
-	if query.Has("database") { // a master of dc7a447 ignores that filter
+	if query.Has("database") { // a master of 0.2.0 ignores that filter
 		list.Jobs = slices.DeleteFunc(list.Jobs, func(j api.Job) bool { return !l.inTable(j) })
 	}
 	if err == nil && list.Next != "" && !l.forPrograms() {

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// oldCommands are the commands of 0d1a8c6 that today's differ from.
+// oldCommands are the commands of 0.1.0 that today's differ from.
 var oldCommands = map[string]oldCommand{
 	"index create": {flags: oldCreateFlags, run: runOldSubmit, fields: oldSubmittedFields, name: firstCell("job.job_id", "job_id")},
 	"index drop":   {flags: oldSubmitFlags, run: runOldSubmit, fields: oldSubmittedFields, name: firstCell("job.job_id", "job_id")},

@@ -17,7 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// The exit statuses of 0d1a8c6.
+// The exit statuses of 0.1.0.
 const (
 	exitFailed       = 1
 	exitNotCommitted = 3

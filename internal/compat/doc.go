@@ -1,4 +1,4 @@
-// Package compat keeps the data and the programs of release 0d1a8c6 working: its data folders and snapshots, its Thrift
+// Package compat keeps the data and the programs of release 0.1.0 working: its data folders and snapshots, its Thrift
 // admin service, and its command lines and output. It translates them to today's forms at the edge of the program. Only
 // cli and app import it, and nothing below them knows the old forms.
 //

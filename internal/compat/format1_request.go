@@ -21,10 +21,10 @@ type Requests interface {
 
 // RepeatedRequest returns the job of a request that its caller and its hash do not lead to, or nil.
 //
-// A job of release 0d1a8c6 has the hash of the old request's spelling, so the request is compared with the job. A request
+// A job of release 0.1.0 has the hash of the old request's spelling, so the request is compared with the job. A request
 // id that was used there for another request is refused.
 //
-// A caller without credentials has a name in the old forms and none in today's, and release dc7a447 dropped the name. So
+// A caller without credentials has a name in the old forms and none in today's, and release 0.2.0 dropped the name. So
 // such a caller also finds its request without its name, and under any name if it gives none.
 func RepeatedRequest(state Requests, sub job.Submission) (*job.Record, error) {
 	ids, err := requestsOf(state, sub)

@@ -104,7 +104,7 @@ func ConvertState(ctx context.Context, path string) error {
 	return os.Rename(converted, path)
 }
 
-// convertState writes a new state file that release 0d1a8c6 refuses. If from is empty, so is the state.
+// convertState writes a new state file that release 0.1.0 refuses. If from is empty, so is the state.
 func convertState(ctx context.Context, from, to string) (err error) {
 	empty, err := store.Open(to)
 	if err != nil {

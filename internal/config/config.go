@@ -32,7 +32,7 @@ type Config struct {
 	TokensFile                         string // the node's own access tokens; empty: none
 	DebugListen                        string // profiles; empty: nowhere
 
-	// AdminListen serves the Thrift admin service of release 0d1a8c6, and the API. Empty: there is no such port.
+	// AdminListen serves the Thrift admin service of release 0.1.0, and the API. Empty: there is no such port.
 	AdminListen, AdminTLS string
 	// ProbesOnly: HTTPListen serves only health and metrics, as in that release. Only then can HTTPTLS be mutual.
 	ProbesOnly                 bool

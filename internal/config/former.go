@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// FormerAdminListen is where release 0d1a8c6 served its command line by default.
+// FormerAdminListen is where release 0.1.0 served its command line by default.
 const FormerAdminListen = "127.0.0.1:9021"
 
-// formerKeys are the keys of release 0d1a8c6 that no later one documents.
+// formerKeys are the keys of release 0.1.0 that no later one documents.
 func formerKeys() []key {
 	return []key{
 		{"admin.listen", "", "", text(func(c *Config) *string { return &c.AdminListen })},
@@ -23,7 +23,7 @@ func formerKeys() []key {
 // FormerFlags are like Flags, for the keys that stay out of the help and the documentation.
 func FormerFlags() []Flag { return flagsOf(formerKeys()) }
 
-// apiKeys say that http.listen is meant to serve the API. Release 0d1a8c6 did not have them.
+// apiKeys say that http.listen is meant to serve the API. Release 0.1.0 did not have them.
 var apiKeys = []string{"http.auth", "http.tokens_file"}
 
 // Shown lists the keys of a file that gives this configuration.
@@ -42,7 +42,7 @@ func (c *Config) Shown() []Flag {
 	return flags
 }
 
-// ofFirstRelease reports whether the configuration was written for release 0d1a8c6, whose http.listen served no API.
+// ofFirstRelease reports whether the configuration was written for release 0.1.0, whose http.listen served no API.
 func (c *Config) ofFirstRelease() bool {
 	given := func(key string) bool { return c.Sources[key] != SourceDefault }
 	former := func(from ...Source) bool {
@@ -53,11 +53,11 @@ func (c *Config) ofFirstRelease() bool {
 	case slices.ContainsFunc(apiKeys, given):
 		return false
 	case former(SourceFile, SourceFlag), c.HTTPTLS == "mutual", open && c.HTTPTLS == "off" && !c.TrustedNetwork:
-		return true // release dc7a447 refused these
+		return true // release 0.2.0 refused these
 	case given("trusted_network"):
-		return false // release 0d1a8c6 did not know it
+		return false // release 0.1.0 did not know it
 	}
-	// Release dc7a447 ignored the variables. They take the API away only if they name its place, or if it would be open.
+	// Release 0.2.0 ignored the variables. They take the API away only if they name its place, or if it would be open.
 	return c.AdminListen != "" || open && former(SourceEnvironment)
 }
 
@@ -68,7 +68,7 @@ func (l *loader) settleFormer() {
 		return // it is reported, and tells nothing
 	}
 	if c.Sources["admin.listen"] == SourceEnvironment && !c.adminListenFits() {
-		c.AdminListen, c.Values["admin.listen"] = "", "" // as release dc7a447, which started with it
+		c.AdminListen, c.Values["admin.listen"] = "", "" // as release 0.2.0, which started with it
 	}
 	if c.ProbesOnly = c.ofFirstRelease(); c.ProbesOnly {
 		c.AdminListen = cmp.Or(c.AdminListen, FormerAdminListen)
@@ -104,7 +104,7 @@ func (l *loader) inheritRestrictions() {
 	}
 }
 
-// adminListenFits reports whether release 0d1a8c6 could have listened there.
+// adminListenFits reports whether release 0.1.0 could have listened there.
 func (c *Config) adminListenFits() bool {
 	taken := c.AdminListen == c.HTTPListen && !strings.HasSuffix(c.AdminListen, ":0")
 	return !taken && (Loopback(c.AdminListen) || c.AdminTLS != "off")

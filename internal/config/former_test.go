@@ -66,7 +66,7 @@ func TestFormerKeysOpenNothing(t *testing.T) {
 		{"http.listen=0.0.0.0:8030 raft.trusted_network=true " + openRaft, "127.0.0.1:9021 off anonymous", ""},
 		{"admin.listen=0.0.0.0:9021 admin.tls=mutual", "0.0.0.0:9021 mutual", ""},
 		{"admin.listen=0.0.0.0:9021 admin.tls=server admin.auth=required admin.tokens_file=/old", "0.0.0.0:9021 server /old", ""},
-		// Release dc7a447 started with the variables, and served the API on http.listen.
+		// Release 0.2.0 started with the variables, and served the API on http.listen.
 		{"admin.auth=required", "127.0.0.1:9021 off", "127.0.0.1:8030 off"},
 		{"admin.tokens_file=/old", "127.0.0.1:9021 off anonymous /old", "127.0.0.1:8030 off anonymous /old"},
 		{"admin.tls=server", "127.0.0.1:9021 server anonymous", "127.0.0.1:8030 server anonymous"},

@@ -2,10 +2,9 @@ package config
 
 import "runtime/debug"
 
-// Version is the release's version, stamped by the linker:
-//
-//	-ldflags "-X github.com/lancemaster/lancemaster/internal/config.Version=v1.2.3"
-var Version = ""
+// Version is the version of this source tree. It ends in -dev between releases, which is valid in both semver and PEP 440.
+// The Makefile and pyproject.toml read this line. It is a variable so that a packager can add a suffix with the linker's -X.
+var Version = "0.4.0-dev"
 
 // Build says what this binary was built from.
 type Build struct {
@@ -15,27 +14,21 @@ type Build struct {
 	Go       string `json:"go"`
 }
 
-// BuildInfo returns the stamped version, with what the Go toolchain recorded for
-// whatever was not stamped.
+// BuildInfo returns the version, with what the Go toolchain recorded about the build.
 func BuildInfo() Build {
 	b := Build{Version: Version, Revision: "unknown", Go: "unknown"}
 	info, ok := debug.ReadBuildInfo()
-	if ok {
-		b.Go = info.GoVersion
-		if b.Version == "" && info.Main.Version != "" && info.Main.Version != "(devel)" {
-			b.Version = info.Main.Version
-		}
-		for _, s := range info.Settings {
-			switch s.Key {
-			case "vcs.revision":
-				b.Revision = s.Value
-			case "vcs.modified":
-				b.Modified = s.Value == "true"
-			}
-		}
+	if !ok {
+		return b
 	}
-	if b.Version == "" {
-		b.Version = "devel"
+	b.Go = info.GoVersion
+	for _, s := range info.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			b.Revision = s.Value
+		case "vcs.modified":
+			b.Modified = s.Value == "true"
+		}
 	}
 	return b
 }

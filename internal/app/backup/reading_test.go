@@ -24,7 +24,7 @@ import (
 )
 
 func testDescription() Description {
-	return Description{CreatedAt: 1_772_366_400_000, NodeID: "m1", Version: "v0.1.0"}
+	return Description{CreatedAt: 1_772_366_400_000, NodeID: "m1", Version: "1.2.3"}
 }
 
 func snapshotsOf(t *testing.T, dir string, export func() (*fsm.Export, error)) *Snapshots {
@@ -399,7 +399,7 @@ func TestInspect(t *testing.T) {
 	if want := fmt.Sprintf("%x", sha256.Sum256(data)); c.FileSHA256 != want {
 		t.Errorf("the file's sum is %s, want %s, which sha256sum prints", c.FileSHA256, want)
 	}
-	if len(c.SHA256) != 64 || c.Size != int64(len(data)) || c.CreatedAt != testDescription().CreatedAt || c.CreatedBy != "m1" || c.Version != "v0.1.0" {
+	if len(c.SHA256) != 64 || c.Size != int64(len(data)) || c.CreatedAt != testDescription().CreatedAt || c.CreatedBy != "m1" || c.Version != "1.2.3" {
 		t.Errorf("the file is %+v", c)
 	}
 	if c.ClusterID != testCluster || c.FormedAt != 1000 || c.Incarnation != testBefore || c.Level != 1 || c.RaftIndex != end.Index || c.RaftTerm != testTerm || c.Quarantined {

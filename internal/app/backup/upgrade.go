@@ -16,7 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/compat"
 )
 
-// A conversion replaces a directory's content as a restore does, but under the names that release 0d1a8c6 has for it:
+// A conversion replaces a directory's content as a restore does, but under the names that release 0.1.0 has for it:
 // the new content is in DIR/new-data, with a file that says where the old content goes. If that release is started after
 // a crash, it finishes the move and then refuses the result. Otherwise it would go on with data that is about to be
 // replaced.
@@ -88,7 +88,7 @@ func convert(ctx context.Context, dir, aside string) error {
 	return os.Rename(unfinished, filepath.Join(dir, upgradeDir))
 }
 
-// settleUpgrade finishes the move of a conversion, or that of a restore or recovery by release 0d1a8c6.
+// settleUpgrade finishes the move of a conversion, or that of a restore or recovery by release 0.1.0.
 func settleUpgrade(dir string) error {
 	from := filepath.Join(dir, upgradeDir)
 	described, err := os.ReadFile(filepath.Join(from, moveFile))

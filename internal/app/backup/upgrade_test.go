@@ -51,7 +51,7 @@ func init() {
 func format1Dir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	untar := exec.CommandContext(t.Context(), "tar", "xzf", "../../test/release/testdata/0d1a8c6/files.tar.gz", "-C", dir, "compacted")
+	untar := exec.CommandContext(t.Context(), "tar", "xzf", "../../test/release/testdata/0.1.0/files.tar.gz", "-C", dir, "compacted")
 	if out, err := untar.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -40,6 +40,7 @@ ended() {
   done
 }
 
+version=$(MAKEFLAGS='' make --silent version)
 container=$(b from lancemaster:test)
 b run --isolation chroot "$container" -- /usr/bin/lanceworker-stub --version
 # A file that is mounted has the last word.
@@ -56,7 +57,7 @@ done
 port=18930 # of the test's own, on this machine's loopback, which the container shares
 for uid in 65532:65532 12345:0; do
   echo "image: as user $uid"
-  b run --isolation chroot --user "$uid" "$container" -- /usr/bin/lancemaster version
+  b run --isolation chroot --user "$uid" "$container" -- /usr/bin/lancemaster version | grep -F "lancemaster $version ("
   # A node that starts, says that it is alive, and ends when told.
   mark=$$-${uid%%:*}
   b run --isolation chroot --user "$uid" --env IMAGE_TEST="$mark" \

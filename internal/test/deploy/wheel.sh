@@ -8,6 +8,7 @@ go=$(command -v "${GO:-go}")
 work=$(mktemp -d)
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
 cd "$work"
+version=$(MAKEFLAGS='' make --silent -C "$checkout" version)
 unset LANCEMASTER_PYTHON LANCEMASTER_ADDR
 
 pip() { "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"; }
@@ -15,9 +16,10 @@ pip() { "$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"; }
 # user FOLDER COMMAND... runs a command as a user does who has only that folder in PATH.
 user() { PATH=$work/$1:/usr/bin:/bin XDG_CACHE_HOME=$work/cache "${@:2}"; }
 
-# indexes FOLDER has the program in that folder build an index on a new table.
+# indexes FOLDER checks the version of the program in that folder, and has it build an index on a new table.
 indexes() {
   local tables
+  user "$1" lancemaster version | grep -F "lancemaster $version ("
   tables=$(mktemp -d -p .)
   old/bin/python3 -c 'import lance, pyarrow, sys; lance.write_dataset(pyarrow.table({"id": range(1000)}), sys.argv[1])' "$tables/t.lance"
   user "$1" lancemaster run "$tables" --index id 2>&1 | tee said
@@ -30,6 +32,7 @@ case $(uname -sm) in
   *) wheels=("$dist"/*-macosx*_arm64.whl) ;;
 esac
 wheel=$(ls -t "${wheels[@]}" | head -n 1)
+[[ $wheel == */lancemaster-${version/-dev/.dev0}-* ]]
 echo "== $(basename "$wheel") in an empty environment, and its module"
 python3 -m venv wheel
 pip wheel "$wheel" pytest

@@ -105,7 +105,7 @@ func TestProgramsCommands(t *testing.T) {
 		line, conflicts, _ := strings.Cut(line, " # ")
 		switch {
 		case got.Code != want.Code:
-			t.Errorf("%s: %s\n0d1a8c6: %s", line, got, want)
+			t.Errorf("%s: %s\n0.1.0: %s", line, got, want)
 		case strings.Contains(line, "-o json") || strings.Contains(line, "-o yaml"):
 			lost := slices.DeleteFunc(missing(documentFacts(t, want.Stdout), documentFacts(t, got.Stdout)), func(fact string) bool {
 				return slices.ContainsFunc(strings.Fields(conflicts), func(path string) bool { return path == "*" || strings.Contains(fact, path) })
@@ -114,7 +114,7 @@ func TestProgramsCommands(t *testing.T) {
 				t.Errorf("%s: no longer true:\n%s\nit prints %s", line, strings.Join(lost, "\n"), got.Stdout)
 			}
 		case got.Stdout != want.Stdout:
-			t.Errorf("%s prints\n%s0d1a8c6:\n%s", line, got.Stdout, want.Stdout)
+			t.Errorf("%s prints\n%s0.1.0:\n%s", line, got.Stdout, want.Stdout)
 		}
 	}
 }

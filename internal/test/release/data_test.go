@@ -51,9 +51,9 @@ func eachRelease(t *testing.T, test func(t *testing.T, pinned string)) {
 }
 
 // isFirst reports whether a release is the first one, which had neither an HTTP API nor maintenance.
-func isFirst(pinned string) bool { return filepath.Base(pinned) == "0d1a8c6" }
+func isFirst(pinned string) bool { return filepath.Base(pinned) == "0.1.0" }
 
-// withoutConflicts drops from an answer of the first release what dc7a447 prints otherwise. docs/reference/compatibility.md lists it.
+// withoutConflicts drops from an answer of the first release what 0.2.0 prints otherwise. docs/reference/compatibility.md lists it.
 func withoutConflicts(pinned string, a answer) answer {
 	if !isFirst(pinned) {
 		return a
@@ -180,7 +180,7 @@ func TestReplay(t *testing.T) {
 		if care, err := machine.Care(compaction.Target.TableKey()); err != nil || care == nil || care.Days[0].Fragments != 2 {
 			t.Errorf("the maintenance record is %+v, %v", care, err)
 		}
-		if filepath.Base(pinned) != "dc7a447" { // which had feature level 1
+		if filepath.Base(pinned) != "0.2.0" { // which had feature level 1
 			wantTableStatus(t, machine)
 		}
 	})

@@ -23,10 +23,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// unpackFormat1 is unpack for the first release; record-0d1a8c6.sh says what its files hold.
+// unpackFormat1 is unpack for the first release; record-0.1.0.sh says what its files hold.
 func unpackFormat1(t *testing.T) {
 	t.Helper()
-	pinned, err := filepath.Abs("testdata/0d1a8c6")
+	pinned, err := filepath.Abs("testdata/0.1.0")
 	check(t, err)
 	unpack(t, pinned)
 }

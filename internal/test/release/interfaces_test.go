@@ -26,7 +26,7 @@ var (
 	source   = flag.String("source", "", "for record.sh: their source tree")
 )
 
-// overruled are the interfaces of 0d1a8c6 that conflict with those of dc7a447, which wins. docs/reference/compatibility.md lists them.
+// overruled are the interfaces of 0.1.0 that conflict with those of 0.2.0, which wins. docs/reference/compatibility.md lists them.
 var overruled = []string{"metric lancemaster_auth_failures_total label service"}
 
 func TestInterfaces(t *testing.T) {
@@ -105,14 +105,14 @@ func accepts(root *cobra.Command, usage string) bool {
 func declared(t *testing.T, tree string) []string {
 	t.Helper()
 	reference := filepath.Join(tree, "docs/reference")
-	if _, err := os.Stat(reference); err != nil { // 0d1a8c6 and dc7a447 have no such folder
+	if _, err := os.Stat(reference); err != nil { // 0.1.0 and 0.2.0 have no such folder
 		reference = filepath.Dir(reference)
 	}
 	lines := metrics(read(t, reference, "metrics.md"))
-	if _, err := os.Stat(filepath.Join(reference, "openapi.json")); err == nil { // 0d1a8c6 had no HTTP API
+	if _, err := os.Stat(filepath.Join(reference, "openapi.json")); err == nil { // 0.1.0 had no HTTP API
 		lines = append(lines, openAPI(t, read(t, reference, "openapi.json"))...)
 	}
-	if _, err := os.Stat(filepath.Join(tree, "deploy/pip")); err == nil { // from 7db2d446 on
+	if _, err := os.Stat(filepath.Join(tree, "deploy/pip")); err == nil { // from 0.3.0 on
 		lines = append(lines, configKeys(read(t, reference, "configuration.md"))...)
 		module := pylance.Run(t, "module.py", filepath.Join(tree, "deploy/pip"))
 		lines = append(lines, strings.Split(strings.TrimSpace(string(module)), "\n")...)
@@ -120,7 +120,7 @@ func declared(t *testing.T, tree string) []string {
 	files, err := filepath.Glob(filepath.Join(tree, "idl/*.thrift"))
 	check(t, err)
 	for _, file := range files {
-		if !strings.HasPrefix(filepath.Base(file), "journal") { // the stored format of 0d1a8c6, which its data pins
+		if !strings.HasPrefix(filepath.Base(file), "journal") { // the stored format of 0.1.0, which its data pins
 			lines = append(lines, thrift(read(t, file))...)
 		}
 	}

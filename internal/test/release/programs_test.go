@@ -20,9 +20,9 @@ func TestMain(m *testing.M) { os.Exit(running.Main(m)) }
 type build string
 
 const (
-	first  build = "releases/0d1a8c6"
-	second build = "releases/dc7a447"
-	third  build = "releases/7db2d446"
+	first  build = "releases/0.1.0"
+	second build = "releases/0.2.0"
+	third  build = "releases/0.3.0"
 	today  build = "."
 )
 

@@ -24,7 +24,7 @@ func wantFields(t *testing.T, what string, released, now any) {
 	}
 }
 
-// A cron job of 7db2d446 goes on with today's program: the reports keep their fields, and the journal its rule and
+// A cron job of 0.3.0 goes on with today's program: the reports keep their fields, and the journal its rule and
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Pins the data of release 0d1a8c6 and its answers: record-0d1a8c6.sh PROGRAMS
+# Pins the data of release 0.1.0 and its answers: record-0.1.0.sh PROGRAMS
 #
 # PROGRAMS is the folder with the release's lancemaster and lanceworker-stub. Beside the data
 # folder and the snapshot that each release has, files.tar.gz holds:
@@ -11,7 +11,7 @@
 #   quarantined                   old-restored after a start
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-programs=$(realpath "$1") python=python3 out=$here/testdata/0d1a8c6
+programs=$(realpath "$1") python=python3 out=$here/testdata/0.1.0
 # shellcheck source=internal/test/release/recording.sh
 source "$here/recording.sh"
 
