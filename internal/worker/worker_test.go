@@ -69,16 +69,6 @@ func python(t *testing.T, modules string) string {
 	return testPython()
 }
 
-// TestEngine runs the engine's own tests.
-func TestEngine(t *testing.T) {
-	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), python(t, "lance, pytest"), "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "engine")
-	cmd.Env = append(os.Environ(), "LANCE_LOG=error", "OPENBLAS_NUM_THREADS=1")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 // table writes a table of 1000 rows and returns its address.
 func table(t *testing.T) string {
 	t.Helper()

@@ -1,16 +1,51 @@
-"""The tables of the tests."""
+"""The tables of the tests, and the option --short, with which `make test` runs them."""
 
 from __future__ import annotations
 
+import os
 import random
 
 import lance
 import pyarrow as pa
 import pytest
 
+from engine.quality import truth
+from engine.quality.vectors import FEW
+from engine.tests import training
+
 ROWS = 600
 PYLANCE = int(lance.__version__.split(".")[0])
 COMMIT = lance.LanceDataset.commit
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--short", action="store_true", help="leave out the tests marked long, and seed all training")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "long: it is slow, or its subject is Lance's own random training")
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"  # as in a worker; the processes of pytest-xdist inherit it
+    if config.getoption("short"):
+        # Several threads insert into a graph in a random order. The tests themselves fill the processors.
+        os.environ.update(RAYON_NUM_THREADS="1", LANCE_CPU_THREADS="1", TOKIO_WORKER_THREADS="1")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if config.getoption("short"):
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
+        items[:] = [item for item in items if not item.get_closest_marker("long")]
+
+
+@pytest.fixture(autouse=True)
+def seeded_training(pytestconfig, monkeypatch) -> None:
+    if pytestconfig.getoption("short"):
+        training.seed(monkeypatch)
+
+
+@pytest.fixture(autouse=True)
+def few_queries(monkeypatch) -> None:
+    """Queries take most of the time of a small build, and only so many decide whether an index is wrong."""
+    monkeypatch.setattr(truth, "QUERIES", FEW)
 
 
 def rows(count: int, start: int = 0) -> pa.Table:

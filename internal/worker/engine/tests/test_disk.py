@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import random
 import shutil
 import tempfile
 from pathlib import Path
@@ -53,7 +54,7 @@ def test_the_estimate_is_of_all_rows(tmp_path):
 
 def test_no_file_grows_into_the_reserve_between_two_polls(tmp_path, monkeypatch):
     uri = str(tmp_path / "table")
-    lance.write_dataset(pa.table({"s": [os.urandom(100).hex() for _ in range(20_000)]}), uri)
+    lance.write_dataset(pa.table({"s": [random.Random(i).randbytes(100).hex() for i in range(20_000)]}), uri)
     space = os.statvfs_result((1, 1, 20 * MB, 0, MB + MB // 10, 0, 0, 0, 0, 0))  # 100 kB above half of the reserve
     monkeypatch.setattr(os, "statvfs", lambda _: space)
     monkeypatch.setattr(diskwatch, "POLL", 3600)

@@ -59,7 +59,12 @@ GOOD = [
     *((kind, name, {}) for kind in ("BTREE", "BITMAP", "ZONEMAP") for name in VALUES | ORDERED),
     *(("BLOOMFILTER", name, {}) for name in VALUES),
     *((kind, name, {}) for kind in ("NGRAM", "FM") for name in TEXTS),
-    *(("INVERTED", name, options) for options in TOKENIZERS for name in TEXTS | LISTS),
+    *(("INVERTED", "prose", options) for options in TOKENIZERS),
+    *(
+        pytest.param("INVERTED", name, options, marks=pytest.mark.long)
+        for options in TOKENIZERS
+        for name in ("odd", "chinese", "words")
+    ),
     ("INVERTED", "words", {"document_granularity": DocumentGranularity.LIST_ELEMENT}),
     ("MINHASHLSH", "prose", {}),
     *(("LABEL_LIST", name, {}) for name in LISTS | LABELS),

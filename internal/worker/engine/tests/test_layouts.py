@@ -20,7 +20,7 @@ BLOB = 200_000
 
 
 def add_blobs(uri: Path, count: int, nested: bool = False) -> None:
-    values = lance.blob_array([random.randbytes(BLOB) for _ in range(count)])
+    values = lance.blob_array([random.Random(i).randbytes(BLOB) for i in range(count)])
     field = lance.blob_field("blob")
     table = pa.table([values], schema=pa.schema([field]))
     if nested:

@@ -31,8 +31,10 @@ def told(ended: dict, figure: str) -> tuple:
 
 
 def build(uri: str) -> None:
-    for column, kind, name in (("id", "BTREE", "idx"), ("vector", "IVF_PQ", "vectors")):
-        assert run(request(uri, column=column, kind=kind, index_name=name))["outcome"] == Outcome.DONE
+    """Give a table a scalar and a vector index. A job would spend most of its time on verifying them."""
+    ds = lance.dataset(uri)
+    ds.create_scalar_index("id", "BTREE", name="idx")
+    ds.create_index("vector", "IVF_PQ", name="vectors", num_partitions=1, num_sub_vectors=1)
 
 
 def ids(uri: str) -> list:

@@ -26,7 +26,7 @@ DIMENSION, ROWS, K = 32, 3000, 10
 
 
 @pytest.fixture(autouse=True)
-def few_rows_are_enough(monkeypatch):
+def few_rows_are_enough(monkeypatch, few_queries):
     monkeypatch.setattr(choice, "SMALL", 1000)
     monkeypatch.setattr(truth, "QUERIES", 100)
 
@@ -89,7 +89,14 @@ def contents(uri):
     }
 
 
-@pytest.mark.parametrize(("metric", "target"), [("l2", 0), ("cosine", 0), ("dot", 0), ("l2", 0.7), ("l2", 1)])
+@pytest.mark.parametrize(
+    ("metric", "target"),
+    [
+        ("cosine", 0),
+        ("l2", 1),
+        *(pytest.param(*case, marks=pytest.mark.long) for case in [("l2", 0), ("dot", 0), ("l2", 0.7)]),
+    ],
+)
 def test_a_chosen_index_keeps_the_promise_for_other_queries(uri, metric, target):
     found = measured(chosen(uri, metric=metric, min_recall=target))
     real = true_recall(uri, metric)
@@ -124,6 +131,7 @@ def test_the_choice_is_one_that_the_readers_can_use(uri, tmp_path):
     assert measured(chosen(table(tmp_path / "odd", embeddings(ROWS, dimension=30))))["type"] == "IVF_SQ"
 
 
+@pytest.mark.long
 def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatch):
     uri = table(tmp_path / "t", np.random.default_rng(0).normal(size=(ROWS, 64)).astype(np.float32))
     now = measured(named(uri, "IVF_HNSW_FLAT", properties={"m": 8}))
@@ -176,6 +184,7 @@ def test_an_unasked_rebuild_does_not_lower_recall(uri):
     assert measured(chosen(uri, "REPLACE", min_recall=0.7, no_worse=True))["recall"] >= old - 0.015
 
 
+@pytest.mark.long
 def test_unindexed_rows_do_not_block_a_rebuild(uri):
     measured(named(uri, "IVF_RQ", properties={"num_bits": 1}))
     table(uri, embeddings(ROWS, 2), mode="append")
@@ -214,7 +223,10 @@ def cut_off(uri, _, build, job, ds, recipe):
 
 
 @pytest.mark.parametrize("plant", [other_rows, cut_off])
-@pytest.mark.parametrize(("column", "kind"), [("vector", "IVF_SQ"), ("vector", "IVF_HNSW_SQ"), ("id", "BTREE")])
+@pytest.mark.parametrize(
+    ("column", "kind"),
+    [("vector", "IVF_SQ"), pytest.param("vector", "IVF_HNSW_SQ", marks=pytest.mark.long), ("id", "BTREE")],
+)
 def test_a_planted_bad_index_never_goes_live(uri, tmp_path, monkeypatch, plant, column, kind):
     measured(named(uri, kind, column=column))
     before = contents(uri)
@@ -254,6 +266,7 @@ def test_duplicates_are_no_misses(tmp_path, metric):
     assert measured(chosen(uri, "REPLACE"))["recall"] >= 0.95
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("vectors", "metric"),
     [
@@ -273,6 +286,7 @@ def test_other_vectors(tmp_path, vectors, metric):
     assert measured(checked(uri))["recall"] >= target
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["Vec tor", "outer.Inner", "query_index"])
 def test_other_columns(tmp_path, name):
     vectors, (top, _, inner) = column(embeddings(9000)), name.partition(".")
@@ -281,6 +295,7 @@ def test_other_columns(tmp_path, name):
     assert measured(chosen(str(tmp_path / "t"), column=name))["recall"] >= 0.95
 
 
+@pytest.mark.long
 def test_a_clone_is_previewed_with_the_files_of_its_source(uri, tmp_path):
     measured(named(uri, "IVF_SQ"))
     clone, before = lance.dataset(uri).shallow_clone(tmp_path / "clone", 2).uri, contents(uri)
@@ -289,6 +304,7 @@ def test_a_clone_is_previewed_with_the_files_of_its_source(uri, tmp_path):
     assert contents(uri) == before
 
 
+@pytest.mark.long
 def test_the_oldest_file_format(tmp_path):
     uri = table(tmp_path / "t", embeddings(ROWS), data_storage_version="legacy")
     assert measured(chosen(uri))["recall"] >= 0.95
@@ -332,6 +348,7 @@ def test_a_check_measures_each_index_and_writes_nothing(uri):
     assert checked(uri, index_name="other")["outcome"] == Outcome.STALE
 
 
+@pytest.mark.long
 def test_a_check_with_the_users_own_queries(uri):
     measured(named(uri, "IVF_RQ", properties={"num_bits": 1}))
     queries = 3 * np.random.default_rng(0).normal(size=(60, DIMENSION)).astype("<f4")

@@ -46,6 +46,11 @@ def cluster():
             head.terminate()
 
 
+@pytest.fixture
+def few_queries():
+    """Switch off the fixture of conftest.py: these tests compare the measured recall with the true one."""
+
+
 @pytest.fixture(scope="module")
 def table() -> pa.Table:
     dice = random.Random(1)

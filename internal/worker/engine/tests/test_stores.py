@@ -40,7 +40,7 @@ def store():
                 self.do_GET()
 
         servers.append(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
-        threading.Thread(target=servers[-1].serve_forever, daemon=True).start()
+        threading.Thread(target=servers[-1].serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         endpoint = f"http://127.0.0.1:{servers[-1].server_port}"
         return {"endpoint": endpoint, "allow_http": "1", "region": "r", "access_key_id": "a", "secret_access_key": "s"}
 

@@ -82,6 +82,7 @@ def test_only_readers_that_handle_them_get_several_segments(tmp_path, reader, ta
     assert {name: len(ids) for name, ids in segments(uri).items()} == {"idx": scalar, "vectors": vector}
 
 
+@pytest.mark.long  # Lance trains the halves of a partition, and takes no model for that
 @pytest.mark.parametrize("reader", ["0.39.0", None])
 def test_an_overgrown_partition_is_split(tmp_path, reader):
     def points(offset: int) -> pa.Table:
@@ -96,6 +97,7 @@ def test_an_overgrown_partition_is_split(tmp_path, reader):
     assert lance.dataset(uri).stats.index_stats("idx")["indices"][0]["num_partitions"] > 2
 
 
+@pytest.mark.long  # Lance trains the halves of a partition, and takes no model for that
 @pytest.mark.parametrize("reader", ["0.39.0", None])
 def test_a_partition_that_cannot_be_split_is_left_in_peace(tmp_path, reader):
     def points(values: pa.Array) -> pa.Table:
