@@ -149,19 +149,24 @@ func TestABackendsConnectionEndsWithItsCertificate(t *testing.T) {
 	p := pki{t, t.TempDir()}
 	ca := p.ca("ca")
 	a, _ := securedNode(t, p, ca, &lines{})
-	backend := tlsconf.Request{Name: "be-1", Role: tlsconf.RoleBackend, Validity: 2 * time.Second}
-	p.issue(ca, "short", backend)
-	short := p.config("short", ca)
-	tell := reporter(t, a.Addrs().Report, short)
-	if err := tell(); err != nil {
-		t.Fatal(err)
-	}
+	backend := tlsconf.Request{Name: "be-1", Role: tlsconf.RoleBackend, Validity: time.Hour}
+	p.issue(ca, "long", backend)
+	short := p.config("long", ca).Clone()
+	backend.Validity = time.Second
+	var tell func() error
+	// On a slow machine a certificate can expire before its first use. The next one then lasts longer.
+	await.Until(t, wait, "no report is taken with a valid certificate", func() bool {
+		backend.Validity += time.Second
+		p.issue(ca, "short", backend)
+		pair, err := tls.LoadX509KeyPair(p.path("short.crt"), p.path("short.key"))
+		short.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, err }
+		tell = reporter(t, a.Addrs().Report, short)
+		return tell() == nil
+	})
 	await.Until(t, wait, "reports are taken though the certificate has expired", func() bool { return tell() != nil })
 	if err := reporter(t, a.Addrs().Report, short)(); err == nil {
 		t.Error("an expired certificate makes a new connection")
 	}
-	backend.Validity = time.Hour
-	p.issue(ca, "long", backend)
 	if err := reporter(t, a.Addrs().Report, p.config("long", ca))(); err != nil {
 		t.Errorf("with a new certificate: %v", err)
 	}

@@ -28,7 +28,7 @@ func TestExitStatusOfWaits(t *testing.T) {
 		{wait, []string{"run 1", "end 1 PRE_INVOCATION_STALE_ADMISSION"}, exitNotCommitted},
 		{wait, []string{"run 1", "end 1 NATIVE_IO"}, exitUnknown},
 		{wait + " --timeout 50ms", []string{"run 1"}, exitTimedOut},
-		{wait + " --timeout 50ms", []string{"run 1", "end 1 NATIVE_OK"}, exitTimedOut}, // its name is not free
+		{wait + " --timeout 50ms", []string{"both run 1, end 1 NATIVE_OK"}, exitTimedOut}, // its name is not free
 		{"job wait 99", nil, exitFailed},
 		{"job wait x", nil, exitUsage},
 		{drop + " --wait --if-exists", []string{"run 2", "end 2 NATIVE_NOT_FOUND", "refresh 2"}, exitOK}, // nothing to do

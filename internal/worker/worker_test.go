@@ -237,8 +237,10 @@ func inBothKindsOfProcess(t *testing.T, test func(*testing.T, *rig)) {
 	for name, short := range map[string]bool{"build": false, "warm": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t: t, short: short}
-			r.w, r.m = start(t, &r.log)
+			r := &rig{t: t, short: short, now: time.Now()}
+			cfg := config(t.TempDir(), python(t, "lance"), &r.log)
+			cfg.Endpoint.Now = func() time.Time { return r.now }
+			r.w, r.m = startWith(t, cfg)
 			if short {
 				r.table = table(t)
 			}
@@ -254,6 +256,7 @@ type rig struct {
 	log   buffer
 	short bool
 	table string
+	now   time.Time // the worker's clock stands still, so a job gets all its time however late it arrives
 }
 
 // job returns a job on a store. For a short one, a process with its credentials is waiting.
@@ -302,13 +305,13 @@ func checkJobsThatDoNotEnd(t *testing.T, on *rig) {
 	}
 
 	late := on.job(s, "late")
-	const soon = 3 * time.Second // not before the job has arrived, even on a busy machine
-	late.DeadlineMs = time.Now().Add(soon).UnixMilli()
+	soon := on.now.Add(time.Second).UnixMilli()
+	late.DeadlineMs = soon
 	workertest.WantStatus(t, w, late, shared.TStatusCode_OK)
 	wantResult(t, m, "late", rejected, "nothing was committed: the job's deadline passed", false)
 
 	settle := s.job(w, "settle")
-	settle.Settle, settle.DeadlineMs = new(true), time.Now().Add(soon).UnixMilli()
+	settle.Settle, settle.DeadlineMs = new(true), soon
 	workertest.WantStatus(t, w, settle, shared.TStatusCode_OK)
 	wantResult(t, m, "settle", shared.TLanceIndexResultCode_NATIVE_IO, "not known", false)
 

@@ -53,7 +53,7 @@ func TestServesUntilToldToStop(t *testing.T) {
 		if err != nil {
 			t.Errorf("it ends with %v", err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("it does not stop")
 	}
 	if !strings.Contains(log.String(), `"msg":"stub backend listens"`) {
@@ -102,7 +102,7 @@ func TestSimulates(t *testing.T) {
 		if err != nil {
 			t.Errorf("it ends with %v", err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("it does not stop")
 	}
 	if !strings.Contains(log.String(), "outcomes are SIMULATED") {

@@ -127,37 +127,42 @@ func TestFailedWriteIsFatal(t *testing.T) {
 }
 
 func TestHangingWriteIsFatal(t *testing.T) {
-	fake := newFakeStorage()
-	fatal := make(fatals, 10)
-	disk := NewDiskWatch(100*time.Millisecond, fatal.tell)
-	defer disk.Close()
-	n, _ := startFake(t, fake, func(c *Config) { c.Disk = disk })
-	hang := make(chan struct{})
-	fake.onCall(func(call string) error {
-		if call == "append" {
-			<-hang
+	synctest.Test(t, func(t *testing.T) {
+		fake := newFakeStorage()
+		fatal := make(fatals, 10)
+		disk := NewDiskWatch(100*time.Millisecond, fatal.tell)
+		defer disk.Close()
+		n, _ := startFake(t, fake, func(c *Config) {
+			c.Disk = disk
+			offline(c)
+		})
+		hang := make(chan struct{})
+		fake.onCall(func(call string) error {
+			if call == "append" {
+				<-hang
+			}
+			return nil
+		})
+		ended := make(chan error, 1)
+		go func() {
+			_, _, err := n.Propose(context.Background(), []byte("x"))
+			ended <- err
+		}()
+		select {
+		case err := <-fatal:
+			if !errors.Is(err, ErrDisk) || !strings.Contains(err.Error(), "appending to the log") {
+				t.Errorf("fatal: %v", err)
+			}
+		case <-within(t).Done():
+			t.Fatal("nobody was told of the write that hangs")
 		}
-		return nil
+		close(hang)
+		stop(t, n)
+		// The write came through in the end, but that is not known to be so.
+		if err := <-ended; errors.Is(err, ErrNotAppended) {
+			t.Errorf("the command: %v", err)
+		}
 	})
-	ended := make(chan error, 1)
-	go func() {
-		_, _, err := n.Propose(context.Background(), []byte("x"))
-		ended <- err
-	}()
-	select {
-	case err := <-fatal:
-		if !errors.Is(err, ErrDisk) || !strings.Contains(err.Error(), "appending to the log") {
-			t.Errorf("fatal: %v", err)
-		}
-	case <-within(t).Done():
-		t.Fatal("nobody was told of the write that hangs")
-	}
-	close(hang)
-	stop(t, n)
-	// The write came through in the end, but that is not known to be so.
-	if err := <-ended; errors.Is(err, ErrNotAppended) {
-		t.Errorf("the command: %v", err)
-	}
 }
 
 // Snapshot names contain the time in milliseconds. A node's own snapshot and one from its leader may begin in the same

@@ -97,7 +97,7 @@ func (f fatals) tell(err error) { f <- err }
 func testConfig(t *testing.T, id, dir string, fsm raft.FSM) (Config, fatals) {
 	t.Helper()
 	fatal := make(fatals, 10)
-	disk := NewDiskWatch(8*time.Second, fatal.tell)
+	disk := NewDiskWatch(patience, fatal.tell)
 	t.Cleanup(disk.Close)
 	var logger *slog.Logger
 	if testing.Verbose() {
@@ -132,6 +132,12 @@ type memory struct{ *raft.InmemTransport }
 
 func (memory) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// offline takes a single member off the network, so that it can run in virtual time.
+func offline(config *Config) {
+	_, below := raft.NewInmemTransport("")
+	config.transport = memory{below}
 }
 
 func within(t *testing.T) context.Context {

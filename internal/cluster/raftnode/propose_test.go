@@ -248,22 +248,25 @@ func TestFuturesCanBeEnded(t *testing.T) {
 
 func TestCallersWaitIsTheirs(t *testing.T) {
 	t.Parallel()
-	fsm := &recorder{}
-	config, _ := testConfig(t, "m1", t.TempDir(), fsm)
-	config.barrierTimeout = 20 * time.Millisecond
-	n := startSingle(t, config)
-	block := make(chan struct{})
-	fsm.blockOn(block)
-	defer close(block)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if _, _, err := n.Propose(ctx, []byte("x")); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrNotAppended) {
-		t.Errorf("propose: %v", err)
-	}
-	if err := n.ReadBarrier(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("barrier: %v", err)
-	}
-	if err := n.ReadBarrier(within(t)); !errors.Is(err, ErrTimeout) {
-		t.Errorf("barrier: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		fsm := &recorder{}
+		config, _ := testConfig(t, "m1", t.TempDir(), fsm)
+		config.barrierTimeout = 20 * time.Millisecond
+		offline(&config)
+		n := startSingle(t, config)
+		block := make(chan struct{})
+		fsm.blockOn(block)
+		defer close(block)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		if _, _, err := n.Propose(ctx, []byte("x")); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrNotAppended) {
+			t.Errorf("propose: %v", err)
+		}
+		if err := n.ReadBarrier(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("barrier: %v", err)
+		}
+		if err := n.ReadBarrier(within(t)); !errors.Is(err, ErrTimeout) {
+			t.Errorf("barrier: %v", err)
+		}
+	})
 }

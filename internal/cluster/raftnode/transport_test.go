@@ -49,6 +49,11 @@ func TestHeartbeatDoesNotDeposeBehindRaftsBack(t *testing.T) {
 	n := startSingle(t, config)
 	term := waitLead(t, n)
 	propose(t, n, "before")
+	// Once deposed, it must not win the next election while the test still looks at it.
+	reloaded := n.raft.ReloadableConfig()
+	reloaded.HeartbeatTimeout = time.Hour
+	reloaded.ElectionTimeout = time.Hour
+	ok(t, n.raft.ReloadConfig(reloaded))
 	ok(t, sendHeartbeat(t, n, term+1))
 	_, index, err := n.Propose(within(t), []byte("after"))
 	if !errors.Is(err, ErrNotAppended) {

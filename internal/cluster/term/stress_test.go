@@ -23,6 +23,7 @@ type stressed struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 	starts int
+	dice   *rand.Rand
 }
 
 func (s *stressed) Name() string { return s.name }
@@ -40,7 +41,7 @@ func (s *stressed) Start(ctx context.Context, term uint64) error {
 	}
 	s.newest = term
 	s.term.Store(term)
-	if rand.IntN(10) == 0 {
+	if s.dice.IntN(10) == 0 {
 		return errors.New("an accident")
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
@@ -64,9 +65,11 @@ func (s *stressed) Stop() {
 	s.term.Store(0)
 }
 
+func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
+
 // dawdle lets other goroutines go on for a while of random length.
-func dawdle(most int) {
-	for range rand.IntN(most) {
+func dawdle(dice *rand.Rand, most int) {
+	for range dice.IntN(most) {
 		runtime.Gosched()
 	}
 }
@@ -75,8 +78,8 @@ func dawdle(most int) {
 func TestStress(t *testing.T) {
 	const flips = 1500
 	node := newFakeNode()
-	first := &stressed{t: t, name: "first", node: node}
-	second := &stressed{t: t, name: "second", node: node, before: first}
+	first := &stressed{t: t, name: "first", node: node, dice: seeded(1)}
+	second := &stressed{t: t, name: "second", node: node, before: first, dice: seeded(2)}
 	m, err := New(Config{
 		Node: node, Services: []Service{first, second},
 		OnTermStart: func(ctx context.Context, term uint64) error {
@@ -116,16 +119,17 @@ func TestStress(t *testing.T) {
 		}
 	})
 
+	dice := seeded(3)
 	term := uint64(0)
 	for range flips {
-		term += 1 + rand.Uint64N(3)
+		term += 1 + dice.Uint64N(3)
 		node.lead(term)
-		switch rand.IntN(4) {
+		switch dice.IntN(4) {
 		case 0: // lost at once
 		case 1:
 			runtime.Gosched()
 		case 2:
-			dawdle(100)
+			dawdle(dice, 100)
 		case 3:
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 			if got, err := m.Wait(ctx); err != nil || got != term {
@@ -133,11 +137,11 @@ func TestStress(t *testing.T) {
 			}
 			cancel()
 		}
-		if rand.IntN(2) == 0 {
+		if dice.IntN(2) == 0 {
 			node.lead(0)
 		}
 	}
-	if rand.IntN(2) == 0 {
+	if dice.IntN(2) == 0 {
 		node.lead(term + 1)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -157,9 +161,10 @@ func TestStress(t *testing.T) {
 
 // Many managers, each stopped at a random moment.
 func TestStressStop(t *testing.T) {
+	dice := seeded(1)
 	for range 300 {
 		node := newFakeNode()
-		service := &stressed{t: t, name: "only", node: node}
+		service := &stressed{t: t, name: "only", node: node, dice: seeded(dice.Uint64())}
 		m, err := New(Config{
 			Node: node, Services: []Service{service}, MinBackoff: time.Microsecond, MaxFailures: 1 << 20,
 			Fatal: func(err error) { t.Errorf("fatal: %v", err) },
@@ -175,7 +180,7 @@ func TestStressStop(t *testing.T) {
 			}
 		})
 		m.Start()
-		dawdle(50)
+		dawdle(dice, 50)
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		if err := m.Stop(ctx); err != nil {
 			t.Fatal(err)

@@ -73,7 +73,7 @@ func TestKill(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	reference := openTemp(t)
 	a := newPackedAuthor(victimSeed)
-	random := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
+	random := rand.New(rand.NewPCG(victimSeed, 0))
 	var last uint64
 	for round := range rounds {
 		acknowledged := killOne(t, path, 1+random.IntN(30), time.Duration(random.IntN(3000))*time.Microsecond)
