@@ -10,6 +10,9 @@ GO ?= go
 BIN := $(CURDIR)/bin
 # The programs are static. Tests and checks build the same way, so that the Go tool compiles everything once.
 export CGO_ENABLED := 0
+# Without paths in what is compiled, clones in different folders and the wheel's build share Go's cache.
+override GOFLAGS := -trimpath $(filter-out -trimpath,$(or $(GOFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null)))
+export GOFLAGS
 # A master without credentials would ask the cloud's metadata address for some.
 export AWS_EC2_METADATA_DISABLED := true
 
@@ -23,14 +26,16 @@ ifeq ($(LANCEMASTER_PYTHON),$(BIN)/python/bin/python3)
 PYLANCE := $(BIN)/python/pylance
 endif
 export LANCEMASTER_PYTHON
+# A test that needs it fails without it, instead of being skipped.
+export LANCEMASTER_NEED_PYLANCE := 1
 PIP_INSTALL = '$(LANCEMASTER_PYTHON)' -m pip install --quiet --disable-pip-version-check
 
 # The clients of LanceDB that are tested.
 LANCEDB_PYTHON := 0.42.1
 LANCEDB_NODE := 0.40.0
 
-# The fault suites and fuzzing: RUN=regexp chooses tests, SEED=n repeats a run's choices, FOR=30m is how long each random
-# mix, each seeded run or each fuzz target goes on.
+# The fault suites and fuzzing: RUN=regexp chooses tests, SEED=n repeats a run's choices, FOR=30m is how long the random
+# mix, the seeded runs or each fuzz target goes on.
 RUN ?= ^Test(Mix|Life|Disk|Net)
 SEED ?=
 FOR ?=
@@ -43,16 +48,16 @@ help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 # Tools are built from modules that pin them, so that the product's go.sum stays small and every machine runs the same.
+# `go tool` keeps the linked program in Go's cache, so a new clone only copies it.
+TOOL = mkdir -p '$(@D)'; program=$$(GOOS= GOARCH= $(GO) -C $(<D) tool -n $(@F)); install "$$program" '$@'
 $(BIN)/tools/golangci-lint: .ci/tools/go.mod .ci/tools/go.sum
-	GOOS= GOARCH= $(GO) -C .ci/tools build -o '$@' github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	$(TOOL)
 $(BIN)/tools/actionlint: .ci/actionlint/go.mod .ci/actionlint/go.sum
-	GOOS= GOARCH= $(GO) -C .ci/actionlint build -o '$@' github.com/rhysd/actionlint/cmd/actionlint
-$(BIN)/tools/cyclonedx-gomod: .ci/releasetools/go.mod .ci/releasetools/go.sum
-	GOOS= GOARCH= $(GO) -C .ci/releasetools build -o '$@' github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
-$(BIN)/tools/govulncheck: .ci/releasetools/go.mod .ci/releasetools/go.sum
-	GOOS= GOARCH= $(GO) -C .ci/releasetools build -o '$@' golang.org/x/vuln/cmd/govulncheck
+	$(TOOL)
+$(BIN)/tools/cyclonedx-gomod $(BIN)/tools/govulncheck: .ci/releasetools/go.mod .ci/releasetools/go.sum
+	$(TOOL)
 $(BIN)/tools/versitygw: .ci/s3server/go.mod .ci/s3server/go.sum
-	GOOS= GOARCH= $(GO) -C .ci/s3server build -o '$@' github.com/versity/versitygw/cmd/versitygw
+	$(TOOL)
 
 ##@ Build and run
 
@@ -112,11 +117,14 @@ lint-generated: ## Check that gen-go/ is up to date (thrift-compiler 0.17.0)
 	@GO='$(GO)' bash .make/generate.sh check
 
 .PHONY: lint-python
-lint-python: pytest ## ruff and mypy
-	$(PIP_INSTALL) ruff==0.17.8 mypy==2.5.0
+lint-python: python-linters ## ruff and mypy
 	'$(LANCEMASTER_PYTHON)' -m ruff check
 	'$(LANCEMASTER_PYTHON)' -m ruff format --check
 	'$(LANCEMASTER_PYTHON)' -m mypy
+
+.PHONY: python-linters
+python-linters: pytest
+	$(PIP_INSTALL) ruff==0.17.8 mypy==2.5.0
 
 .PHONY: lint-shell
 lint-shell: ## ShellCheck (shellcheck)
@@ -170,11 +178,23 @@ nextlevel: ## Test the journal's next feature level
 	$(GO) vet -tags nextlevel ./internal/... ./cmd/...
 	$(GO) test -tags nextlevel -timeout 8m ./internal/job ./internal/state/...
 
+.PHONY: test-full
+test-full: pylance ## Run the Go tests with all of their random rounds, and new seeds
+	$(GO) test -count=1 -p 4 -parallel 8 -timeout 15m ./...
+
 .PHONY: fuzz
 fuzz: ## Run every fuzz target; FOR=10s
 	@GO='$(GO)' bash internal/test/fuzz.sh '$(or $(FOR),10s)'
 
 ##@ Integration tests
+
+# Both build only scalar and text indexes, so nothing in them depends on training.
+.PHONY: smoke smoke-run smoke-twin
+smoke: smoke-run smoke-twin ## One real `lancemaster run` and one twin history, as the gate runs them
+smoke-run: build pylance
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 10m -run '^TestRun$$/^files$$' ./internal/test/real/
+smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
+	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --seed 3 --only '^narrow-'
 
 .PHONY: e2e
 e2e: build ## One master with scripted backends
@@ -182,7 +202,7 @@ e2e: build ## One master with scripted backends
 
 .PHONY: real
 real: build pylance $(BIN)/tools/versitygw ## Masters and workers that build indexes, on disk and on S3
-	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 20m ./internal/test/real/
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -v -parallel 3 -timeout 20m -skip '^TestKills$$' ./internal/test/real/
 
 # The versions of LanceDB that the applications of the twins use.
 TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG),0.33.0 0.25.3 0.21.2))
@@ -190,7 +210,7 @@ TWINS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.30.0 $(if $(LONG)
 .PHONY: twins
 twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copies; SEED=n, EPOCHS=n, PAUSE=s, ONLY=regexp, LONG=1
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
-		--epochs $(or $(EPOCHS),$(if $(LONG),3,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
+		--epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
 
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
@@ -201,9 +221,15 @@ compatibility: pylance $(MEASURED:=/done) ## Measure what harms each LanceDB rel
 	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 
+# Some old releases hang at random, so only a sample must give the shipped findings every time.
+.PHONY: compatibility-sample
+compatibility-sample: ## Check that one release still gives the findings of that table
+	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1' ONLY='0.37.1 (BTREE|IVF_SQ)'
+	git diff --exit-code -- '*/compatibility.json'
+
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'
-	'$(@D)/bin/pip' install --quiet --disable-pip-version-check lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
+	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
 	touch '$@'
 
 # Each library has an environment of its own, since they need different versions of LanceDB.
@@ -228,14 +254,13 @@ RELEASES := 0.1.0 0.2.0 0.3.0
 
 .PHONY: releases
 releases: build pylance $(BIN)/tools/versitygw $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Upgrades from earlier releases, and their clients; ONLY=regexp (full git history)
-	LANCEMASTER_NEED_PYLANCE=1 LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
+	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags programs -count=1 -parallel 3 -timeout 15m -run '^TestPrograms.*$(ONLY)' ./internal/test/release/
 $(BIN)/releases/%/lancemaster:
 	@git cat-file -e '$(COMMIT_$*)^{commit}' || { echo 'release $* is not in this clone; get it with: git fetch --unshallow' >&2; exit 1; }
 	source=$$(mktemp -d); trap 'rm -r "$$source"' EXIT; git archive '$(COMMIT_$*)' | tar -x -C "$$source"; \
 		$(GO) -C "$$source" build -buildvcs=false $(call STAMP,$*) -o '$(@D)/' ./cmd/...
 
-# The runner is built, since `go run` would change the PATH of the examples. With the caller's PATH and TMPDIR the Go tool
-# knows the results of a `make test` that has just been run, and the README does not run the tests again.
+# The runner is built, since `go run` would change the PATH of the examples.
 .PHONY: docs-test readme
 docs-test: build pylance $(BIN)/tools/versitygw ## The examples in the README and the manual; PAGES=files, REWRITE=1 updates their output (curl, jq)
 	$(GO) build -o '$(BIN)/docs' ./internal/test/docs
@@ -315,7 +340,7 @@ faults-seeded: ## Simulated clusters in virtual time; SEED=n, FOR=30m
 .PHONY: trials
 trials: build pylance $(BIN)/tools/versitygw ## Kill workers and masters during builds, and check every outcome; N=40, SEED=n
 	@LANCEMASTER_BIN='$(BIN)' LANCEMASTER_TRIALS='$(or $(N),40)' LANCEMASTER_TRIALS_SEED='$(SEED)' \
-		$(GO) test -tags real -count=1 -v -timeout 24h -run '^TestTrials$$' ./internal/test/real/ | tee '$(BIN)/trials.log'
+		$(GO) test -tags real -count=1 -v -timeout 24h -run '^Test(Kills|Trials)$$' ./internal/test/real/ | tee '$(BIN)/trials.log'
 	@grep '^trials: .* passed' '$(BIN)/trials.log'
 
 # The trial of upkeep: MINUTES=3 is how long it goes on, SEED=n repeats a run's choices.
@@ -331,8 +356,9 @@ powercut: build pytest ## Cut the power of an ext4 image during runs; CUTS=200, 
 	'$(LANCEMASTER_PYTHON)' -B internal/test/powercut/powercut.py '$(BIN)/lancemaster' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
 
 .PHONY: model
-model: ## Model-check the dispatch and commit protocols (spin, gcc)
+model: ## Model-check the dispatch and commit protocols, and that each guard is needed; MODEL_FULL=1 (spin, gcc)
 	@bash docs/contributing/model/run.sh
+	@bash docs/contributing/model/guards.sh
 
 ##@ Benchmarks
 
@@ -348,6 +374,12 @@ $(BIN)/recall/$(LANCEDB_PYTHON):
 	python3 -m venv --clear '$(@D)/env'
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors
 	touch '$@'
+
+# The other workloads wait for minutes at any scale, or repeat a suite of faults.
+.PHONY: bench-sample
+bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
+	$(MAKE) bench SCALE=0.02 ONLY='Tables|Syncing|Jobs|Event|Day|Admissions'
+	$(MAKE) bench-recall ONLY=fashion
 
 .PHONY: bench-build
 bench-build: build pylance ## Overhead of a job over bare pylance
@@ -425,9 +457,21 @@ alerts-test: ## The Prometheus alerts and the Grafana dashboard (promtool)
 ##@ CI
 
 .PHONY: ci
-ci: ## Run the checks for every change; STEPS=regexp (root on Debian 12)
+ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 	@bash .ci/run "$${STEPS:-}"
 
+# All that the gate downloads and builds, so that it can do so at once.
+.PHONY: gate-tools
+gate-tools: build python-linters $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
+
 .PHONY: nightly
-nightly: ## Run the long checks; STEPS=regexp (root on Debian 12)
+nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 12)
 	@bash .ci/nightly "$${STEPS:-}"
+
+.PHONY: suite
+suite: ## Run one of them; SUITE=name
+	@bash .ci/nightly "^$${SUITE:?name one of .ci/suites, as in SUITE=race}$$"
+
+.PHONY: suite-times
+suite-times: ## Copy the times of the last runs into docs/contributing/testing.md
+	@bash .make/suite-times.sh

@@ -1,10 +1,8 @@
-# Runs steps one after another. .ci/run and .ci/nightly source it and list theirs:
+# shellcheck shell=bash
+# Runs steps one after another, for .ci/run and .ci/nightly.
 #
-#   setup SECONDS COMMAND...   always runs
-#   step SECONDS COMMAND...    runs if COMMAND matches the script's argument, a regular expression; without one, all do
-#
-# A step fails when its command does, takes longer than SECONDS, or leaves a process behind. The steps after it
-# run all the same. At the end it prints how each one went, and then "N passed, N failed".
+# A step fails when its command does, exceeds its limit, or leaves a process behind. The steps after it run all the same.
+# Each leaves its output in bin/logs/NAME.log, and its verdict and time in bin/results.tsv.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -12,8 +10,12 @@ TMPDIR=$(mktemp -d)
 export TMPDIR CI=true
 # In the environment of every process that a step starts, so that it is found wherever it went.
 readonly mark=CI_RUN=$TMPDIR
-readonly only=${1:-}
-passed=0 failed=0 chosen=0 report=''
+readonly results=bin/results.tsv
+passed=0
+failed=0
+report=''
+mkdir -p bin/logs
+touch "$results"
 
 left() { grep -lzsFx "$mark" /proc/[0-9]*/environ | cut -d / -f 3; }
 
@@ -32,36 +34,47 @@ end_left() {
   done
 }
 
-run() {
-  local limit=$1 start=$SECONDS code=0 result=ok
-  shift
-  printf '\n==> %s\n' "$*"
-  setsid env "$mark" timeout --kill-after=15 "$limit" "$@" </dev/null &
-  wait $! || code=$?
-  if ((code == 124)); then echo "it did not end within $limit s" >&2; fi
-  end_left || code=1
-  if ((code)); then result=FAILED failed=$((failed + 1)); else passed=$((passed + 1)); fi
-  report+=$(printf '%5d s  %-6s  %s' $((SECONDS - start)) "$result" "$*")$'\n'
+# record NAME VERDICT SECONDS replaces the step's line in the results, and adds one to the summary of a hosted job.
+record() {
+  local others commit
+  others=$(awk -v name="$1" '$1 != name' "$results")
+  commit=$(git describe --always --dirty 2>/dev/null || echo unknown)
+  printf '%s%s\t%s\t%d\t%s\t%s\n' "${others:+$others$'\n'}" "$@" "$(date -u +%FT%TZ)" "$commit" >"$results"
+  printf -- '- %s: **%s** in %d s\n' "$@" >>"${GITHUB_STEP_SUMMARY:-/dev/null}"
+  report+=$(printf '%5d s  %-10s  %s' "$3" "$2" "$1")$'\n'
 }
 
-setup() { run "$@"; }
-
+# step NAME MINUTES COMMAND runs a line of shell.
 step() {
-  [[ -z $only || ${*:2} =~ $only ]] || return 0
-  chosen=$((chosen + 1))
-  run "$@"
+  local name=$1 minutes=$2 command=$3
+  local log=bin/logs/$name.log start=$SECONDS code=0 verdict=passed pid
+  printf '\n==> %s: %s\n' "$name" "$command"
+  : >"$log"
+  # Not through a pipe, which a process that is left behind would keep open.
+  setsid env "$mark" timeout --kill-after=15 "${minutes}m" bash -c "$command" </dev/null >>"$log" 2>&1 &
+  pid=$!
+  tail --lines=+1 --follow --sleep-interval=0.2 --pid="$pid" "$log" &
+  wait "$pid" || code=$?
+  wait $! || true
+  if ((code == 124)); then echo "$name did not end within $minutes minutes" | tee -a "$log" >&2; fi
+  end_left || code=1
+  if ((code)); then
+    verdict=FAILED
+    failed=$((failed + 1))
+  elif grep -qE '^[a-z-]+: SKIPPED' "$log"; then
+    verdict=incomplete # this machine lacks something, such as a network
+  else
+    passed=$((passed + 1))
+  fi
+  record "$name" "$verdict" $((SECONDS - start))
 }
-
-# Node may come from elsewhere than Debian, whose packages conflict with it.
-setup_node() { setup 300 bash -c 'node --version && npm --version || bash .ci/install.sh nodejs npm'; }
 
 finish() {
   local code=$? pid
   trap - EXIT
-  if ((code == 0 && chosen == 0)); then echo "no step of $0 matches '$only'" >&2; code=1; fi
   for pid in $(left); do kill "$pid" 2>/dev/null || true; done # after a signal; they clean up
   end_left || true
-  chmod -R u+w "$TMPDIR" && rm -rf "$TMPDIR" || true
+  { chmod -R u+w "$TMPDIR" && rm -rf "$TMPDIR"; } || true
   printf '\n%s%5d s in all\n%d passed, %d failed\n' "$report" "$SECONDS" "$passed" "$failed"
   exit $((code || failed))
 }

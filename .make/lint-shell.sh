@@ -5,7 +5,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # These are checked for errors only. Every other script is checked for style too.
 errors_only=(
-  .ci/steps.sh
   .make/compile.sh
   .make/release.sh
   docs/contributing/model/lib.sh

@@ -15,14 +15,13 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45 # with empty caches
     container:
       image: golang:1.26-bookworm # the steps need root on Debian 12
       options: --init # reaps the processes that tests kill
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # earlier releases are built from the history
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
@@ -34,6 +33,7 @@ jobs:
             /go/pkg/mod
             ~/.cache/go-build
             ~/.cache/golangci-lint
-          key: go-${{ hashFiles('**/go.sum') }}
+            ~/.cache/pip
+          key: go-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
           restore-keys: go-
       - run: bash .ci/run

@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       steps:
-        description: A regular expression that chooses steps; empty for all
+        description: A regular expression that chooses suites; empty for all
         required: false
 
 permissions:
@@ -17,11 +17,33 @@ concurrency:
   cancel-in-progress: false
 
 jobs:
-  nightly:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 350 # a hosted job ends after 6 hours
+    timeout-minutes: 5
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: |
+          suites=$(bash .ci/nightly --matrix "$STEPS")
+          echo "suites=$suites" >>"$GITHUB_OUTPUT"
+        env:
+          STEPS: ${{ inputs.steps }}
+
+  suite:
+    name: ${{ matrix.suite }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        include: ${{ fromJSON(needs.list.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ matrix.timeout }}
     container:
-      image: golang:1.26-bookworm # the steps need root on Debian 12
+      image: golang:1.26-bookworm # the suites need root on Debian 12
       options: --init --privileged # for mounts, network namespaces, strace and buildah
     steps:
       - uses: actions/checkout@v5
@@ -32,6 +54,15 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - run: make nightly
+      - uses: actions/cache/restore@v4 # the gate's; the paths must be the same
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/golangci-lint
+            ~/.cache/pip
+          key: go-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
+          restore-keys: go-
+      - run: make suite
         env:
-          STEPS: ${{ inputs.steps }}
+          SUITE: ${{ matrix.suite }}

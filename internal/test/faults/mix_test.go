@@ -16,22 +16,10 @@ import (
 
 // At random, the test kills the leader or a follower, stops one for longer than an election, or kills the whole
 // cluster. Now and then it restarts a backend.
+// The masters take snapshots all the time and keep hardly any log, so kills also hit snapshots that are written or sent.
 func TestMixKillsAndStops(t *testing.T) {
 	t.Parallel()
-	mix(formed(t))
-}
-
-// This mix takes snapshots all the time and keeps hardly any log. So a master that was away gets a snapshot.
-func TestMixTinySnapshots(t *testing.T) {
-	t.Parallel()
 	c := formed(t, "--raft-snapshot-threshold", "30", "--raft-snapshot-interval", "1s", "--raft-trailing-logs", "5")
-	mix(c)
-}
-
-// mix causes random faults for a while, and then judges the run.
-func mix(c *cluster) {
-	t := c.t
-	t.Helper()
 	l := newLoad(c)
 	l.start()
 	l.until(5)

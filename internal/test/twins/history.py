@@ -206,6 +206,9 @@ class History:
             count = sum(version_of(manifest) < oldest for manifest in self.kept.glob("_versions/*.manifest"))
             return f"{count} old versions remain" if count > len(self.references) else ""
 
+        # A cleanup spares the version of a running job, and is repeated only after a write.
+        # A real retention outlasts any job; this one does not, so the jobs go first.
+        wait(self.pending)
         self.master("keep", self.name, "--keep-versions=3s", f"--fresh-handles={fresh_handles}")
         wait(lambda: self.pending(space_excuses=False) or old_versions())
         self.master("keep", self.name, "--keep-versions=", "--fresh-handles=false")
