@@ -162,7 +162,10 @@ class History:
         for task in self.show()["next"] or []:
             if task.get("wrong") and self.version >= MAINTAINED:
                 raise Failed(f"the table needs attention: {task}")
-            held = task.get("stuck") or (space_excuses and "unmaintained size" in task.get("waits", ""))
+            waits = task.get("waits", "")
+            # Some refusals for an old application come from the worker, and back off instead of being stuck.
+            refused = task.get("wrong") and "upgrade the application" in waits
+            held = task.get("stuck") or refused or (space_excuses and "unmaintained size" in waits)
             later = task["mutation"] == "CHECK" and datetime.fromisoformat(task["at"]).timestamp() > time.time() + 60
             if task["mutation"] != "CLEANUP" and not held and not later:
                 return str(task)
