@@ -108,9 +108,9 @@ clean: ## Remove bin/ and dist/
 lint: lint-go lint-generated lint-python lint-shell lint-js lint-workflows ## Run all of the linters below
 
 .PHONY: lint-go
-lint-go: $(BIN)/tools/golangci-lint ## golangci-lint and gofmt, for every module, build tag and operating system
+lint-go: $(BIN)/tools/golangci-lint ## golangci-lint and gofmt; ALL=1 adds the other systems, build tags and modules
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { printf 'run gofmt -w on:\n%s\n' "$$unformatted" >&2; exit 1; }
-	@GO='$(GO)' bash .make/lint-go.sh '$<'
+	@GO='$(GO)' bash .make/lint-go.sh '$<' '$(ALL)'
 
 .PHONY: lint-generated
 lint-generated: ## Check that gen-go/ is up to date (thrift-compiler 0.17.0)
@@ -161,6 +161,8 @@ LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|le
 race: PACKAGES ?= ./internal/...
 race: export CGO_ENABLED := 1
 race: export GOGC := 400
+# More random rounds of the same code rarely show another race, and are slow here. `make test-full` has them.
+race: override GOFLAGS += -short
 race: export LANCEMASTER_NEED_PYLANCE := 1
 race: pylance ## Run them under the race detector; PACKAGES=patterns (gcc)
 	packages=$$($(GO) list $(PACKAGES) | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
