@@ -154,7 +154,7 @@ test: pytest ## Run the unit tests, Go and Python
 # The race detector has nothing to find in packages that start no goroutine, or in the engine's Python. It crashes when
 # two processors fire timers of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one
 # processor. It finds the same races there: it goes by what happens before what.
-NO_GOROUTINES := job|job/jobtest|lance|lance/datafile|test/archtest
+NO_GOROUTINES := job|job/.*|lance|lance/datafile|test/archtest
 LONG_BUBBLES := cluster/members|cluster/raftnode|cluster/term|leader/dispatch|leader/upkeep|test/testcluster
 
 .PHONY: race
@@ -178,7 +178,7 @@ engine-test: pytest ## Run only the engine's tests
 .PHONY: nextlevel
 nextlevel: ## Test the journal's next feature level
 	$(GO) vet -tags nextlevel ./internal/... ./cmd/...
-	$(GO) test -tags nextlevel -timeout 8m ./internal/job ./internal/state/...
+	$(GO) test -tags nextlevel -timeout 8m ./internal/job/... ./internal/state/...
 
 .PHONY: test-full
 test-full: pylance ## Run the Go tests with all of their random rounds, and new seeds

@@ -13,6 +13,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -94,19 +97,19 @@ func TestProblems(t *testing.T) {
 	for name, tt := range map[string]struct {
 		method, path, body string
 		status             int
-		code               job.Code
+		code               refuse.Code
 		says               string
 	}{
-		"no such job":       {http.MethodGet, "/jobs/7", "", 404, job.CodeNotFound, "job 7"},
-		"no such call":      {http.MethodDelete, "/jobs", "", 404, job.CodeNotFound, "no call DELETE"},
-		"no number":         {http.MethodGet, "/jobs/x", "", 422, job.CodeInvalid, "path.id"},
-		"unknown parameter": {http.MethodGet, "/jobs?sate=RUNNING", "", 422, job.CodeInvalid, "query.sate"},
-		"unknown value":     {http.MethodGet, "/jobs?state=ASLEEP", "", 422, job.CodeInvalid, "query.state"},
-		"unknown field":     {http.MethodPatch, "/settings", `{"value":{}}`, 422, job.CodeInvalid, "body"},
-		"a broken query":    {http.MethodGet, "/jobs?state=RUNNING%", "", 400, job.CodeInvalid, "the query"},
-		"no note":           {http.MethodPost, "/jobs/7/cancel", "", 404, job.CodeNotFound, "job 7"},
-		"no JSON":           {http.MethodPatch, "/settings", `{`, 400, job.CodeInvalid, ""},
-		"unknown setting":   {http.MethodPatch, "/settings", `{"values":{"dispatch.pause":"true"}}`, 400, job.CodeInvalid, "dispatch.pause"},
+		"no such job":       {http.MethodGet, "/jobs/7", "", 404, refuse.CodeNotFound, "job 7"},
+		"no such call":      {http.MethodDelete, "/jobs", "", 404, refuse.CodeNotFound, "no call DELETE"},
+		"no number":         {http.MethodGet, "/jobs/x", "", 422, refuse.CodeInvalid, "path.id"},
+		"unknown parameter": {http.MethodGet, "/jobs?sate=RUNNING", "", 422, refuse.CodeInvalid, "query.sate"},
+		"unknown value":     {http.MethodGet, "/jobs?state=ASLEEP", "", 422, refuse.CodeInvalid, "query.state"},
+		"unknown field":     {http.MethodPatch, "/settings", `{"value":{}}`, 422, refuse.CodeInvalid, "body"},
+		"a broken query":    {http.MethodGet, "/jobs?state=RUNNING%", "", 400, refuse.CodeInvalid, "the query"},
+		"no note":           {http.MethodPost, "/jobs/7/cancel", "", 404, refuse.CodeNotFound, "job 7"},
+		"no JSON":           {http.MethodPatch, "/settings", `{`, 400, refuse.CodeInvalid, ""},
+		"unknown setting":   {http.MethodPatch, "/settings", `{"values":{"dispatch.pause":"true"}}`, 400, refuse.CodeInvalid, "dispatch.pause"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, text := ask(t, tt.method, url+tt.path, tt.body, "Content-Type", "application/json")
@@ -146,7 +149,7 @@ func TestWarnings(t *testing.T) {
 			t.Errorf("%s, want %s and %q: %s", got, codes, says, text)
 		}
 	}
-	head := func() job.Header { return job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: "ada"} }
+	head := func() job.Header { return job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: "ada"} }
 	want("NO_BACKEND", "lancemaster worker")
 	m.Must(t, job.AddBackend{Header: head(), Address: job.Address{Host: "10.0.0.7", BePort: 9060, HeartbeatPort: 9050}})
 	want("", "") // a new leader has not heard of it yet
@@ -156,7 +159,7 @@ func TestWarnings(t *testing.T) {
 	want("MEMORY", "Delegate=yes")
 	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: 1, Worker: &job.WorkerInfo{Slots: 1, JobMemory: 1 << 30}}
 	want("", "")
-	m.Must(t, job.ChangeSettings{Header: head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "false"}, {Name: "dispatch.paused", Value: "true"}}})
+	m.Must(t, job.ChangeSettings{Header: head(), Values: []settings.Value{{Name: "admission.enabled", Value: "false"}, {Name: "dispatch.paused", Value: "true"}}})
 	want("GATE_CLOSED PAUSED", "admission.enabled=true")
 	m.Must(t, job.Quarantine{Header: head(), Incarnation: 2, Cause: "restored from a backup", Members: jobtest.Members("master-1")})
 	want("QUARANTINED NOT_RESTARTED", "the cluster was restored from a backup")
@@ -182,7 +185,7 @@ func TestSlotsOfLostJobs(t *testing.T) {
 	m := populated(t) // an ended job and an UNKNOWN one hold slots, and one waits
 	url := "http://" + m.Serve(t) + api.Prefix
 	slots := func(n string) {
-		m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []job.SettingValue{{Name: "dispatch.max_inflight_per_backend", Value: n}}})
+		m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []settings.Value{{Name: "dispatch.max_inflight_per_backend", Value: n}}})
 	}
 	want := func(when string, warned bool) {
 		t.Helper()

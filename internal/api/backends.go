@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const lookAtBackends = "look at the backends before asking again: lancemaster backend list"
@@ -43,7 +44,7 @@ func (s *Server) viewBackend(b *job.Backend) Backend {
 		out.Alive, out.ProcessEpoch, out.LastError, out.Version = h.Alive, h.ProcessEpoch, h.LastError, h.Version
 		out.Info = h.Worker
 		if !h.LastOK.IsZero() {
-			out.LastOKAt = job.Millis(h.LastOK.UnixMilli())
+			out.LastOKAt = times.Millis(h.LastOK.UnixMilli())
 		}
 	}
 	reports, _, _ := net.SplitHostPort(s.cfg.Node().ReportAddress)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -49,7 +49,7 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	switch {
 	case failed:
 		failure.Dataset = ""
-		warn(cmp.Or(failure.Next, "check its root and options: lancemaster catalog show "+catalog.Name), " cannot be read: %s", job.SanitizeMessage(failure.Error()))
+		warn(cmp.Or(failure.Next, "check its root and options: lancemaster catalog show "+catalog.Name), " cannot be read: %s", safetext.SanitizeMessage(failure.Error()))
 	case err != nil:
 		return out, err
 	case remark != "":

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 const lookAtCatalogs = "look at the catalogs before asking again: lancemaster catalog list"
@@ -29,7 +31,7 @@ func (s *Server) registerCatalogs() {
 		summary: "Show a table's columns and indexes"}, s.inspect)
 }
 
-func viewCatalog(l *job.Live, c *job.Catalog) Catalog {
+func viewCatalog(l *job.Live, c *catalog.Catalog) Catalog {
 	return Catalog{Catalog: *c, OpenJobs: l.OpenInCatalog(c.Name), UnresolvedJobs: l.UnresolvedInCatalog(c.Name)}
 }
 
@@ -48,7 +50,7 @@ type catalogName struct {
 }
 
 func (s *Server) getCatalog(_ context.Context, in *catalogName) (out Catalog, err error) {
-	err = problem(job.CodeNotFound, fmt.Sprintf("there is no catalog %.128q", in.Name), "list them with: lancemaster catalog list")
+	err = problem(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %.128q", in.Name), "list them with: lancemaster catalog list")
 	s.cfg.State.Read(func(l *job.Live) {
 		if c := l.Catalog(in.Name); c != nil && in.Name != "" {
 			out, err = viewCatalog(l, c), nil
@@ -65,28 +67,28 @@ type catalogBody struct {
 
 // CatalogBody is what a caller says of a catalog.
 type CatalogBody struct {
-	Root      string        `json:"root,omitzero" doc:"the folder or address that its tables are below"`
-	Store     string        `json:"store,omitzero" doc:"catalogs with the same store identity share their locks; missing: derived from the endpoint"`
-	Options   []job.Option  `json:"options,omitzero" doc:"how the store is reached; secrets only as references"`
-	Refresher job.Refresher `json:"refresher,omitzero" doc:"what is notified of a changed table"`
+	Root      string            `json:"root,omitzero" doc:"the folder or address that its tables are below"`
+	Store     string            `json:"store,omitzero" doc:"catalogs with the same store identity share their locks; missing: derived from the endpoint"`
+	Options   []catalog.Option  `json:"options,omitzero" doc:"how the store is reached; secrets only as references"`
+	Refresher catalog.Refresher `json:"refresher,omitzero" doc:"what is notified of a changed table"`
 }
 
 // CatalogOf is a catalog's body.
-func CatalogOf(c job.Catalog) CatalogBody {
+func CatalogOf(c catalog.Catalog) CatalogBody {
 	return CatalogBody{Root: c.Root, Store: c.Store, Options: c.Options, Refresher: c.Refresher}
 }
 
 func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, err error) {
-	catalog := job.Catalog{Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher}
+	cat := catalog.Catalog{Name: in.Name, Root: in.Body.Root, Store: in.Body.Store, Options: in.Body.Options, Refresher: in.Body.Refresher}
 	var level int32
-	var all []*job.Catalog
+	var all []*catalog.Catalog
 	s.cfg.State.Read(func(l *job.Live) { level, all = l.Cluster().Level, l.Catalogs() })
-	if refusal := catalog.NormalizeDynamoDB(level); refusal != nil {
+	if refusal := cat.NormalizeDynamoDB(level); refusal != nil {
 		return out, refusal
 	}
-	catalog.NormalizeStore(all)
-	slices.SortFunc(catalog.Options, func(x, y job.Option) int { return strings.Compare(x.Key, y.Key) })
-	answer, err := s.cfg.Journal.Propose(ctx, job.PutCatalog{Header: s.header(ctx), Expected: in.Revision, Catalog: catalog})
+	cat.NormalizeStore(all)
+	slices.SortFunc(cat.Options, func(x, y catalog.Option) int { return strings.Compare(x.Key, y.Key) })
+	answer, err := s.cfg.Journal.Propose(ctx, job.PutCatalog{Header: s.header(ctx), Expected: in.Revision, Catalog: cat})
 	if err != nil {
 		return out, err
 	}

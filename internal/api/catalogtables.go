@@ -8,6 +8,9 @@ import (
 	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
@@ -29,29 +32,29 @@ func (s *Server) catalogTables(ctx context.Context, in *struct {
 	Limit     int    `query:"limit" minimum:"1" maximum:"10000" default:"1000"`
 	PageToken string `query:"page_token"`
 }) (TableNames, error) {
-	catalog, err := s.getCatalog(ctx, &catalogName{in.Name})
+	cat, err := s.getCatalog(ctx, &catalogName{in.Name})
 	if err != nil {
 		return TableNames{}, err
 	}
-	if catalog.Root == "" {
-		return TableNames{}, problem(job.CodeInvalid, fmt.Sprintf("catalog %q has no root, so its tables have no names", in.Name), "give it one with: lancemaster catalog update")
+	if cat.Root == "" {
+		return TableNames{}, problem(refuse.CodeInvalid, fmt.Sprintf("catalog %q has no root, so its tables have no names", in.Name), "give it one with: lancemaster catalog update")
 	}
-	below := catalog.Root
+	below := cat.Root
 	if in.Folder != "" {
-		below = job.Below(below, in.Folder)
+		below = uri.Below(below, in.Folder)
 	}
-	if below, err = job.NormalizeLocator(below); err != nil {
+	if below, err = uri.Normalize(below); err != nil {
 		return TableNames{}, err
 	}
 	out, effort := TableNames{Tables: []string{}}, lance.Thorough()
-	effort.Namespaces = out.namespacesBelow(catalog.Root, below)
+	effort.Namespaces = out.namespacesBelow(cat.Root, below)
 	found, err := s.cfg.List(ctx, job.Target{Catalog: in.Name, Locator: below}, effort)
 	if err != nil && len(found) == 0 {
 		return TableNames{}, admission.DatasetRefusal(err)
 	}
 	slices.Sort(out.Namespaces)
-	own := []*job.Catalog{&catalog.Catalog} // the tables of a catalog inside it have a name here, too
-	folder := in.Name + job.UnescapePath(strings.TrimPrefix(below, catalog.Root)) + "/"
+	own := []*catalog.Catalog{&cat.Catalog} // the tables of a catalog inside it have a name here, too
+	folder := in.Name + uri.UnescapePath(strings.TrimPrefix(below, cat.Root)) + "/"
 	for _, f := range found {
 		f.Target = job.TargetAs(own, f.Locator, f.Alias)
 		name, inside := strings.CutPrefix(f.FullName(own), folder)
@@ -80,8 +83,8 @@ func (n *TableNames) namespacesBelow(root, below string) func(folders []string) 
 		mu.Lock()
 		defer mu.Unlock()
 		for _, f := range folders {
-			if job.Within(f, below) {
-				n.Namespaces = append(n.Namespaces, job.UnescapePath(strings.TrimPrefix(f, root+"/")))
+			if uri.Within(f, below) {
+				n.Namespaces = append(n.Namespaces, uri.UnescapePath(strings.TrimPrefix(f, root+"/")))
 			}
 		}
 	}

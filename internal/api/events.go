@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 const (
@@ -49,7 +50,7 @@ func (s *Server) registerEvents() {
 			after = seen
 		}
 		if after > newest {
-			return nil, problem(job.CodeInvalid, fmt.Sprintf("event %d has not happened: the newest is %d", after, newest),
+			return nil, problem(refuse.CodeInvalid, fmt.Sprintf("event %d has not happened: the newest is %d", after, newest),
 				"the cluster was restored, or is another one; watch again from 0")
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TestLostLeader: the caller hears of an unknown outcome only if a change may have been made.
@@ -25,26 +26,26 @@ func TestLostLeader(t *testing.T) {
 	fail := func(err error) func(*http.Request) error { return func(*http.Request) error { return err } }
 	for name, tt := range map[string]struct {
 		before, after func(*http.Request) error
-		change, read  job.Code
+		change, read  refuse.Code
 	}{
-		"the answer is lost": {nil, cut, job.CodeOutcomeUnknown, job.CodeUnavailable},
-		"cut on the way":     {cut, nil, job.CodeOutcomeUnknown, job.CodeUnavailable},
-		"not reached":        {fail(&peer.CallError{Err: errors.New("no route to host")}), nil, job.CodeUnavailable, job.CodeUnavailable},
-		"no connection":      {fail(&peer.CallError{Err: &net.OpError{Op: "dial", Err: errors.New("refused")}}), nil, job.CodeUnavailable, job.CodeUnavailable},
-		"refused":            {fail(&peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting"}), nil, job.CodeUnavailable, job.CodeUnavailable},
+		"the answer is lost": {nil, cut, refuse.CodeOutcomeUnknown, refuse.CodeUnavailable},
+		"cut on the way":     {cut, nil, refuse.CodeOutcomeUnknown, refuse.CodeUnavailable},
+		"not reached":        {fail(&peer.CallError{Err: errors.New("no route to host")}), nil, refuse.CodeUnavailable, refuse.CodeUnavailable},
+		"no connection":      {fail(&peer.CallError{Err: &net.OpError{Op: "dial", Err: errors.New("refused")}}), nil, refuse.CodeUnavailable, refuse.CodeUnavailable},
+		"refused":            {fail(&peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting"}), nil, refuse.CodeUnavailable, refuse.CodeUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, way := followerOf(t, populated(t))
 			way.before, way.after = tt.before, tt.after
 			url := "http://" + f.Serve(t) + api.Prefix
-			for path, want := range map[string]job.Code{"/jobs/1/cancel": tt.change, "/jobs/1": tt.read} {
+			for path, want := range map[string]refuse.Code{"/jobs/1/cancel": tt.change, "/jobs/1": tt.read} {
 				method, body := http.MethodGet, any(nil)
 				if strings.HasSuffix(path, "/cancel") {
 					method, body = http.MethodPost, api.Verb{}
 				}
 				_, text := call(t, method, url+path, "", body)
 				p := problemIn(t, text)
-				if certain := strings.Contains(p.Detail, "nothing was changed"); p.Code != want || certain != (want == job.CodeUnavailable) {
+				if certain := strings.Contains(p.Detail, "nothing was changed"); p.Code != want || certain != (want == refuse.CodeUnavailable) {
 					t.Errorf("%s: %s, want %s", path, text, want)
 				}
 			}
@@ -59,7 +60,7 @@ func TestDeposedLeader(t *testing.T) {
 	leader.Config.Leadership = follows{leader, "master-3"}
 	f, _ := followerOf(t, leader)
 	_, text := call(t, http.MethodPost, "http://"+f.Serve(t)+api.Prefix+"/jobs/1/cancel", "", api.Verb{})
-	if p := problemIn(t, text); p.Code != job.CodeNotLeader || !strings.Contains(p.Detail, "master-3") {
+	if p := problemIn(t, text); p.Code != refuse.CodeNotLeader || !strings.Contains(p.Detail, "master-3") {
 		t.Error(text)
 	}
 }
@@ -121,7 +122,7 @@ func TestHangingLeader(t *testing.T) {
 		}
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+api.Prefix+"/jobs/1/cancel", strings.NewReader("{}"))
 		api.New(f.Config).ServeHTTP(w, r)
-		if p := problemIn(t, w.Body.String()); p.Code != job.CodeOutcomeUnknown {
+		if p := problemIn(t, w.Body.String()); p.Code != refuse.CodeOutcomeUnknown {
 			t.Error(w.Body)
 		}
 		if took := time.Since(began); took < election || took > election+6*time.Second {
@@ -141,7 +142,7 @@ func TestNoLeader(t *testing.T) {
 		began := time.Now()
 		w := httptest.NewRecorder()
 		api.New(m.Config).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+api.Prefix+"/jobs", http.NoBody))
-		if p := problemIn(t, w.Body.String()); p.Code != job.CodeNotLeader || !strings.Contains(p.Detail, "master-2 to be reachable") {
+		if p := problemIn(t, w.Body.String()); p.Code != refuse.CodeNotLeader || !strings.Contains(p.Detail, "master-2 to be reachable") {
 			t.Error(w.Body)
 		}
 		if took := time.Since(began); took > 10*time.Second {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -22,7 +24,7 @@ func (g IndexGoal) setsAny() bool {
 }
 
 // Set changes one index.
-func (g IndexGoal) Set(x *job.RuleIndex) {
+func (g IndexGoal) Set(x *rule.Index) {
 	if g.Recall != nil {
 		x.Recall = *g.Recall
 	}
@@ -39,7 +41,7 @@ func (g IndexGoal) Set(x *job.RuleIndex) {
 
 // Ask puts the goal into a request for one build.
 func (g IndexGoal) Ask(s *job.Submission) {
-	var x job.RuleIndex
+	var x rule.Index
 	g.Set(&x)
 	s.Recall, s.MaxSize = x.Recall, x.MaxSize
 	if len(x.Set) > 0 {
@@ -51,21 +53,21 @@ func (g IndexGoal) Ask(s *job.Submission) {
 
 // Apply changes the indexes of a rule that are or may be for vectors. A rule for one table that asks for none begins to
 // ask for those that the table has, or else for one on its only vector column.
-func (g IndexGoal) Apply(r *job.Rule, inspect func(table string) (Table, error)) error {
+func (g IndexGoal) Apply(r *rule.Rule, inspect func(table string) (Table, error)) error {
 	if g == (IndexGoal{}) {
 		return nil
 	}
-	vector := job.RuleIndex.MayBeVector
+	vector := rule.Index.MayBeVector
 	if !r.Pattern() && g.setsAny() {
 		if t, err := inspect(r.Tables); err == nil { // else it may not be there yet
-			vector = func(x job.RuleIndex) bool { return x.MayBeVector() && !t.hasScalar(x.Column) }
+			vector = func(x rule.Index) bool { return x.MayBeVector() && !t.hasScalar(x.Column) }
 			if !slices.ContainsFunc(r.Indexes, vector) {
 				r.Indexes = append(r.Indexes, t.vectorIndexes()...)
 			}
 		}
 	}
 	if g.setsAny() && !slices.ContainsFunc(r.Indexes, vector) {
-		return problem(job.CodeInvalid, fmt.Sprintf("recall, size and metric are for a vector index, and the rule for %s asks for none", r.Tables),
+		return problem(refuse.CodeInvalid, fmt.Sprintf("recall, size and metric are for a vector index, and the rule for %s asks for none", r.Tables),
 			"add the vector column to the rule's indexes, as with: --index COLUMN")
 	}
 	for i := range r.Indexes {
@@ -99,7 +101,7 @@ func (t Table) hasScalar(column string) bool {
 }
 
 // vectorIndexes are the table's own, as a rule asks for them; without any, one on its only vector column.
-func (t Table) vectorIndexes() (indexes []job.RuleIndex) {
+func (t Table) vectorIndexes() (indexes []rule.Index) {
 	var columns []string
 	for path, vector := range t.columns() {
 		if vector {
@@ -107,10 +109,10 @@ func (t Table) vectorIndexes() (indexes []job.RuleIndex) {
 		}
 	}
 	for _, x := range t.Indexes {
-		if !slices.Contains(columns, x.Path) || slices.ContainsFunc(indexes, func(r job.RuleIndex) bool { return r.IndexName() == x.Name }) {
+		if !slices.Contains(columns, x.Path) || slices.ContainsFunc(indexes, func(r rule.Index) bool { return r.IndexName() == x.Name }) {
 			continue
 		}
-		asked := job.RuleIndex{Column: x.Path}
+		asked := rule.Index{Column: x.Path}
 		if asked.IndexName() != x.Name {
 			asked.Name = x.Name
 		}
@@ -120,7 +122,7 @@ func (t Table) vectorIndexes() (indexes []job.RuleIndex) {
 		indexes = append(indexes, asked)
 	}
 	if len(indexes) == 0 && len(columns) == 1 {
-		indexes = []job.RuleIndex{{Column: columns[0]}}
+		indexes = []rule.Index{{Column: columns[0]}}
 	}
 	return indexes
 }

@@ -22,6 +22,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -134,7 +136,7 @@ func may(ctx context.Context, role job.Role) bool {
 
 // header is what the commands of a call carry.
 func (s *Server) header(ctx context.Context) job.Header {
-	return job.Header{At: job.Millis(s.cfg.Now().UnixMilli()), Actor: actor(ctx)}
+	return job.Header{At: times.Millis(s.cfg.Now().UnixMilli()), Actor: actor(ctx)}
 }
 
 // guard lets a call pass to its handler here, or has the leader serve it.
@@ -142,7 +144,7 @@ func (s *Server) guard(op operation) func(huma.Context, func(huma.Context)) {
 	return func(c huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(c)
 		if _, err := url.ParseQuery(r.URL.RawQuery); err != nil {
-			writeProblem(w, problem(job.CodeInvalid, "the query cannot be read: "+err.Error(), "correct the request and send it again"))
+			writeProblem(w, problem(refuse.CodeInvalid, "the query cannot be read: "+err.Error(), "correct the request and send it again"))
 			return
 		}
 		stale := op.access == reads && takeStale(r)
@@ -173,7 +175,7 @@ func (s *Server) guard(op operation) func(huma.Context, func(huma.Context)) {
 		case leader == "":
 			here()
 		case r.Context().Value(passedOnKey{}) != nil:
-			writeProblem(w, problem(job.CodeNotLeader, "this master does not lead, "+leader+" does; nothing was changed", "try again"))
+			writeProblem(w, problem(refuse.CodeNotLeader, "this master does not lead, "+leader+" does; nothing was changed", "try again"))
 		default:
 			s.passOn(w, r, op, leader)
 		}
@@ -203,8 +205,8 @@ func (s *Server) authenticate(r *http.Request, op operation) (auth.Principal, er
 		}
 	}
 	if !who.Role.Includes(op.role) {
-		return who, &job.Refusal{
-			Code:    job.CodePermission,
+		return who, &refuse.Refusal{
+			Code:    refuse.CodePermission,
 			Message: fmt.Sprintf("this needs the role %s, and %s has the role %s; nothing was changed", op.role, who.Actor(), who.Role),
 			Next:    fmt.Sprintf("use a token or a certificate with the role %s or a higher one", op.role),
 		}
@@ -222,7 +224,7 @@ func (s *Server) authenticateSoon(r *http.Request, op operation) (auth.Principal
 	for {
 		changed := s.cfg.State.AppliedChanged() // before the look, or a change in between goes unseen
 		who, err := s.authenticate(r, op)
-		if !job.IsCode(err, job.CodeUnauthenticated) || r.Header.Get("Authorization") == "" {
+		if !refuse.Is(err, refuse.CodeUnauthenticated) || r.Header.Get("Authorization") == "" {
 			return who, err
 		}
 		if node := s.cfg.Node(); node.LeaderID == node.NodeID {
@@ -248,7 +250,7 @@ func (s *Server) barrier(ctx context.Context) error {
 
 // leaderless is the answer of a master that knows no leader in time.
 func (s *Server) leaderless() *Problem {
-	return problem(job.CodeNotLeader, cmp.Or(s.cfg.Node().NotReady, "the leader is changing"),
+	return problem(refuse.CodeNotLeader, cmp.Or(s.cfg.Node().NotReady, "the leader is changing"),
 		"ask another master, or try again shortly; what this one knows: lancemaster cluster status --stale")
 }
 
@@ -275,7 +277,7 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	// A caller that sends slowly must not keep one of the few connections to the leader.
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err != nil {
-		p := problem(job.CodeInvalid, "the request did not arrive whole: "+err.Error(), "send it again")
+		p := problem(refuse.CodeInvalid, "the request did not arrive whole: "+err.Error(), "send it again")
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
 			p.Status, p.Next = http.StatusRequestEntityTooLarge, "send less"
 		}
@@ -362,9 +364,9 @@ func forwarding(err error) thriftnet.Forwarding {
 func (s *Server) unanswered(op operation, leader string, err error) *Problem {
 	s.cfg.Logger.Warn("the leader did not answer a forwarded call", "operation", op.id, "leader", leader, "error", err.Error())
 	if op.access != writes || forwarding(err) == thriftnet.Unsent {
-		return problem(job.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
+		return problem(refuse.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
 	}
-	return problem(job.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost)
+	return problem(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost)
 }
 
 // problem is what the caller is told of an error. The log has the rest.
@@ -372,7 +374,7 @@ func (s *Server) problem(op operation, err error) *Problem {
 	if told, ok := errors.AsType[*Problem](err); ok {
 		return told
 	}
-	if refusal, ok := job.AsRefusal(err); ok {
+	if refusal, ok := refuse.As(err); ok {
 		p := refused(refusal)
 		p.basic = op.pushed
 		return p
@@ -382,11 +384,11 @@ func (s *Server) problem(op operation, err error) *Problem {
 	}
 	switch {
 	case errors.Is(err, job.ErrNotAppended), errors.Is(err, errBarrier):
-		return problem(job.CodeUnavailable, "the cluster cannot serve this now; nothing was changed", "try again shortly")
+		return problem(refuse.CodeUnavailable, "the cluster cannot serve this now; nothing was changed", "try again shortly")
 	case op.access == writes:
-		return problem(job.CodeOutcomeUnknown, "it is not known whether this was done: the journal did not answer", op.lost)
+		return problem(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the journal did not answer", op.lost)
 	}
-	return problem(job.CodeInternal, "this master failed to answer", "its log says why; look for "+op.id)
+	return problem(refuse.CodeInternal, "this master failed to answer", "its log says why; look for "+op.id)
 }
 
 func writeProblem(w http.ResponseWriter, p *Problem) {

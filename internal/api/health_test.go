@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TestHealth: everybody learns whether a master lives and is ready; the rest is for those who may read.
@@ -63,7 +64,7 @@ func TestHealth(t *testing.T) {
 				if status, text := call(t, http.MethodGet, url+path, token, nil); status != 200 || text != says {
 					t.Errorf("%s: %d %s", path, status, text)
 				}
-				if status, text := call(t, http.MethodGet, url+path, "", nil); status != 401 || problemIn(t, text).Code != job.CodeUnauthenticated {
+				if status, text := call(t, http.MethodGet, url+path, "", nil); status != 401 || problemIn(t, text).Code != refuse.CodeUnauthenticated {
 					t.Errorf("%s without a token: %d %s", path, status, text)
 				}
 			}
@@ -71,7 +72,7 @@ func TestHealth(t *testing.T) {
 	}
 	m := apitest.New(t)
 	m.Config.WhoLeads = func() (api.Leader, bool) { return api.Leader{}, false }
-	if _, text := call(t, http.MethodGet, "http://"+m.Serve(t)+"/leader", "", nil); problemIn(t, text).Code != job.CodeNotLeader {
+	if _, text := call(t, http.MethodGet, "http://"+m.Serve(t)+"/leader", "", nil); problemIn(t, text).Code != refuse.CodeNotLeader {
 		t.Error(text)
 	}
 }

@@ -18,6 +18,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // epoch is the process that the jobs of populated were sent to.
@@ -29,10 +33,10 @@ func populated(t *testing.T) *apitest.Master {
 	m := apitest.New(t)
 	m.Config.Cluster = willing{m}
 	operator := head(m, "ops")
-	m.Must(t, job.PutCatalog{Header: operator, Catalog: job.Catalog{Name: "lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
-	m.Must(t, job.PutCatalog{Header: operator, Catalog: job.Catalog{Name: "unused", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	m.Must(t, job.PutCatalog{Header: operator, Catalog: catalog.Catalog{Name: "lake", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
+	m.Must(t, job.PutCatalog{Header: operator, Catalog: catalog.Catalog{Name: "unused", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	m.Must(t, job.AddBackend{Header: operator, Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
-	m.Must(t, job.ChangeSettings{Header: operator, Values: []job.SettingValue{{Name: "dispatch.max_inflight_per_backend", Value: "9"}}})
+	m.Must(t, job.ChangeSettings{Header: operator, Values: []settings.Value{{Name: "dispatch.max_inflight_per_backend", Value: "9"}}})
 	for _, index := range []string{"pending", "unknown", "committed"} {
 		submitted(t, m, index)
 	}
@@ -50,7 +54,7 @@ const (
 )
 
 func head(m *apitest.Master, actor string) job.Header {
-	return job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: actor}
+	return job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: actor}
 }
 
 // submission asks for an index of a real table.
@@ -60,7 +64,7 @@ func submission(t *testing.T, index string) job.Submission {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return job.Submission{Catalog: "lake", Table: table, IndexName: index, Mutation: job.MutationCreate, IndexType: "btree", Column: "id"}
+	return job.Submission{Catalog: "lake", Table: table, IndexName: index, Mutation: mutation.Create, IndexType: "btree", Column: "id"}
 }
 
 func submitted(t *testing.T, m *apitest.Master, index string) *job.Record {
@@ -77,7 +81,7 @@ func submitted(t *testing.T, m *apitest.Master, index string) *job.Record {
 func send(t *testing.T, m *apitest.Master, id job.ID) {
 	t.Helper()
 	m.Must(t, job.MarkRunning{Header: head(m, job.ActorSystem), Job: id, Backend: 1, ProcessEpoch: epoch, InvocationID: "inv", SecretHash: job.Hash{1},
-		DeadlineAt: job.Millis(m.Now().Add(time.Hour).UnixMilli())})
+		DeadlineAt: times.Millis(m.Now().Add(time.Hour).UnixMilli())})
 }
 
 func complete(t *testing.T, m *apitest.Master, id job.ID, code job.ResultCode) {

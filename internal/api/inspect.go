@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -19,14 +21,14 @@ type Inspect struct {
 
 // Table is what the newest version of a table holds.
 type Table struct {
-	Locator        string     `json:"locator"`
-	Version        int64      `json:"version"`
-	At             job.Millis `json:"at,omitzero"`
-	Column         string     `json:"column,omitzero"`
-	SchemaContract string     `json:"schema_contract_json,omitzero"`
-	Fields         []Field    `json:"fields"`
-	Indexes        []Index    `json:"indexes"`
-	Held           []Held     `json:"held" doc:"the indexes that jobs lock"`
+	Locator        string       `json:"locator"`
+	Version        int64        `json:"version"`
+	At             times.Millis `json:"at,omitzero"`
+	Column         string       `json:"column,omitzero"`
+	SchemaContract string       `json:"schema_contract_json,omitzero"`
+	Fields         []Field      `json:"fields"`
+	Indexes        []Index      `json:"indexes"`
+	Held           []Held       `json:"held" doc:"the indexes that jobs lock"`
 
 	Quality []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
 }
@@ -42,16 +44,16 @@ type Field struct {
 
 // Index is one index of a table.
 type Index struct {
-	Name           string     `json:"name"`
-	Type           string     `json:"type"`
-	Columns        []string   `json:"columns"`
-	Path           string     `json:"path,omitzero" doc:"of the first column, as meta.source"`
-	DatasetVersion int64      `json:"dataset_version"`
-	Metric         string     `json:"metric,omitzero"`
-	NumBits        uint32     `json:"num_bits,omitzero"`
-	NumSubVectors  uint32     `json:"num_sub_vectors,omitzero"`
-	UUID           string     `json:"uuid"`
-	CreatedAt      job.Millis `json:"created_at,omitzero"`
+	Name           string       `json:"name"`
+	Type           string       `json:"type"`
+	Columns        []string     `json:"columns"`
+	Path           string       `json:"path,omitzero" doc:"of the first column, as meta.source"`
+	DatasetVersion int64        `json:"dataset_version"`
+	Metric         string       `json:"metric,omitzero"`
+	NumBits        uint32       `json:"num_bits,omitzero"`
+	NumSubVectors  uint32       `json:"num_sub_vectors,omitzero"`
+	UUID           string       `json:"uuid"`
+	CreatedAt      times.Millis `json:"created_at,omitzero"`
 }
 
 // Held is an index name that a job holds.
@@ -83,12 +85,12 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 		}
 		out.Column, out.SchemaContract = column.Path, contract.JSON()
 	}
-	care, err := s.cfg.State.Care(target.TableKey())
+	stored, err := s.cfg.State.TableRecord(target.TableKey())
 	if err != nil {
 		return Table{}, err
 	}
 	s.cfg.State.Read(func(l *job.Live) {
-		out.Quality = planner.Qualities(job.RuleOf(l.Rules(), l.Catalogs(), target), d, care.State())
+		out.Quality = planner.Qualities(job.RuleOf(l.Rules(), l.Catalogs(), target), d, stored.PlannerStatus())
 		for _, r := range l.Jobs() {
 			if r.HoldsFence() && r.Target.Locator == locator {
 				out.Held = append(out.Held, Held{IndexKey: r.Target.IndexKey, Job: r.ID, Store: r.Target.Store})
@@ -100,7 +102,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 
 func (in *Inspect) refusal(err error) error {
 	err = admission.DatasetRefusal(err)
-	if refusal, ok := job.AsRefusal(err); ok {
+	if refusal, ok := refuse.As(err); ok {
 		refusal.Next = job.ForTable(refusal.Next, in.Table, in.Catalog)
 	}
 	return err
@@ -109,12 +111,12 @@ func (in *Inspect) refusal(err error) error {
 // unreadable gives one answer for everything but a table on the master's own disk. Only callers who may have the master
 // read files learn more. Others could find out whether a path exists.
 func unreadable(ctx context.Context, locator string, err error) error {
-	refusal, ok := job.AsRefusal(err)
-	hidden := ok && (refusal.Code == job.CodeDatasetMissing || refusal.Code == job.CodeDatasetUnreadable)
+	refusal, ok := refuse.As(err)
+	hidden := ok && (refusal.Code == refuse.CodeDatasetMissing || refusal.Code == refuse.CodeDatasetUnreadable)
 	if !hidden || may(ctx, job.RoleOperate) || !strings.HasPrefix(locator, "file:") {
 		return err
 	}
-	return problem(job.CodeDatasetMissing, "no table can be read there on the leader's disk",
+	return problem(refuse.CodeDatasetMissing, "no table can be read there on the leader's disk",
 		"check the path; whoever has the role operate can see what is in the way")
 }
 

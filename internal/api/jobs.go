@@ -12,6 +12,13 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -56,7 +63,7 @@ func (s *Server) view(rec *job.Record) Job {
 	j := JobOf(rec)
 	if f := rec.Refresh.LastFailure; f != nil && rec.Refresh.State == job.RefreshFailed {
 		s.cfg.State.Read(func(l *job.Live) {
-			j.NextRefreshAt = f.At + job.Millis(l.Settings().RefreshRetryInterval.Milliseconds())
+			j.NextRefreshAt = f.At + times.Millis(l.Settings().RefreshRetryInterval.Milliseconds())
 		})
 	}
 	if h, ok := s.cfg.Heartbeats(rec.Dispatch.BackendID); ok && rec.State == job.StateRunning && h.Worker != nil {
@@ -66,17 +73,17 @@ func (s *Server) view(rec *job.Record) Job {
 			}
 		}
 	}
-	if rec.Spec.Mutation == job.MutationCheck && rec.Result != nil {
+	if rec.Spec.Mutation == mutation.Check && rec.Result != nil {
 		j.Targets = s.targets(rec)
 	}
 	return j
 }
 
 func (s *Server) targets(rec *job.Record) map[string]float64 {
-	care, _ := s.cfg.State.Care(rec.Target.TableKey()) // the job is shown without them
-	var rule *job.Rule
+	stored, _ := s.cfg.State.TableRecord(rec.Target.TableKey()) // the job is shown without them
+	var rule *rule.Rule
 	s.cfg.State.Read(func(l *job.Live) { rule = job.RuleOf(l.Rules(), l.Catalogs(), rec.Target) })
-	status, targets := care.State().Clone(), map[string]float64{}
+	status, targets := stored.PlannerStatus().Clone(), map[string]float64{}
 	for _, m := range rec.Result.Measurements {
 		st := cmp.Or(status.Index(m.Index), &job.IndexStatus{Name: m.Index, Column: m.Column})
 		if target := planner.Target(rule, *st); target != 0 && m.Recall != nil {
@@ -120,10 +127,10 @@ func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) S
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)
 		out.Job = &j
-		if j.Spec.Mutation == job.MutationDrop {
+		if j.Spec.Mutation == mutation.Drop {
 			s.cfg.State.Read(func(l *job.Live) { out.Detail = comesBack(l, j.Target) })
 		}
-		if j.Spec.Mutation == job.MutationCleanup && outcome.Kind == job.SubmissionDryRun {
+		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == job.SubmissionDryRun {
 			if removes, err := s.cfg.Upkeep.Expiring(ctx, outcome.Job); err == nil {
 				out.Removes = &removes
 			} else {
@@ -136,11 +143,11 @@ func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) S
 
 // comesBack says that a rule asks for the index that is dropped.
 func comesBack(l *job.Live, t job.Target) string {
-	rule := job.RuleOf(l.Rules(), l.Catalogs(), t)
-	if rule == nil || !slices.ContainsFunc(rule.Indexes, func(x job.RuleIndex) bool { return job.NormalizeIndexName(x.IndexName()) == t.IndexKey }) {
+	r := job.RuleOf(l.Rules(), l.Catalogs(), t)
+	if r == nil || !slices.ContainsFunc(r.Indexes, func(x rule.Index) bool { return indextype.NormalizeName(x.IndexName()) == t.IndexKey }) {
 		return ""
 	}
-	return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", rule.Tables)
+	return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)
 }
 
 // filter selects jobs. Pointers tell what was not asked for from false.
@@ -156,8 +163,8 @@ type filter struct {
 	Index         string                                     `query:"index"`
 	Search        string                                     `query:"search" maxLength:"1024" doc:"a part of the table's or the index's name, in any case"`
 	Backend       job.BackendID                              `query:"backend"`
-	Since         word[job.Millis, *job.Millis]              `query:"since" doc:"submitted at this time or later"`
-	Until         word[job.Millis, *job.Millis]              `query:"until" doc:"submitted before this time"`
+	Since         word[times.Millis, *times.Millis]          `query:"since" doc:"submitted at this time or later"`
+	Until         word[times.Millis, *times.Millis]          `query:"until" doc:"submitted before this time"`
 	Limit         int                                        `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 	PageToken     string                                     `query:"page_token"`
 }
@@ -202,18 +209,18 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 	q := job.Query{
 		States: in.States.named, Failed: in.States.failed, Search: strings.TrimSpace(in.Search),
 		RefreshStates: in.RefreshStates.V, Open: tristate(in.Open), Unresolved: tristate(in.Unresolved),
-		Catalog: in.Catalog, IndexKey: job.NormalizeIndexName(in.Index), Backend: in.Backend, Since: in.Since.V, Until: in.Until.V,
+		Catalog: in.Catalog, IndexKey: indextype.NormalizeName(in.Index), Backend: in.Backend, Since: in.Since.V, Until: in.Until.V,
 		Database: in.Database, Table: in.Name, Limit: in.Limit, PageToken: in.PageToken,
 	}
 	if in.Table != "" {
-		var refusal *job.Refusal
-		s.cfg.State.Read(func(l *job.Live) { q.Locator, refusal = job.Locate(l, in.Table) })
+		var refusal *refuse.Refusal
+		s.cfg.State.Read(func(l *job.Live) { q.Locator, refusal = catalog.Locate(l, in.Table) })
 		if refusal != nil {
 			return Jobs{}, refusal
 		}
 	}
 	page, err := s.cfg.State.List(q)
-	if err == nil && in.Table != "" && (len(page.Jobs) == 0 && !job.IsAddress(in.Table) || job.LocatorScheme(q.Locator) == "file") { // it may have another locator
+	if err == nil && in.Table != "" && (len(page.Jobs) == 0 && !uri.IsAddress(in.Table) || uri.Scheme(q.Locator) == "file") { // it may have another locator
 		ctx, cancel := context.WithTimeout(ctx, findTime)
 		defer cancel()
 		if found, unknown := s.cfg.Find(ctx, in.Table, ""); unknown == nil && found.Locator != q.Locator {
@@ -221,7 +228,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 			page, err = s.cfg.State.List(q)
 		}
 	}
-	if given, _ := job.NormalizeLocator(in.Table); err == nil && len(page.Jobs) == 0 && job.IsAddress(in.Table) && given != q.Locator {
+	if given, _ := uri.Normalize(in.Table); err == nil && len(page.Jobs) == 0 && uri.IsAddress(in.Table) && given != q.Locator {
 		q.Locator = given // as an earlier release has stored it
 		page, err = s.cfg.State.List(q)
 	}
@@ -239,7 +246,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 func (s *Server) record(id job.ID) (*job.Record, error) {
 	rec, err := s.cfg.State.Job(id)
 	if err == nil && rec == nil {
-		err = &job.Refusal{Code: job.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
+		err = &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
 			Next: "list the jobs with: lancemaster job list; one that ended long ago may have been removed"}
 	}
 	return rec, err
@@ -249,9 +256,9 @@ func (s *Server) record(id job.ID) (*job.Record, error) {
 const MaxWait = time.Minute
 
 type waitForJob struct {
-	ID    job.ID                            `path:"id" minimum:"1"`
-	Wait  word[job.Duration, *job.Duration] `query:"wait" doc:"how long to wait for a change, 1m at most"`
-	After job.Revision                      `query:"after_revision" default:"-1" doc:"answer once the job's revision is above this one"`
+	ID    job.ID                                `path:"id" minimum:"1"`
+	Wait  word[times.Duration, *times.Duration] `query:"wait" doc:"how long to wait for a change, 1m at most"`
+	After job.Revision                          `query:"after_revision" default:"-1" doc:"answer once the job's revision is above this one"`
 }
 
 func (s *Server) getJob(ctx context.Context, in *waitForJob) (out Job, err error) {
@@ -349,7 +356,7 @@ func (s *Server) cancel(ctx context.Context, in *verb) (Job, error) {
 			return Job{}, err
 		}
 		if rec.Creator != actor(ctx) {
-			return Job{}, problem(job.CodePermission, fmt.Sprintf("job %d is %s's; nothing was changed", in.ID, rec.Creator),
+			return Job{}, problem(refuse.CodePermission, fmt.Sprintf("job %d is %s's; nothing was changed", in.ID, rec.Creator),
 				"ask them, or somebody with the role operate")
 		}
 	}

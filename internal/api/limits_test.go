@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // endless is a body that never ends.
@@ -33,7 +34,7 @@ func TestBodies(t *testing.T) {
 			"too long": `{"note":"` + strings.Repeat("x", 2<<20) + `"}`, "endless": endless{}, "endless JSON": io.MultiReader(strings.NewReader("{"), endless{}),
 		} {
 			status, text := call(t, http.MethodPost, url, "", body)
-			if p := problemIn(t, text); status != http.StatusRequestEntityTooLarge || p.Code != job.CodeInvalid {
+			if p := problemIn(t, text); status != http.StatusRequestEntityTooLarge || p.Code != refuse.CodeInvalid {
 				t.Errorf("%s at %s: %d %.300s", name, through, status, text)
 			}
 		}
@@ -75,7 +76,7 @@ func TestRepeatedSubmissions(t *testing.T) {
 		t.Errorf("it was admitted %d times", admitted)
 	}
 	s.IndexName = "another"
-	if _, err := c[0].Submit(t.Context(), s); codeOf(err) != job.CodeRequestConflict {
+	if _, err := c[0].Submit(t.Context(), s); codeOf(err) != refuse.CodeRequestConflict {
 		t.Error(err)
 	}
 }
@@ -116,13 +117,13 @@ func TestNames(t *testing.T) {
 func TestDots(t *testing.T) {
 	c := apitest.Client(t, client.Config{Addresses: []string{apitest.New(t).Serve(t)}})
 	for _, name := range []string{".", ".."} {
-		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: job.RoleRead}); codeOf(err) != job.CodeInvalid {
+		if _, err := c.CreateToken(t.Context(), api.NewToken{Name: name, Role: job.RoleRead}); codeOf(err) != refuse.CodeInvalid {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
 }
 
-func codeOf(err error) job.Code {
+func codeOf(err error) refuse.Code {
 	if p, ok := err.(*api.Problem); ok { //nolint:errorlint // as the client returns it
 		return p.Code
 	}

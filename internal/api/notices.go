@@ -11,6 +11,10 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/notice"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 func (s *Server) registerNotices() {
@@ -66,15 +70,15 @@ type Noticed struct {
 func (s *Server) tablesChanged(ctx context.Context, in *struct{ Body Changed }) (Noticed, error) {
 	delivery := in.Body.delivery
 	if len(in.Body.Tables) == 0 && !delivery.Known {
-		return Noticed{}, problem(job.CodeInvalid, "no table is named",
+		return Noticed{}, problem(refuse.CodeInvalid, "no table is named",
 			`send {"tables": ["lake/items"]}, or a notification of S3: as it is, or as SNS, SQS or EventBridge deliver it`)
 	}
 	locators := delivery.Locators
-	var refusal *job.Refusal
+	var refusal *refuse.Refusal
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range in.Body.Tables {
 			var locator string
-			if locator, refusal = job.Locate(l, name); refusal != nil {
+			if locator, refusal = catalog.Locate(l, name); refusal != nil {
 				return
 			}
 			locators = append(locators, locator)
@@ -84,7 +88,7 @@ func (s *Server) tablesChanged(ctx context.Context, in *struct{ Body Changed }) 
 		return Noticed{}, refusal
 	}
 	for i, locator := range locators {
-		if job.LocatorScheme(locator) == "file" { // where it costs nothing to follow links
+		if uri.Scheme(locator) == "file" { // where it costs nothing to follow links
 			if found, err := s.cfg.Find(ctx, locator, ""); err == nil && found.Locator != locator {
 				locators[i] = found.Locator
 			}
@@ -104,7 +108,7 @@ func (s *Server) subscribed(ctx context.Context, to *notice.Subscription) (next 
 		s.cfg.Logger.Warn("an SNS subscription has ended; its tables are still polled", "topic", topic, "by", actor(ctx))
 		return ""
 	}
-	next = fmt.Sprintf("aws sns confirm-subscription --authenticate-on-unsubscribe true --topic-arn %s --token %s", job.Quoted(topic), job.Quoted(token))
+	next = fmt.Sprintf("aws sns confirm-subscription --authenticate-on-unsubscribe true --topic-arn %s --token %s", safetext.Quoted(topic), safetext.Quoted(token))
 	s.cfg.Logger.Warn("an SNS subscription waits to be confirmed", "topic", topic, "by", actor(ctx), "next", next)
 	return next
 }

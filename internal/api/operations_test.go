@@ -12,7 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -40,8 +43,8 @@ func rooted(t *testing.T, m *apitest.Master) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Must(t, job.PutCatalog{Header: head(m, "ops"), Catalog: job.Catalog{Name: "rooted", Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}}})
-	m.Must(t, job.ChangeRules{Header: head(m, "ops"), Put: []job.Rule{{Tables: "rooted/a"}}})
+	m.Must(t, job.PutCatalog{Header: head(m, "ops"), Catalog: catalog.Catalog{Name: "rooted", Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
+	m.Must(t, job.ChangeRules{Header: head(m, "ops"), Put: []rule.Rule{{Tables: "rooted/a"}}})
 }
 
 func cancelled(t *testing.T, m *apitest.Master) {
@@ -73,12 +76,12 @@ func operations(t *testing.T) []operation {
 		{"list-catalogs", job.RoleRead, "GET", "/catalogs", nil, `"name":"unused"`, nil},
 		{"get-catalog", job.RoleRead, "GET", "/catalogs/lake", nil, `"open_jobs":3`, nil},
 		{"check-catalog", job.RoleRead, "GET", "/catalogs/unused/check", nil, `"warnings":[]`, nil},
-		{"put-catalog", job.RoleOperate, "PUT", "/catalogs/more", api.CatalogBody{Refresher: job.Refresher{Kind: job.RefresherNone}}, `"revision":1`, nil},
+		{"put-catalog", job.RoleOperate, "PUT", "/catalogs/more", api.CatalogBody{Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}, `"revision":1`, nil},
 		{"remove-catalog", job.RoleOperate, "DELETE", "/catalogs/unused", nil, `"name":"unused"`, nil},
 		{"list-catalog-tables", job.RoleRead, "GET", "/catalogs/rooted/tables?limit=1", nil, `{"tables":["behind"],"next_page_token":"behind"}`, rooted},
 		{"inspect-table", job.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
 		{"list-rules", job.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
-		{"change-rules", job.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []job.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
+		{"change-rules", job.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []rule.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
 		{"get-rules-history", job.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},
 		{"plan-rules", job.RoleRead, "POST", "/rules/plan", `{"rules":[{"tables":"rooted/**","indexes":[{"column":"id"}]}]}`, `"text":"create index id_idx on id"`, rooted},
 		{"list-tables", job.RoleRead, "GET", "/tables?limit=5", nil, `"summary":`, nil},
@@ -178,21 +181,21 @@ func TestRoles(t *testing.T) {
 	}
 	for through, url := range map[string]string{"the leader": "http://" + leader.Serve(t) + api.Prefix, "a follower": "http://" + follower.Serve(t) + api.Prefix} {
 		for _, op := range operations(t) {
-			refused := func(who, token string, status int, code job.Code, headers ...string) {
+			refused := func(who, token string, status int, code refuse.Code, headers ...string) {
 				t.Helper()
 				got, text := call(t, op.method, url+op.path, token, op.body, headers...)
 				if p := problemIn(t, text); got != status || p.Code != code {
 					t.Errorf("%s, %s, at %s: %d %s", op.id, who, through, got, text)
 				}
 			}
-			refused("revoked", revoked, http.StatusUnauthorized, job.CodeUnauthenticated)
-			refused("from elsewhere", "", http.StatusUnauthorized, job.CodeUnauthenticated, "Host", "lancemaster.example")
+			refused("revoked", revoked, http.StatusUnauthorized, refuse.CodeUnauthenticated)
+			refused("from elsewhere", "", http.StatusUnauthorized, refuse.CodeUnauthenticated, "Host", "lancemaster.example")
 			for role, token := range tokens {
 				if role == job.RoleAdmin || role.Includes(op.role) { // the admin's is the revoked one
 					continue
 				}
 				if op.id != "get-node" || through == "the leader" {
-					refused(role.String(), token, http.StatusForbidden, job.CodePermission)
+					refused(role.String(), token, http.StatusForbidden, refuse.CodePermission)
 				}
 			}
 		}
@@ -209,7 +212,7 @@ func TestCancelOthers(t *testing.T) {
 	m.Must(t, job.RemoveToken{Header: head(m, "root"), Token: "submit"})
 	m.Must(t, job.PutToken{Header: head(m, "root"), Token: "another", Role: job.RoleSubmit, Hash: hashOf(t, text)})
 	status, answer := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+"/jobs/1/cancel", text, api.Verb{})
-	if p := problemIn(t, answer); status != http.StatusForbidden || p.Code != job.CodePermission {
+	if p := problemIn(t, answer); status != http.StatusForbidden || p.Code != refuse.CodePermission {
 		t.Errorf("%d %s", status, answer)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func (s *Server) reopen(ctx context.Context, in *struct{ Body Reopening }) (Node, error) {
@@ -34,7 +36,7 @@ func (s *Server) wereRestarted(ctx context.Context) error {
 	for _, b := range all {
 		live, known := s.cfg.Heartbeats(b.ID)
 		if !known || live.LastOK.IsZero() && live.Failures == 0 {
-			return problem(job.CodeTooEarly, fmt.Sprintf("the cluster was not reopened: this leader has not heard yet whether backend %d answers", b.ID),
+			return problem(refuse.CodeTooEarly, fmt.Sprintf("the cluster was not reopened: this leader has not heard yet whether backend %d answers", b.ID),
 				"confirm again in a few seconds")
 		}
 		if !live.Alive {
@@ -45,8 +47,8 @@ func (s *Server) wereRestarted(ctx context.Context) error {
 			return err
 		}
 		if rec != nil {
-			return problem(job.CodeInvalid, fmt.Sprintf("the cluster was not reopened: backend %d, %s, is still the process that job %d was sent to, started at %s",
-				b.ID, b.Address.Host, rec.ID, job.Millis(live.ProcessEpoch)), "restart it, see that every other one was restarted, and confirm again")
+			return problem(refuse.CodeInvalid, fmt.Sprintf("the cluster was not reopened: backend %d, %s, is still the process that job %d was sent to, started at %s",
+				b.ID, b.Address.Host, rec.ID, times.Millis(live.ProcessEpoch)), "restart it, see that every other one was restarted, and confirm again")
 		}
 	}
 	return nil

@@ -11,6 +11,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -26,11 +29,11 @@ func reopen(t *testing.T, m *apitest.Master, live backends.Status) (status int, 
 func TestReopen(t *testing.T) {
 	for name, tt := range map[string]struct {
 		live backends.Status
-		code job.Code
+		code refuse.Code
 		says string
 	}{
-		"not heard yet":                  {backends.Status{}, job.CodeTooEarly, "has not heard yet whether backend 1 answers"},
-		"the old process":                {backends.Status{Alive: true, ProcessEpoch: epoch, LastOK: apitest.Start}, job.CodeInvalid, "is still the process that job"},
+		"not heard yet":                  {backends.Status{}, refuse.CodeTooEarly, "has not heard yet whether backend 1 answers"},
+		"the old process":                {backends.Status{Alive: true, ProcessEpoch: epoch, LastOK: apitest.Start}, refuse.CodeInvalid, "is still the process that job"},
 		"another process, however old":   {backends.Status{Alive: true, ProcessEpoch: epoch - 1, LastOK: apitest.Start}, 0, ""},
 		"one that is stopped":            {backends.Status{ProcessEpoch: epoch, LastOK: apitest.Start, Failures: 3}, 0, ""},
 		"one that never answered at all": {backends.Status{Failures: 3}, 0, ""},
@@ -57,7 +60,7 @@ func TestReopenKnowsEveryOpenJob(t *testing.T) {
 	t.Parallel()
 	m := populated(t)
 	many := fmt.Sprint(2 * job.MaxPageLimit)
-	m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []job.SettingValue{
+	m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []settings.Value{
 		{Name: "admission.max_unresolved_global", Value: many}, {Name: "admission.max_unresolved_per_catalog", Value: many},
 		{Name: "admission.max_unresolved_per_table", Value: many},
 	}})
@@ -65,7 +68,7 @@ func TestReopenKnowsEveryOpenJob(t *testing.T) {
 		submitted(t, m, fmt.Sprint("newer", n))
 	}
 	m.Must(t, job.MarkRunning{Header: head(m, job.ActorSystem), Job: pendingJob, Backend: 1, ProcessEpoch: epoch + 1, InvocationID: "last", SecretHash: job.Hash{1},
-		DeadlineAt: job.Millis(m.Now().Add(time.Hour).UnixMilli())})
+		DeadlineAt: times.Millis(m.Now().Add(time.Hour).UnixMilli())})
 	m.Must(t, job.Quarantine{Header: head(m, job.ActorSystem), Incarnation: 2, Cause: "restored", Members: jobtest.Members("master-1")})
 	m.Pass(time.Minute)
 	if _, text := reopen(t, m, backends.Status{Alive: true, ProcessEpoch: epoch + 1, LastOK: m.Now()}); !strings.Contains(text, "job 1 was sent to") {

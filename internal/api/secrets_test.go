@@ -18,6 +18,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // journal is a log that tests read.
@@ -60,7 +62,9 @@ func TestSecrets(t *testing.T) {
 	base := "http://" + m.Serve(t) + api.Prefix
 	withUser := submission(t, "i")
 	withUser.Table = "s3://me:" + canary + "@bucket/t"
-	options := func(key, value string) any { return api.CatalogBody{Options: []job.Option{{Key: key, Value: value}}} }
+	options := func(key, value string) any {
+		return api.CatalogBody{Options: []catalog.Option{{Key: key, Value: value}}}
+	}
 	token := strings.Repeat("A", 43-len(canary)) + canary
 	var told strings.Builder
 	for name, tt := range map[string]struct {
@@ -114,11 +118,11 @@ func TestFailures(t *testing.T) {
 	const inside = "bbolt: /var/lib/x is closed"
 	for name, tt := range map[string]struct {
 		err  error
-		code job.Code
+		code refuse.Code
 	}{
-		"ambiguous":    {errors.New(inside), job.CodeOutcomeUnknown},
-		"not appended": {errors.Join(job.ErrNotAppended, errors.New(inside)), job.CodeUnavailable},
-		"refused":      {&job.Refusal{Code: job.CodeWrongState, Message: "the job has moved on", Next: "look at it"}, job.CodeWrongState},
+		"ambiguous":    {errors.New(inside), refuse.CodeOutcomeUnknown},
+		"not appended": {errors.Join(job.ErrNotAppended, errors.New(inside)), refuse.CodeUnavailable},
+		"refused":      {&refuse.Refusal{Code: refuse.CodeWrongState, Message: "the job has moved on", Next: "look at it"}, refuse.CodeWrongState},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := populated(t)
@@ -128,7 +132,7 @@ func TestFailures(t *testing.T) {
 			if p := problemIn(t, text); p.Code != tt.code || strings.Contains(text, "bbolt") {
 				t.Error(text)
 			}
-			if _, refused := job.AsRefusal(tt.err); strings.Contains(log.String(), inside) == refused {
+			if _, refused := refuse.As(tt.err); strings.Contains(log.String(), inside) == refused {
 				t.Errorf("logged %s", log)
 			}
 		})

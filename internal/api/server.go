@@ -21,6 +21,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
@@ -74,7 +76,7 @@ type Config struct {
 	Open         tables.Opener
 	Find         tables.Finder
 	List         func(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
-	TryCatalog   func(context.Context, *job.Catalog) (remark string, err error) // nil: no store is asked
+	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked
 	Upkeep       *upkeep.Service
 	Webhook      func() webhook.Fault
 	Heartbeats   func(id job.BackendID) (backends.Status, bool)
@@ -123,7 +125,7 @@ func New(cfg Config) *Server {
 	s.registerCluster()
 	s.registerHealth()
 	s.mux.HandleFunc(Prefix+"/", func(w http.ResponseWriter, r *http.Request) {
-		writeProblem(w, problem(job.CodeNotFound, fmt.Sprintf("there is no call %s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
+		writeProblem(w, problem(refuse.CodeNotFound, fmt.Sprintf("there is no call %s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
 	})
 	own := http.NewCrossOriginProtection()
 	own.SetDenyHandler(http.HandlerFunc(s.foreign))
@@ -155,7 +157,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // foreign refuses what a page of another site has a browser send.
 func (s *Server) foreign(w http.ResponseWriter, _ *http.Request) {
-	writeProblem(w, problem(job.CodePermission, "a page of another site had a browser send this; nothing was changed", "use the command line"))
+	writeProblem(w, problem(refuse.CodePermission, "a page of another site had a browser send this; nothing was changed", "use the command line"))
 }
 
 // Peer serves the requests that other masters pass on.
@@ -191,7 +193,7 @@ func document() huma.Config {
 			OpenAPI: "3.1.0",
 			Info:    &huma.Info{Title: "lancemaster", Version: "1"},
 			Components: &huma.Components{
-				Schemas:         huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
+				Schemas:         huma.NewMapRegistry("#/components/schemas/", schemaName),
 				SecuritySchemes: map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer"}},
 			},
 			Security: []map[string][]string{{"token": {}}, {}},
@@ -209,7 +211,7 @@ func init() {
 		if bad, ok := errors.AsType[*lenient.ValueError](errors.Join(errs...)); ok {
 			return misspelled(bad)
 		}
-		p := problem(job.CodeInvalid, message, "correct the request and send it again")
+		p := problem(refuse.CodeInvalid, message, "correct the request and send it again")
 		p.Status, p.Title = status, http.StatusText(status)
 		for i, err := range errs {
 			var detail *huma.ErrorDetail

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 const lookAtSettings = "look at the settings before asking again: lancemaster settings list"
@@ -41,7 +43,7 @@ func (s *Server) settings() (Settings, error) {
 		}
 	})
 	out := Settings{Settings: []Setting{}}
-	for _, d := range job.SettingDefs() {
+	for _, d := range settings.All() {
 		out.Settings = append(out.Settings, Setting{
 			Name: d.Name, Value: present[d.Name], Default: d.Default, Type: d.Form(), Help: d.Help,
 			ChangedAt: changed[d.Name].At, ChangedBy: changed[d.Name].Actor,
@@ -58,20 +60,20 @@ type settingsBody struct {
 
 func (s *Server) changeSettings(ctx context.Context, in *settingsBody) (Settings, error) {
 	defaults := map[string]string{}
-	for _, v := range job.DefaultSettings() {
+	for _, v := range settings.Defaults() {
 		defaults[v.Name] = v.Value
 	}
 	c := job.ChangeSettings{Header: s.header(ctx), Reset: true}
 	for _, name := range slices.Sorted(maps.Keys(in.Body.Values)) {
 		value := defaults[name]
 		if given := in.Body.Values[name]; given != nil {
-			var refusal *job.Refusal
-			if value, refusal = job.SpellSetting(name, *given); refusal != nil {
+			var refusal *refuse.Refusal
+			if value, refusal = settings.Spell(name, *given); refusal != nil {
 				return Settings{}, refusal
 			}
 			c.Reset = false
 		}
-		c.Values = append(c.Values, job.SettingValue{Name: name, Value: value})
+		c.Values = append(c.Values, settings.Value{Name: name, Value: value})
 	}
 	if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
 		return Settings{}, err
@@ -85,9 +87,9 @@ type settingsQuery struct {
 }
 
 func (s *Server) settingsHistory(_ context.Context, in *settingsQuery) (SettingsHistory, error) {
-	known := slices.ContainsFunc(job.SettingDefs(), func(d job.SettingDef) bool { return d.Name == in.Name })
+	known := slices.ContainsFunc(settings.All(), func(d settings.Def) bool { return d.Name == in.Name })
 	if in.Name != "" && !known {
-		return SettingsHistory{}, problem(job.CodeNotFound, fmt.Sprintf("there is no setting %.128q", in.Name),
+		return SettingsHistory{}, problem(refuse.CodeNotFound, fmt.Sprintf("there is no setting %.128q", in.Name),
 			"list them with: lancemaster settings list")
 	}
 	entries, err := s.cfg.State.SettingsHistory(in.Name, in.Limit)

@@ -14,7 +14,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -38,7 +39,7 @@ func anySpelling[I any](c huma.Context, next func(huma.Context)) {
 }
 
 func misspelled(err error) *Problem {
-	p := problem(job.CodeInvalid, err.Error(), "correct the request and send it again")
+	p := problem(refuse.CodeInvalid, err.Error(), "correct the request and send it again")
 	p.Status, p.Title = http.StatusUnprocessableEntity, http.StatusText(http.StatusUnprocessableEntity)
 	return p
 }
@@ -128,7 +129,7 @@ func (b *RulesBody) Respell() error { return RespellRules(b.Rules) }
 func (b *PlanBody) Respell() error { return RespellRules(b.Rules) }
 
 // RespellRules brings rules into spellings that masters of every release read.
-func RespellRules(rules []job.Rule) error {
+func RespellRules(rules []rule.Rule) error {
 	for i := range rules {
 		if err := rules[i].Respell(); err != nil {
 			return fmt.Errorf("the rule for %.80q: %w", rules[i].Tables, err)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -90,7 +92,7 @@ func (s *Server) addFailed(out *Status) error {
 	page, err := s.cfg.State.List(job.Query{
 		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: job.MaxPageLimit,
 	})
-	since := job.MillisOf(s.cfg.Now().Add(-FailedWithin))
+	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
 	out.Failed = []FailedJob{}
 	for _, f := range unresolvedFailures(page.Jobs) {
 		switch {
@@ -109,13 +111,13 @@ func unresolvedFailures(ended []*job.Record) (failed []*FailedJob) {
 	type task struct {
 		table    job.TableKey
 		index    string
-		mutation job.Mutation
+		mutation mutation.Kind
 	}
 	mended, newest := map[task]bool{}, map[task]*FailedJob{}
 	for _, r := range ended {
 		t := task{r.Target.TableKey(), r.Target.IndexName, r.Spec.Mutation}
 		if t.mutation.Builds() {
-			t.mutation = job.MutationCreate
+			t.mutation = mutation.Create
 		}
 		switch {
 		case r.WentWell():

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 const lookAtTokens = "look at the tokens before asking again, and revoke one whose text was lost: lancemaster token list"
@@ -33,7 +34,7 @@ func (s *Server) listTokens(context.Context, *struct{}) (Tokens, error) {
 // createToken makes a token. Its text is in the answer and nowhere else; the journal gets its hash.
 func (s *Server) createToken(ctx context.Context, in *struct{ Body NewToken }) (CreatedToken, error) {
 	if err := job.CheckCaller(in.Body.Name); err != nil {
-		return CreatedToken{}, problem(job.CodeInvalid, "a token cannot have this name: "+err.Error(), "choose another name")
+		return CreatedToken{}, problem(refuse.CodeInvalid, "a token cannot have this name: "+err.Error(), "choose another name")
 	}
 	text := auth.NewToken()
 	hash, err := auth.HashToken(text)
@@ -53,8 +54,8 @@ type tokenName struct {
 
 func (s *Server) revokeToken(ctx context.Context, in *tokenName) (job.Token, error) {
 	answer, err := s.cfg.Journal.Propose(ctx, job.RemoveToken{Header: s.header(ctx), Token: in.Name})
-	if job.IsCode(err, job.CodeNotFound) && strings.HasPrefix(in.Name, auth.TokenPrefix) { // the refusal would repeat it
-		return job.Token{}, problem(job.CodeNotFound, "this looks like a token, not like its name", "find the name with: lancemaster token list")
+	if refuse.Is(err, refuse.CodeNotFound) && strings.HasPrefix(in.Name, auth.TokenPrefix) { // the refusal would repeat it
+		return job.Token{}, problem(refuse.CodeNotFound, "this looks like a token, not like its name", "find the name with: lancemaster token list")
 	}
 	if err != nil {
 		return job.Token{}, err

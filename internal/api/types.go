@@ -5,6 +5,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
@@ -12,10 +15,10 @@ import (
 // Job is a job's record with what it holds.
 type Job struct {
 	job.Record
-	FenceHeld     bool       `json:"fence_held" doc:"whether the job locks its index or table"`
-	SlotHeld      bool       `json:"slot_held" doc:"whether the job holds a slot on its worker"`
-	IsOpen        bool       `json:"open" doc:"whether the job holds anything"`
-	NextRefreshAt job.Millis `json:"next_refresh_at,omitzero" doc:"when a failed refresh is tried again"`
+	FenceHeld     bool         `json:"fence_held" doc:"whether the job locks its index or table"`
+	SlotHeld      bool         `json:"slot_held" doc:"whether the job holds a slot on its worker"`
+	IsOpen        bool         `json:"open" doc:"whether the job holds anything"`
+	NextRefreshAt times.Millis `json:"next_refresh_at,omitzero" doc:"when a failed refresh is tried again"`
 	// Progress is what the worker of a RUNNING job says.
 	Progress *job.Progress `json:"progress,omitempty"`
 
@@ -35,7 +38,7 @@ type Submitted struct {
 	Job      *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Advice   []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
 	Removes  *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
-	Estimate *job.Estimate      `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
+	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
 }
 
 // History is what happened to a job, oldest first.
@@ -63,7 +66,7 @@ type Retry struct {
 
 // Catalog is a catalog with what uses it.
 type Catalog struct {
-	job.Catalog
+	catalog.Catalog
 	OpenJobs       int `json:"open_jobs"`
 	UnresolvedJobs int `json:"unresolved_jobs"`
 }
@@ -76,12 +79,12 @@ type Catalogs struct {
 // Backend is a backend as registered and as the leader's heartbeats see it.
 type Backend struct {
 	job.Backend
-	SlotsHeld    int        `json:"slots_held"`
-	Alive        bool       `json:"alive"`
-	ProcessEpoch int64      `json:"process_epoch,omitzero" doc:"when its process started, in milliseconds since 1970"`
-	LastOKAt     job.Millis `json:"last_ok_at,omitzero"`
-	LastError    string     `json:"last_error,omitzero"`
-	Version      string     `json:"version,omitzero"`
+	SlotsHeld    int          `json:"slots_held"`
+	Alive        bool         `json:"alive"`
+	ProcessEpoch int64        `json:"process_epoch,omitzero" doc:"when its process started, in milliseconds since 1970"`
+	LastOKAt     times.Millis `json:"last_ok_at,omitzero"`
+	LastError    string       `json:"last_error,omitzero"`
+	Version      string       `json:"version,omitzero"`
 	// Info is what a worker says of itself.
 	Info    *job.WorkerInfo `json:"worker_info,omitempty"`
 	Warning string          `json:"warning,omitzero" doc:"why this leader would not hear what came of its jobs"`
@@ -100,13 +103,13 @@ type NewBackend struct {
 
 // Setting is one replicated setting.
 type Setting struct {
-	Name      string     `json:"name"`
-	Value     string     `json:"value"`
-	Default   string     `json:"default"`
-	Type      string     `json:"type" doc:"bool, integer, duration, or the words allowed: a|b"`
-	Help      string     `json:"help"`
-	ChangedAt job.Millis `json:"changed_at,omitzero"`
-	ChangedBy string     `json:"changed_by,omitzero"`
+	Name      string       `json:"name"`
+	Value     string       `json:"value"`
+	Default   string       `json:"default"`
+	Type      string       `json:"type" doc:"bool, integer, duration, or the words allowed: a|b"`
+	Help      string       `json:"help"`
+	ChangedAt times.Millis `json:"changed_at,omitzero"`
+	ChangedBy string       `json:"changed_by,omitzero"`
 }
 
 // Settings are all settings, by name.
@@ -144,33 +147,33 @@ type CreatedToken struct {
 
 // Node is how one master sees itself.
 type Node struct {
-	NodeID          string        `json:"node_id"`
-	InstanceID      string        `json:"instance_id"`
-	Version         string        `json:"version"`
-	StartedAt       job.Millis    `json:"started_at"`
-	Ready           bool          `json:"ready" doc:"whether it leads and serves"`
-	Standby         bool          `json:"standby" doc:"whether it follows a leader and keeps up"`
-	NotReady        string        `json:"not_ready_reason,omitzero"`
-	WaitingFor      string        `json:"waiting_for,omitzero" doc:"what a master without a cluster waits for"`
-	LeaderID        string        `json:"leader_id,omitzero"`
-	LeaderAddress   string        `json:"leader_address,omitzero" doc:"where the leader's API is"`
-	RaftState       string        `json:"raft_state"`
-	RaftTerm        uint64        `json:"raft_term"`
-	AppliedIndex    uint64        `json:"applied_index"`
-	CommitIndex     uint64        `json:"commit_index"`
-	SnapshotIndex   uint64        `json:"last_snapshot_index"`
-	LastContact     *job.Duration `json:"last_contact,omitempty" doc:"how long ago it heard from the leader; missing: never"`
-	Voters          int           `json:"voters"`
-	ClusterID       int32         `json:"cluster_id"`
-	Incarnation     int64         `json:"incarnation"`
-	Level           int32         `json:"feature_level"`
-	MaxLevel        int32         `json:"max_feature_level" doc:"the highest that its build knows"`
-	Quarantined     bool          `json:"quarantined"`
-	QuarantineCause string        `json:"quarantine_cause,omitzero"`
-	QuarantinedAt   job.Millis    `json:"quarantined_at,omitzero"`
-	Address         string        `json:"address" doc:"where its API is"`
-	ReportAddress   string        `json:"report_address"`
-	RaftAddress     string        `json:"raft_address"`
+	NodeID          string          `json:"node_id"`
+	InstanceID      string          `json:"instance_id"`
+	Version         string          `json:"version"`
+	StartedAt       times.Millis    `json:"started_at"`
+	Ready           bool            `json:"ready" doc:"whether it leads and serves"`
+	Standby         bool            `json:"standby" doc:"whether it follows a leader and keeps up"`
+	NotReady        string          `json:"not_ready_reason,omitzero"`
+	WaitingFor      string          `json:"waiting_for,omitzero" doc:"what a master without a cluster waits for"`
+	LeaderID        string          `json:"leader_id,omitzero"`
+	LeaderAddress   string          `json:"leader_address,omitzero" doc:"where the leader's API is"`
+	RaftState       string          `json:"raft_state"`
+	RaftTerm        uint64          `json:"raft_term"`
+	AppliedIndex    uint64          `json:"applied_index"`
+	CommitIndex     uint64          `json:"commit_index"`
+	SnapshotIndex   uint64          `json:"last_snapshot_index"`
+	LastContact     *times.Duration `json:"last_contact,omitempty" doc:"how long ago it heard from the leader; missing: never"`
+	Voters          int             `json:"voters"`
+	ClusterID       int32           `json:"cluster_id"`
+	Incarnation     int64           `json:"incarnation"`
+	Level           int32           `json:"feature_level"`
+	MaxLevel        int32           `json:"max_feature_level" doc:"the highest that its build knows"`
+	Quarantined     bool            `json:"quarantined"`
+	QuarantineCause string          `json:"quarantine_cause,omitzero"`
+	QuarantinedAt   times.Millis    `json:"quarantined_at,omitzero"`
+	Address         string          `json:"address" doc:"where its API is"`
+	ReportAddress   string          `json:"report_address"`
+	RaftAddress     string          `json:"raft_address"`
 
 	AdminAddress string `json:"admin_address,omitzero" doc:"its admin.listen, if that is set"`
 	HTTPAddress  string `json:"http_address,omitzero" doc:"its http.listen, if admin.listen is set too"`
@@ -214,9 +217,9 @@ type Leader struct {
 	RaftAddress   string `json:"raft_address,omitzero"`
 }
 
-func millis(t time.Time) job.Millis {
+func millis(t time.Time) times.Millis {
 	if t.IsZero() {
 		return 0
 	}
-	return job.Millis(t.UnixMilli())
+	return times.Millis(t.UnixMilli())
 }

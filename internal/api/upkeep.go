@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -33,25 +36,25 @@ func (s *Server) registerUpkeep() {
 
 // Rules are all rules, by pattern. A file for lancemaster apply has the same form.
 type Rules struct {
-	Rules []job.Rule `json:"rules"`
+	Rules []rule.Rule `json:"rules"`
 }
 
 // ToChange returns the rule with a pattern, for a client to change. If there is none, it is a new one with the protections
 // of those that it overrides. plan finds those that only overlap with it.
-func (all Rules) ToChange(tables string, plan func(PlanBody) (upkeep.Plan, error)) (job.Rule, error) {
-	if i := slices.IndexFunc(all.Rules, func(r job.Rule) bool { return r.Tables == tables }); i >= 0 {
+func (all Rules) ToChange(tables string, plan func(PlanBody) (upkeep.Plan, error)) (rule.Rule, error) {
+	if i := slices.IndexFunc(all.Rules, func(r rule.Rule) bool { return r.Tables == tables }); i >= 0 {
 		return all.Rules[i], nil
 	}
-	rule := job.NewRule(tables, all.Rules, nil)
-	if !slices.ContainsFunc(all.Rules, func(r job.Rule) bool { return rule.MayOverlap(&r) && len(rule.Lacks(&r)) > 0 }) {
-		return rule, nil
+	ru := rule.New(tables, all.Rules, nil)
+	if !slices.ContainsFunc(all.Rules, func(r rule.Rule) bool { return ru.MayOverlap(&r) && len(ru.Lacks(&r)) > 0 }) {
+		return ru, nil
 	}
-	p, err := plan(PlanBody{Rules: []job.Rule{rule}})
-	return job.NewRule(tables, all.Rules, p.Overridden()), err
+	p, err := plan(PlanBody{Rules: []rule.Rule{ru}})
+	return rule.New(tables, all.Rules, p.Overridden()), err
 }
 
 func (s *Server) listRules(context.Context, *struct{}) (Rules, error) {
-	out := Rules{Rules: []job.Rule{}}
+	out := Rules{Rules: []rule.Rule{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, r := range l.Rules() {
 			out.Rules = append(out.Rules, *r)
@@ -62,16 +65,16 @@ func (s *Server) listRules(context.Context, *struct{}) (Rules, error) {
 
 // RulesBody changes rules.
 type RulesBody struct {
-	Rules  []job.Rule `json:"rules,omitzero" doc:"to add, or to put in the place of those for the same tables"`
-	Remove []string   `json:"remove,omitzero" doc:"the patterns of rules to remove"`
+	Rules  []rule.Rule `json:"rules,omitzero" doc:"to add, or to put in the place of those for the same tables"`
+	Remove []string    `json:"remove,omitzero" doc:"the patterns of rules to remove"`
 	// Expected keeps two people who change one rule from losing a change.
-	Expected *job.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
+	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
 }
 
 func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) (Rules, error) {
 	c := job.ChangeRules{Header: s.header(ctx), Remove: in.Body.Remove, Expected: in.Body.Expected}
 	for _, r := range in.Body.Rules {
-		checked, refusal := job.CheckRule(r) // also spells it as the journal does
+		checked, refusal := rule.Check(r) // also spells it as the journal does
 		if refusal != nil {
 			return Rules{}, refusal
 		}
@@ -108,8 +111,8 @@ func (s *Server) rulesHistory(_ context.Context, in *struct {
 
 // PlanBody is what a plan is asked for.
 type PlanBody struct {
-	Rules []job.Rule `json:"rules"`
-	Prune bool       `json:"prune,omitzero" doc:"also say which indexes no rule names"`
+	Rules []rule.Rule `json:"rules"`
+	Prune bool        `json:"prune,omitzero" doc:"also say which indexes no rule names"`
 	// CatchUp excludes Prune.
 	CatchUp bool `json:"catch_up,omitzero" doc:"say which jobs a catch-up would run"`
 }
@@ -137,7 +140,7 @@ type Backlog struct {
 }
 
 func (s *Server) catchUp(_ context.Context, in *struct{ Body upkeep.CatchUp }) (out Backlog, err error) {
-	if in.Body.Folder, err = job.NormalizeLocator(in.Body.Folder); err != nil {
+	if in.Body.Folder, err = uri.Normalize(in.Body.Folder); err != nil {
 		return out, err
 	}
 	out = Backlog{OpenJobs: []Job{}, EndedJobs: []Job{}}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
@@ -40,7 +41,7 @@ const longFailing = 2 * time.Minute
 // warnings adds what the state and this leader's heartbeats show to what the masters say of themselves; urgent ones first.
 func (s *Server) warnings(out []members.Warning) []members.Warning {
 	var cluster job.Cluster
-	var settings job.Settings
+	var settings settings.Settings
 	var jobs []*job.Record
 	s.cfg.State.Read(func(l *job.Live) { cluster, settings, jobs = l.Cluster(), l.Settings(), l.Jobs() })
 	warn := func(urgent bool, code members.WarningCode, next, format string, args ...any) {
@@ -133,7 +134,7 @@ func (s *Server) warnOfUnconfirmed(jobs []*job.Record, warn warner) {
 	}
 }
 
-func (s *Server) warnOfUpkeep(settings job.Settings, warn warner) {
+func (s *Server) warnOfUpkeep(settings settings.Settings, warn warner) {
 	u := s.cfg.Upkeep.Summary()
 	if settings.UpkeepPaused && u.Tables > 0 {
 		warn(false, WarnUpkeep, "lancemaster settings set upkeep.paused=false", "nothing is done for the tables under rules: maintenance is paused")
@@ -152,7 +153,7 @@ func (s *Server) warnOfUpkeep(settings job.Settings, warn warner) {
 	}
 }
 
-func (s *Server) warnOfBackends(cluster job.Cluster, settings job.Settings, jobs []*job.Record, warn warner) {
+func (s *Server) warnOfBackends(cluster job.Cluster, settings settings.Settings, jobs []*job.Record, warn warner) {
 	var all []*job.Backend
 	s.cfg.State.Read(func(l *job.Live) { all = l.Backends() })
 	waiting := slices.ContainsFunc(jobs, func(j *job.Record) bool { return j.State == job.StatePending })

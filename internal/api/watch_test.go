@@ -19,6 +19,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // flaky serves a master's API and cuts each stream of events after some pieces: the first after one, later ones after
@@ -64,7 +66,7 @@ func TestEvents(t *testing.T) {
 				cancel()
 			}
 		}()
-		m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []job.SettingValue{
+		m.Must(t, job.ChangeSettings{Header: head(m, "ops"), Values: []settings.Value{
 			{Name: "admission.max_unresolved_per_catalog", Value: "999"}, {Name: "admission.max_unresolved_per_table", Value: "999"},
 		}})
 		for n := range 150 {
@@ -156,7 +158,7 @@ func TestEventsOfOneJob(t *testing.T) {
 	if _, text := call(t, http.MethodGet, url, "", nil, "Last-Event-ID", fmt.Sprint(newest-1)); !strings.HasPrefix(text, fmt.Sprintf("id: %d\n\n", newest-1)) {
 		t.Errorf("it begins with %q", text)
 	}
-	if _, text := call(t, http.MethodGet, fmt.Sprint(url, "?after=", newest+1), "", nil); problemIn(t, text).Code != job.CodeInvalid {
+	if _, text := call(t, http.MethodGet, fmt.Sprint(url, "?after=", newest+1), "", nil); problemIn(t, text).Code != refuse.CodeInvalid {
 		t.Error(text)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
@@ -32,7 +33,7 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 		if refusal := old.CheckOwner(who.Credential()); refusal != nil {
 			return Backend{}, refusal
 		}
-		if out, err := s.onBackend(ctx, add); !job.IsCode(err, job.CodeAlreadyExists) {
+		if out, err := s.onBackend(ctx, add); !refuse.Is(err, refuse.CodeAlreadyExists) {
 			return out, err
 		}
 	}
@@ -59,7 +60,7 @@ func (s *Server) removeWorkersOf(ctx context.Context, t *job.Token) {
 }
 
 func (s *Server) removeWorker(ctx context.Context, id job.BackendID) error {
-	if _, err := s.cfg.Journal.Propose(ctx, job.RemoveBackend{Header: s.header(ctx), Backend: id}); !job.IsCode(err, job.CodeNotFound) {
+	if _, err := s.cfg.Journal.Propose(ctx, job.RemoveBackend{Header: s.header(ctx), Backend: id}); !refuse.Is(err, refuse.CodeNotFound) {
 		return err
 	}
 	return nil

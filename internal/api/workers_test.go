@@ -8,6 +8,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
@@ -27,13 +29,13 @@ func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
 			register := func(c *client.Client, port int32, want job.BackendID) {
 				t.Helper()
 				b, err := c.RegisterWorker(ctx, job.Address{Host: "w", BePort: port, HeartbeatPort: 9})
-				if p, ok := errors.AsType[*api.Problem](err); b.ID != want || err != nil && (!ok || p.Code != job.CodePermission) {
+				if p, ok := errors.AsType[*api.Problem](err); b.ID != want || err != nil && (!ok || p.Code != refuse.CodePermission) {
 					t.Fatalf("got entry %d, %v; want %d", b.ID, err, want)
 				}
 			}
 			first, second := holder("first"), holder("second")
 			register(first, 1, 1)
-			m.Must(t, job.RaiseLevel{Header: head(m, "system"), Level: level.then, Defaults: job.LevelDefaults(level.first, level.then)})
+			m.Must(t, job.RaiseLevel{Header: head(m, "system"), Level: level.then, Defaults: settings.LevelDefaults(level.first, level.then)})
 			if level.then >= job.CredentialLevel {
 				m.Must(t, job.SetBackendState{Header: head(m, "second"), Backend: 1, State: job.BackendDraining})
 			}

@@ -12,6 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
@@ -136,7 +138,7 @@ type requestJournal struct{ servingJournal }
 func (r requestJournal) Propose(ctx context.Context, c job.Command) (job.Answer, error) {
 	answer, err := r.servingJournal.Propose(ctx, c)
 	if bad, ok := errors.AsType[*journal.InvalidError](err); ok {
-		return job.Answer{}, &job.Refusal{Code: job.CodeInvalid, Message: bad.Err.Error(), Next: "correct the request and send it again"}
+		return job.Answer{}, &refuse.Refusal{Code: refuse.CodeInvalid, Message: bad.Err.Error(), Next: "correct the request and send it again"}
 	}
 	return answer, err
 }
@@ -165,7 +167,7 @@ func (w watchedFSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // refreshOnce runs a catalog's refresher for a force release.
 func refreshOnce(registry *refresh.Registry) release.Refresher {
-	return func(ctx context.Context, catalog *job.Catalog, rec *job.Record) error {
+	return func(ctx context.Context, catalog *catalog.Catalog, rec *job.Record) error {
 		_, err := dispatch.RefreshOnce(ctx, registry, catalog, rec, max(rec.Refresh.Attempt, rec.LateRefresh.Attempt)+1)
 		return err
 	}

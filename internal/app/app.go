@@ -26,6 +26,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -326,7 +327,7 @@ func (a *App) unauthorized(b *job.Backend) string {
 func (a *App) forgetWorker(ctx context.Context, id job.BackendID, why string) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	if _, err := a.journal.Propose(ctx, job.RemoveBackend{Header: a.header(), Backend: id}); err != nil && !job.IsCode(err, job.CodeNotFound) {
+	if _, err := a.journal.Propose(ctx, job.RemoveBackend{Header: a.header(), Backend: id}); err != nil && !refuse.Is(err, refuse.CodeNotFound) {
 		a.log.Warn("a worker was not removed; it is tried again", "backend", id, "reason", why, "error", err.Error())
 		return
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -54,7 +57,7 @@ func demo(t *testing.T) job.Submission {
 		t.Fatal(err)
 	}
 	return job.Submission{
-		Catalog: "local", Table: dataset, IndexName: "demo_vec", Mutation: job.MutationCreate,
+		Catalog: "local", Table: dataset, IndexName: "demo_vec", Mutation: mutation.Create,
 		IndexType: "ivf_pq", Column: "vec",
 		Properties: map[string]string{"num_partitions": "2", "num_sub_vectors": "4"},
 	}
@@ -106,14 +109,14 @@ func TestAValueThatNoCommandCanHoldIsTheRequestsFault(t *testing.T) {
 	defer stop(t, d)
 	c := dial(t, d)
 	for _, tc := range []struct {
-		refresher job.Refresher
+		refresher catalog.Refresher
 		says      string
 	}{
-		{job.Refresher{Kind: "smtp"}, `Catalog.Refresher.Kind has no value smtp`},
-		{job.Refresher{Kind: job.RefresherDoris, Frontends: []string{"fe:9030"}, User: strings.Repeat("u", 2000)}, "Catalog.Refresher.User is 2000 bytes long, at most 1024 are allowed"},
+		{catalog.Refresher{Kind: "smtp"}, `Catalog.Refresher.Kind has no value smtp`},
+		{catalog.Refresher{Kind: catalog.RefresherDoris, Frontends: []string{"fe:9030"}, User: strings.Repeat("u", 2000)}, "Catalog.Refresher.User is 2000 bytes long, at most 1024 are allowed"},
 	} {
-		_, err := c.PutCatalog(ctx, job.Catalog{Name: "lake", Refresher: tc.refresher})
-		if e, ok := errors.AsType[*api.Problem](err); !ok || e.Code != job.CodeInvalid || e.Detail != tc.says {
+		_, err := c.PutCatalog(ctx, catalog.Catalog{Name: "lake", Refresher: tc.refresher})
+		if e, ok := errors.AsType[*api.Problem](err); !ok || e.Code != refuse.CodeInvalid || e.Detail != tc.says {
 			t.Errorf("%s: got %v", tc.refresher.Kind, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 )
 
@@ -27,7 +28,7 @@ func (f fakeRaft) Propose(context.Context, []byte) (any, uint64, error) { return
 // everything else, which nobody may take for either.
 func TestProposalsEndInOneOfFourWays(t *testing.T) {
 	cancel := job.Cancel{Header: job.Header{At: 1, Actor: "ann"}, Job: 3, Expected: 0}
-	refusal := &job.Refusal{Code: job.CodeRevisionMismatch, Message: "it moved on"}
+	refusal := &refuse.Refusal{Code: refuse.CodeRevisionMismatch, Message: "it moved on"}
 	applied := &fsm.Result{Answer: job.Answer{Job: &job.Record{ID: 3}}}
 	for name, tc := range map[string]struct {
 		raft    fakeRaft
@@ -55,7 +56,7 @@ func TestProposalsEndInOneOfFourWays(t *testing.T) {
 			switch {
 			case err == nil:
 				got = "applied"
-			case job.IsCode(err, job.CodeRevisionMismatch):
+			case refuse.Is(err, refuse.CodeRevisionMismatch):
 				got = "refused"
 			case errors.Is(err, job.ErrNotAppended):
 				got = "not_appended"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
@@ -70,7 +71,7 @@ func (j *journalWriter) propose(ctx context.Context, c job.Command) (string, job
 	if err == nil {
 		err = j.validate(ctx, c)
 	}
-	if refusal, ok := errors.AsType[*job.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*refuse.Refusal](err); ok {
 		return "refused", job.Answer{}, refusal
 	}
 	if err != nil {

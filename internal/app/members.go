@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/config"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 	"github.com/lancemaster/lancemaster/internal/thrift/rpc"
@@ -114,7 +114,7 @@ func (a *App) knowMembers() (err error) {
 	a.members, err = members.New(members.Config{
 		NodeID: a.cfg.NodeID, InstanceID: a.identity.get().InstanceID, Address: a.endpoint.Addr(),
 		Founders: founders, Join: a.cfg.Join, ClusterID: a.cfg.ClusterID,
-		Version: config.BuildInfo().Version, MaxLevel: journal.MaxLevel, LevelDefaults: job.LevelDefaults,
+		Version: config.BuildInfo().Version, MaxLevel: journal.MaxLevel, LevelDefaults: settings.LevelDefaults,
 		AddressOf: func(id string) (string, bool) { return a.current.Load().MemberAddress(id) },
 		Raft:      a.node, State: a.machine, Journal: a.journal, Disk: a.identity, Report: a.selfReport, Now: a.clock,
 		Logger: a.log.With("part", "cluster"), Registerer: a.registry,

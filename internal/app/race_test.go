@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func reaped() *shared.TLanceIndexTerminationProof {
@@ -60,8 +62,8 @@ func TestRaceForceReleaseAgainstReport(t *testing.T) {
 			return
 		}
 		score.win("the report")
-		present := presentOf(t, lost, job.CodeRevisionMismatch)
-		if len(present.LateResults) != 1 || now.ForceRelease != nil || !now.HoldsFence() {
+		wantLost(t, lost, refuse.CodeRevisionMismatch)
+		if len(now.LateResults) != 1 || now.ForceRelease != nil || !now.HoldsFence() {
 			t.Errorf("the release was refused and did something: %+v", now)
 		}
 	})
@@ -117,13 +119,13 @@ func TestRaceCancelAgainstDispatch(t *testing.T) {
 		switch {
 		case cancelled == nil && sent != nil:
 			score.win("the cancel")
-			present := presentOf(t, sent, job.CodeRevisionMismatch, job.CodeWrongState)
-			if present.State != job.StateNotCommitted || now.State != job.StateNotCommitted || now.HoldsSlot() || now.HoldsFence() {
+			wantLost(t, sent, refuse.CodeRevisionMismatch, refuse.CodeWrongState)
+			if now.State != job.StateNotCommitted || now.HoldsSlot() || now.HoldsFence() {
 				t.Errorf("cancelled, and it is %+v", now)
 			}
 		case cancelled != nil && sent == nil:
 			score.win("the dispatch")
-			if cancelled.Code != job.CodeRevisionMismatch && cancelled.Code != job.CodeWrongState || cancelled.Next == "" {
+			if cancelled.Code != refuse.CodeRevisionMismatch && cancelled.Code != refuse.CodeWrongState || cancelled.Next == "" {
 				t.Errorf("the loser was told %+v", cancelled)
 			}
 			if now.State != job.StateRunning || !now.HoldsSlot() {
@@ -164,7 +166,7 @@ const group = 20
 
 // against races groups of commands with one change, which is undone after each group.
 // What is ordered after the change is refused, what is before it applies.
-func (r *ring) against(list []job.Command, change, undo job.Command, code job.Code, refused func(i int)) {
+func (r *ring) against(list []job.Command, change, undo job.Command, code refuse.Code, refused func(i int)) {
 	r.t.Helper()
 	var score tally
 	for begin := 0; begin < len(list); begin += group {
@@ -180,7 +182,7 @@ func (r *ring) against(list []job.Command, change, undo job.Command, code job.Co
 			_, errs[i] = r.propose(list[begin+i])
 		})
 		for i, err := range errs {
-			refusal, _ := job.AsRefusal(err)
+			refusal, _ := refuse.As(err)
 			switch {
 			case err == nil:
 				score.win("the job")
@@ -222,7 +224,7 @@ func (r *ring) slotsAreHeldByTheRunning() {
 }
 
 func setting(name, value string) job.Command {
-	return job.ChangeSettings{Header: head(), Values: []job.SettingValue{{Name: name, Value: value}}}
+	return job.ChangeSettings{Header: head(), Values: []settings.Value{{Name: name, Value: value}}}
 }
 
 // Dispatch that is paused while jobs are on their way to RUNNING.
@@ -231,7 +233,7 @@ func TestRacePauseAgainstDispatch(t *testing.T) {
 	r := newRing(t)
 	list := r.jobs()
 	r.against(r.markings(list), setting("dispatch.paused", "true"), setting("dispatch.paused", "false"),
-		job.CodeDispatchPaused, r.stillPending(list))
+		refuse.CodeDispatchPaused, r.stillPending(list))
 	r.slotsAreHeldByTheRunning()
 }
 
@@ -241,7 +243,7 @@ func TestRaceDrainAgainstDispatch(t *testing.T) {
 	r := newRing(t)
 	list := r.jobs()
 	r.against(r.markings(list), job.SetBackendState{Header: head(), Backend: 1, State: job.BackendDraining},
-		job.SetBackendState{Header: head(), Backend: 1, State: job.BackendActive}, job.CodeBackendNotActive, r.stillPending(list))
+		job.SetBackendState{Header: head(), Backend: 1, State: job.BackendActive}, refuse.CodeBackendNotActive, r.stillPending(list))
 	r.slotsAreHeldByTheRunning()
 }
 
@@ -253,7 +255,7 @@ func TestRaceGateAgainstAdmission(t *testing.T) {
 		list[i] = admitting(i)
 	}
 	refused := 0
-	r.against(list, setting("admission.enabled", "false"), setting("admission.enabled", "true"), job.CodeGateClosed, func(i int) {
+	r.against(list, setting("admission.enabled", "false"), setting("admission.enabled", "true"), refuse.CodeGateClosed, func(i int) {
 		refused++
 		if _, held := r.fenceOwner(admitting(i).Target.Fence()); held {
 			t.Errorf("admission %d was refused and holds its name", i)

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,7 +26,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
@@ -137,7 +143,7 @@ func newRing(t *testing.T) *ring {
 		Sending: func(job.ID) bool { return false }, ClockAgrees: func() bool { return true },
 		State: m, Journal: r.journal, Now: func() time.Time { return time.Now().Add(time.Duration(r.passed.Load())) },
 		Open: func(context.Context, job.Target) (*lance.Dataset, error) { return &lance.Dataset{}, nil },
-		Refresh: func(_ context.Context, _ *job.Catalog, rec *job.Record) error {
+		Refresh: func(_ context.Context, _ *catalog.Catalog, rec *job.Record) error {
 			r.verified(rec.ID)
 			return nil
 		},
@@ -154,19 +160,19 @@ func newRing(t *testing.T) *ring {
 		Metrics: http.NotFoundHandler(), Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		Heartbeats: func(job.BackendID) (backends.Status, bool) { return backends.Status{}, false },
 	})
-	r.must(job.Form{Header: head(), ClusterID: 1, Level: 1, Settings: job.DefaultSettings(), Members: jobtest.Members("master-1")})
+	r.must(job.Form{Header: head(), ClusterID: 1, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("master-1")})
 	r.set("admission.enabled", "true")
 	for _, name := range []string{"global", "per_catalog", "per_table"} {
 		r.set("admission.max_unresolved_"+name, "100000")
 	}
 	r.set("dispatch.max_inflight_per_backend", "1000")
-	r.must(job.PutCatalog{Header: head(), Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	r.must(job.PutCatalog{Header: head(), Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	r.must(job.AddBackend{Header: head(), Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
 	return r
 }
 
 func head() job.Header {
-	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: "test"}
+	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: "test"}
 }
 
 func (r *ring) propose(c job.Command) (job.Answer, error) {
@@ -182,7 +188,7 @@ func (r *ring) must(c job.Command) job.Answer {
 }
 
 func (r *ring) set(name, value string) {
-	r.must(job.ChangeSettings{Header: head(), Values: []job.SettingValue{{Name: name, Value: value}}})
+	r.must(job.ChangeSettings{Header: head(), Values: []settings.Value{{Name: name, Value: value}}})
 }
 
 func (r *ring) job(id job.ID) *job.Record {
@@ -221,7 +227,7 @@ func admitting(i int) job.Admit {
 		Target: job.Target{
 			Catalog: "c", Store: "s3", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/t", IndexName: index, IndexKey: index,
 		},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Hour)},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Hour)},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}
 }
@@ -336,14 +342,9 @@ func (c *tally) wantBoth(t *testing.T, who ...string) {
 	}
 }
 
-// presentOf returns the job as the loser of a contest was shown it.
-func presentOf(t *testing.T, err error, codes ...job.Code) *job.Record {
-	refusal, ok := job.AsRefusal(err)
-	for _, code := range codes {
-		if ok && refusal.Code == code && refusal.Present != nil && refusal.Next != "" {
-			return refusal.Present
-		}
+// wantLost checks what the loser of a contest was told.
+func wantLost(t *testing.T, err error, codes ...refuse.Code) {
+	if refusal, ok := refuse.As(err); !ok || !slices.Contains(codes, refusal.Code) || refusal.Next == "" {
+		t.Errorf("the loser was told %v, want one of %v and what to do", err, codes)
 	}
-	t.Errorf("the loser was told %v, want one of %v with the present state and what to do", err, codes)
-	return &job.Record{}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/config"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 	"github.com/lancemaster/lancemaster/internal/thrift/rpc"
@@ -80,7 +80,7 @@ func (a *App) startReports(ctx context.Context, sends *dispatch.Sends) error {
 func (a *App) startAPI(ctx context.Context) error {
 	journal := requestJournal{servingJournal{leading{a}, a.journal}}
 	snapshots, err := backup.NewSnapshots(a.cfg.DataDir, a.machine.Export, func() backup.Description {
-		return backup.Description{CreatedAt: job.Millis(a.now().UnixMilli()), NodeID: a.cfg.NodeID, Version: config.BuildInfo().Version}
+		return backup.Description{CreatedAt: times.Millis(a.now().UnixMilli()), NodeID: a.cfg.NodeID, Version: config.BuildInfo().Version}
 	})
 	if err != nil {
 		return err

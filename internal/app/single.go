@@ -13,6 +13,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Backend is a backend that a Single runs: a worker, or a stub.
@@ -57,7 +60,7 @@ const (
 )
 
 func singleHeader() job.Header {
-	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: singleActor}
+	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: singleActor}
 }
 
 // label marks the backend of this process, so that the next start finds it.
@@ -159,16 +162,16 @@ func (s *Single) CancelOutdated(ctx context.Context) error {
 // is admitted, and waits.
 func (s *Single) setUp(ctx context.Context, tables string) error {
 	header := singleHeader()
-	settings := []job.SettingValue{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}
+	values := []settings.Value{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}
 	if tables != "" {
-		settings = slices.Insert(settings, 1,
-			job.SettingValue{Name: "admission.nullable_columns", Value: "allow"}, // for the stub; a worker takes them anyway
-			job.SettingValue{Name: "backend.heartbeat_interval", Value: "1s"},    // they bring the progress of jobs
+		values = slices.Insert(values, 1,
+			settings.Value{Name: "admission.nullable_columns", Value: "allow"}, // for the stub; a worker takes them anyway
+			settings.Value{Name: "backend.heartbeat_interval", Value: "1s"},    // they bring the progress of jobs
 		)
 	}
-	commands := []job.Command{job.ChangeSettings{Header: header, Values: settings}}
+	commands := []job.Command{job.ChangeSettings{Header: header, Values: values}}
 	s.app.machine.Read(func(l *job.Live) {
-		catalog := job.Catalog{Name: singleCatalog, Refresher: job.Refresher{Kind: job.RefresherNone}}
+		catalog := catalog.Catalog{Name: singleCatalog, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
 		if old := l.Catalog(singleCatalog); old != nil {
 			catalog = *old
 		}

@@ -9,26 +9,28 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // served returns the folder of the catalog local. A run may name one inside of it. It takes another one for a move only if
 // the journal has come along, or the old one is gone: the rules are for the tables that they were made for.
 func (s *Single) served(o SingleOptions) (string, error) {
 	var root string
-	s.app.machine.Read(func(l *job.Live) { root = cmp.Or(l.Catalog(singleCatalog), &job.Catalog{}).Root })
+	s.app.machine.Read(func(l *job.Live) { root = cmp.Or(l.Catalog(singleCatalog), &catalog.Catalog{}).Root })
 	if !o.OnDemand || root == "" {
 		return o.Tables, nil
 	}
-	asked, err := job.NormalizeLocator(o.Tables)
+	asked, err := uri.Normalize(o.Tables)
 	if err != nil {
 		return "", err
 	}
 	data, _ := filepath.Abs(o.DataDir)
-	old, onDisk := job.LocalPath(root)
+	old, onDisk := uri.LocalPath(root)
 	switch {
 	case filepath.Dir(data) == o.Tables, onDisk && !exists(old):
 		return o.Tables, nil
-	case job.Within(asked, root):
+	case uri.Within(asked, root):
 		return root, nil
 	}
 	return "", fmt.Errorf("the journal in %s has the rules and jobs of %s; give %s a folder of its own with --data", o.DataDir, root, asked)
@@ -50,7 +52,7 @@ func (s *Single) resume(ctx context.Context, tables string) error {
 	if err := s.propose(ctx, func(l *job.Live) []job.Command { return removeBackends(l, s.label(), moved || s.app.onDemand) }); err != nil || !moved {
 		return err
 	}
-	known, err := s.app.machine.Cares()
+	known, err := s.app.machine.TableRecords()
 	if err != nil {
 		return err
 	}
@@ -67,11 +69,11 @@ func (s *Single) roots(tables string) (from, to string, err error) {
 	s.app.machine.Read(func(l *job.Live) {
 		if c := l.Catalog(singleCatalog); c != nil && c.Root != "" && tables != "" {
 			from = c.Root
-			to, err = job.NormalizeLocator(tables)
+			to, err = uri.Normalize(tables)
 		}
 	})
-	switch onDisk := job.LocatorScheme(to) == "file"; {
-	case err != nil, from == to, onDisk && job.LocatorScheme(from) == "file":
+	switch onDisk := uri.Scheme(to) == "file"; {
+	case err != nil, from == to, onDisk && uri.Scheme(from) == "file":
 	case onDisk: // somebody has changed the root by hand
 		return "", "", nil
 	default:
@@ -105,11 +107,11 @@ func removeBackends(l *job.Live, label string, workers bool) (commands []job.Com
 }
 
 // moveFacts carries over what the tables in a folder may no longer show: their old writers, and indexes that vanished.
-func moveFacts(known []*job.Care, from, to string) (copies, removals []job.Command) {
+func moveFacts(known []*job.TableRecord, from, to string) (copies, removals []job.Command) {
 	arrived := map[string]bool{}
-	var left []*job.Care
+	var left []*job.TableRecord
 	for _, c := range known {
-		if locator, inside := job.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers)+len(c.Facts.Creations) > 0 {
+		if locator, inside := uri.Rebase(c.Locator, from, to); inside && len(c.Facts.Writers)+len(c.Facts.Creations) > 0 {
 			arrived[locator], left = true, append(left, c)
 			copies = append(copies, job.NoteTable{
 				Header: singleHeader(), Store: c.Store, Locator: locator, SetWriters: true, Writers: c.Facts.Writers, Creations: c.Facts.Creations,
@@ -129,7 +131,7 @@ func moveFacts(known []*job.Care, from, to string) (copies, removals []job.Comma
 func moveFolder(l *job.Live, from, to string) (commands []job.Command) {
 	header := singleHeader()
 	for _, r := range l.Jobs() {
-		if _, inside := job.Rebase(r.Target.Locator, from, to); inside && r.Spec.Mutation.Upkeep() && r.Waiting() {
+		if _, inside := uri.Rebase(r.Target.Locator, from, to); inside && r.Spec.Mutation.Upkeep() && r.Waiting() {
 			commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the table's folder was moved"})
 		}
 	}

@@ -10,6 +10,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
 )
 
@@ -37,10 +41,10 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 	build.Table = "local/a"
 	up(from, func(c *client.Client) {
 		check(c.ChangeSettings(ctx, map[string]*string{"dispatch.paused": new("true"), "upkeep.paused": new("true")}))
-		check(c.PutCatalog(ctx, job.Catalog{Name: "sub", Root: from + "/sub"}))
-		check(c.ChangeRules(ctx, api.RulesBody{Rules: []job.Rule{{Tables: "local/**"}, {Tables: "sub/b"}}}))
+		check(c.PutCatalog(ctx, catalog.Catalog{Name: "sub", Root: from + "/sub"}))
+		check(c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{{Tables: "local/**"}, {Tables: "sub/b"}}}))
 		check(c.Submit(ctx, build))
-		check(c.Submit(ctx, job.Submission{Table: "sub/b", Mutation: job.MutationCompact}))
+		check(c.Submit(ctx, job.Submission{Table: "sub/b", Mutation: mutation.Compact}))
 	})
 	// Only the journal knows now that Lance 8 wrote the table: this manifest is that of a compaction by Lance 15.
 	check(nil, os.RemoveAll(from+"/sub/b.lance"))
@@ -62,7 +66,7 @@ func TestRulesAndJobsFollowTheFolder(t *testing.T) {
 			if got, err := c.Catalog(ctx, "sub"); err != nil || got.Root != "file://"+to+"/sub" || got.OpenJobs != 0 {
 				t.Errorf("in %s the inner catalog is %+v, %v", to, got, err)
 			}
-			if got, err := c.TableHealth(ctx, "sub/b"); err != nil || got.OldestReader != job.Lance(8, 0) {
+			if got, err := c.TableHealth(ctx, "sub/b"); err != nil || got.OldestReader != readers.Lance(8, 0) {
 				t.Errorf("in %s the oldest reader is %v, %v", to, got.OldestReader, err)
 			}
 			if got, err := c.Job(ctx, 1); err != nil || got.State != job.StatePending || got.Target.Locator != "file://"+to+"/a.lance" {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/config"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -20,7 +20,7 @@ func (a *App) status() api.Node {
 	}
 	addrs := a.Addrs()
 	n := api.Node{
-		NodeID: a.cfg.NodeID, InstanceID: self.InstanceID, Version: config.BuildInfo().Version, StartedAt: job.Millis(a.started.UnixMilli()),
+		NodeID: a.cfg.NodeID, InstanceID: self.InstanceID, Version: config.BuildInfo().Version, StartedAt: times.Millis(a.started.UnixMilli()),
 		Ready: ready, Standby: standby, NotReady: reason, WaitingFor: a.members.Waiting(),
 		RaftState: stats.State, RaftTerm: stats.Term, AppliedIndex: a.machine.Applied().Index, CommitIndex: stats.CommitIndex,
 		SnapshotIndex: stats.LastSnapshotIndex, Voters: a.members.Voters(),
@@ -38,7 +38,7 @@ func (a *App) status() api.Node {
 		n.LeaderID, n.LeaderAddress = leader.NodeID, leader.Address
 	}
 	if stats.LastContact >= 0 {
-		contact := job.Duration(stats.LastContact.Truncate(time.Millisecond))
+		contact := times.Duration(stats.LastContact.Truncate(time.Millisecond))
 		n.LastContact = &contact
 	}
 	return n

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/cli/stubcli"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 )
 
 // stubWith runs lanceworker-stub and returns the ports on which it takes dispatches and heartbeats.
@@ -62,7 +63,7 @@ func TestAStubWithMutualTLS(t *testing.T) {
 	c := apitest.Client(t, client.Config{Addresses: []string{a.Addrs().HTTP}, TLS: p.config("ada", ca)})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*wait)
 	defer cancel()
-	if _, err := c.PutCatalog(ctx, job.Catalog{Name: "local", Refresher: job.Refresher{Kind: job.RefresherNone}}); err != nil {
+	if _, err := c.PutCatalog(ctx, catalog.Catalog{Name: "local", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}); err != nil {
 		t.Fatal(err)
 	}
 	set(t, c, map[string]string{"admission.enabled": "true", "local_datasets.allowed": "true"})

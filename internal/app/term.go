@@ -7,6 +7,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // startTerm journals what a new leader must write first. That is the formation of a new cluster, a Quarantine that this
@@ -34,7 +36,7 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 		}
 	}
 	_, err := a.journal.Propose(ctx, a.later(job.TermStart{Header: a.header(), Term: term}))
-	if job.IsCode(err, job.CodeStaleTerm) {
+	if refuse.Is(err, refuse.CodeStaleTerm) {
 		// Nothing but this very start can have journaled this term: an earlier try
 		// whose answer was lost.
 		var last uint64
@@ -52,7 +54,7 @@ func (a *App) startTerm(ctx context.Context, term uint64) error {
 
 // header is what this node's own commands carry.
 func (a *App) header() job.Header {
-	return job.Header{At: job.Millis(a.now().UnixMilli()), Actor: job.ActorSystem}
+	return job.Header{At: times.Millis(a.now().UnixMilli()), Actor: job.ActorSystem}
 }
 
 // formOrCheck journals the formation where there was none, and refuses to lead
@@ -65,7 +67,7 @@ func (a *App) formOrCheck(ctx context.Context) error {
 		return nil
 	}
 	form := a.members.Form()
-	if _, err := a.journal.Propose(ctx, form); err != nil && !job.IsCode(err, job.CodeAlreadyFormed) {
+	if _, err := a.journal.Propose(ctx, form); err != nil && !refuse.Is(err, refuse.CodeAlreadyFormed) {
 		return fmt.Errorf("cannot form the cluster: %w", err)
 	}
 	a.log.Info("cluster formed", "cluster_id", form.ClusterID, "members", len(form.Members))

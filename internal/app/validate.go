@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // validator keeps refused commands out of the Raft log, which would store them whole, secrets included. A command that
@@ -15,7 +16,7 @@ type validator struct {
 
 func (v validator) validate(ctx context.Context, c job.Command) error {
 	err := v.dryRun(ctx, c)
-	if _, refused := job.AsRefusal(err); !refused {
+	if _, refused := refuse.As(err); !refused {
 		return err
 	}
 	// The state may be stale: this leader may be deposed, or an earlier proposal may still be in flight.

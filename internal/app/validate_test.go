@@ -16,6 +16,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func TestRefusedSecretsAreNowhere(t *testing.T) {
@@ -36,11 +38,11 @@ func TestRefusedSecretsAreNowhere(t *testing.T) {
 			t.Errorf("got %v, want a refusal without the secret", err)
 		}
 	}
-	refused(c.PutCatalog(ctx, job.Catalog{Name: "x", Options: []job.Option{{Key: "aws_secret_access_key", Value: secret}}}))
-	refused(c.PutCatalog(ctx, job.Catalog{Name: "x", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "https://127.0.0.1", PasswordRef: secret}}))
-	refused(c.PutCatalog(ctx, job.Catalog{Name: "x", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: address}}))
-	refused(c.PutCatalog(ctx, job.Catalog{Name: "x", Root: "s3://key:" + secret + "@bucket"}))
-	refused(c.PutCatalog(ctx, job.Catalog{Name: "local", Options: []job.Option{{Key: "plain", Value: secret}}})) // by the state
+	refused(c.PutCatalog(ctx, catalog.Catalog{Name: "x", Options: []catalog.Option{{Key: "aws_secret_access_key", Value: secret}}}))
+	refused(c.PutCatalog(ctx, catalog.Catalog{Name: "x", Refresher: catalog.Refresher{Kind: catalog.RefresherHTTP, URL: "https://127.0.0.1", PasswordRef: secret}}))
+	refused(c.PutCatalog(ctx, catalog.Catalog{Name: "x", Refresher: catalog.Refresher{Kind: catalog.RefresherHTTP, URL: address}}))
+	refused(c.PutCatalog(ctx, catalog.Catalog{Name: "x", Root: "s3://key:" + secret + "@bucket"}))
+	refused(c.PutCatalog(ctx, catalog.Catalog{Name: "local", Options: []catalog.Option{{Key: "plain", Value: secret}}})) // by the state
 	refused(c.ChangeSettings(ctx, map[string]*string{"webhook.secret": new(secret)}))
 	refused(c.ChangeSettings(ctx, map[string]*string{"webhook.secrets": new(secret)}))
 	refused(c.ChangeSettings(ctx, map[string]*string{"webhook.url": new(address)}))
@@ -69,7 +71,7 @@ func TestRefusedSecretsAreNowhere(t *testing.T) {
 
 func TestAStaleStateRefusesNothing(t *testing.T) {
 	for _, barrier := range []error{nil, raftnode.ErrLeadershipLost} {
-		var verdict error = &job.Refusal{Code: job.CodeNotFound}
+		var verdict error = &refuse.Refusal{Code: refuse.CodeNotFound}
 		v := validator{
 			dryRun:  func(context.Context, job.Command) error { return verdict },
 			barrier: func(context.Context) error { verdict = nil; return barrier },

@@ -14,7 +14,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 func (a *cli) catalogCmd() *cobra.Command {
@@ -37,7 +39,7 @@ Such writers cannot be detected, and without the option maintenance corrupts the
 Doris cluster (doris: REFRESH TABLE).`
 
 func (a *cli) catalogCreateCmd() *cobra.Command {
-	var k job.Catalog
+	var k catalog.Catalog
 	var options []string
 	cmd := a.leaf(&cobra.Command{
 		Use:        "create NAME [ROOT]",
@@ -61,9 +63,9 @@ table s3://lake/db/items.lance is called NAME/items.
 		}
 		return show(a, func(c *client.Client) (api.Catalog, error) {
 			made, err := c.PutCatalog(ctx, k)
-			if err == nil && job.LocatorScheme(made.Root) == "s3" && !made.UsesDynamoDB() {
+			if err == nil && uri.Scheme(made.Root) == "s3" && !made.UsesDynamoDB() {
 				a.note("writers that commit through DynamoDB (s3+ddb://) cannot be detected, and maintenance would corrupt their tables;"+
-					" if you have any, first run: lancemaster catalog update %s --option %s=TABLE", made.Name, job.OptionDynamoDB)
+					" if you have any, first run: lancemaster catalog update %s --option %s=TABLE", made.Name, catalog.OptionDynamoDB)
 			}
 			if err == nil {
 				a.warnOfCatalog(ctx, c, made.Name)
@@ -76,7 +78,7 @@ table s3://lake/db/items.lance is called NAME/items.
 }
 
 func (a *cli) catalogUpdateCmd() *cobra.Command {
-	var given job.Catalog
+	var given catalog.Catalog
 	var options []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "update NAME",
@@ -95,7 +97,7 @@ is removed.
 			}
 			k := present.Catalog
 			if cmd.Flags().Changed("refresher") && given.Refresher.Kind != k.Refresher.Kind {
-				k.Refresher = job.Refresher{} // what another kind needed means nothing to this one
+				k.Refresher = catalog.Refresher{} // what another kind needed means nothing to this one
 			}
 			if err := overlay(cmd.Flags(), &k); err != nil {
 				return present, err
@@ -122,7 +124,7 @@ func catalogWarnings(ctx context.Context, c *client.Client, name string) (check 
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	check, err := c.CheckCatalog(ctx, name)
-	if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != job.CodeNotFound) {
+	if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != refuse.CodeNotFound) {
 		check.Warnings = []members.Warning{{
 			Code: api.WarnCatalog, Message: fmt.Sprintf("catalog %s was not checked: %v", name, err), Next: "lancemaster doctor",
 		}}
@@ -137,14 +139,14 @@ func (a *cli) warnOfCatalog(ctx context.Context, c *client.Client, name string) 
 	}
 }
 
-func (a *cli) catalogFlags(cmd *cobra.Command, k *job.Catalog, options *[]string) {
+func (a *cli) catalogFlags(cmd *cobra.Command, k *catalog.Catalog, options *[]string) {
 	cmd.Flags().StringArrayVar(options, "option", nil, "KEY=VALUE, a storage option; may be repeated")
 	bindCatalog(cmd.Flags(), k)
 	a.complete(cmd, "refresher", "none", "http", "doris")
 }
 
 // bindCatalog makes flags that change a catalog.
-func bindCatalog(f *pflag.FlagSet, k *job.Catalog) {
+func bindCatalog(f *pflag.FlagSet, k *catalog.Catalog) {
 	r := &k.Refresher
 	f.StringVar(&k.Root, "root", k.Root, "the folder or address that the catalog's tables are below")
 	f.StringVar(&k.Store, "store", k.Store, "the store's identity, which catalogs may share; default: the endpoint option, else the address's scheme")
@@ -159,7 +161,7 @@ func bindCatalog(f *pflag.FlagSet, k *job.Catalog) {
 }
 
 // overlay changes a catalog as the flags that were given say, and leaves the rest.
-func overlay(given *pflag.FlagSet, k *job.Catalog) error {
+func overlay(given *pflag.FlagSet, k *catalog.Catalog) error {
 	var err error
 	fields := pflag.NewFlagSet("", pflag.ContinueOnError)
 	bindCatalog(fields, k)
@@ -179,21 +181,21 @@ func overlay(given *pflag.FlagSet, k *job.Catalog) error {
 }
 
 // setOptions sets storage options. A value that is written as a reference is one.
-func setOptions(k *job.Catalog, list []string) error {
+func setOptions(k *catalog.Catalog, list []string) error {
 	pairs, err := parsePairs("--option", list)
 	if err != nil {
 		return err
 	}
-	k.Options = slices.DeleteFunc(k.Options, func(o job.Option) bool {
+	k.Options = slices.DeleteFunc(k.Options, func(o catalog.Option) bool {
 		_, given := pairs[o.Key]
 		return given
 	})
 	for key, value := range pairs {
 		switch {
 		case strings.HasPrefix(value, "file:/"), strings.HasPrefix(value, "env:"):
-			k.Options = append(k.Options, job.Option{Key: key, Ref: value})
+			k.Options = append(k.Options, catalog.Option{Key: key, Ref: value})
 		case value != "":
-			k.Options = append(k.Options, job.Option{Key: key, Value: value})
+			k.Options = append(k.Options, catalog.Option{Key: key, Value: value})
 		}
 	}
 	return nil

@@ -13,10 +13,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/vectors"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 func (a *cli) indexCheckCmd() *cobra.Command {
-	s, file := submission{Submission: job.Submission{Mutation: job.MutationCheck}}, ""
+	s, file := submission{Submission: job.Submission{Mutation: mutation.Check}}, ""
 	cmd := a.leaf(&cobra.Command{
 		Use:        "check TABLE [INDEX]",
 		SuggestFor: []string{"verify", "test", "recall"},
@@ -68,7 +70,7 @@ func (a *cli) readQueries(ctx context.Context, s *submission, table, file string
 	if err := a.withClient(func(c *client.Client) error {
 		t, err := c.Inspect(ctx, api.Inspect{Table: table, Catalog: s.Catalog})
 		for _, x := range t.Indexes {
-			if s.IndexName == "" || job.NormalizeIndexName(x.Name) == job.NormalizeIndexName(s.IndexName) {
+			if s.IndexName == "" || indextype.NormalizeName(x.Name) == indextype.NormalizeName(s.IndexName) {
 				names = append(names, x.Path, x.Name)
 			}
 		}

@@ -11,12 +11,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
 // threeMasters have one among them that is gone.
 func threeMasters() members.Overview {
-	heard, ahead := job.Duration(40*time.Millisecond), job.Duration(-1200*time.Millisecond)
+	heard, ahead := times.Duration(40*time.Millisecond), times.Duration(-1200*time.Millisecond)
 	member := func(id string, applied uint64) members.MemberStatus {
 		return members.MemberStatus{
 			NodeID: id, InstanceID: "disk-" + id, Address: "10.0.0." + id[len(id)-1:] + ":9010", Voter: true, Reachable: true, LastHeard: &heard,
@@ -24,7 +25,7 @@ func threeMasters() members.Overview {
 		}
 	}
 	o := members.Overview{Voters: 3, Quorum: 2, Members: []members.MemberStatus{member("master-1", 61), member("master-2", 60), member("master-3", 12)}}
-	o.Members[0].Leader, o.Members[0].Self, o.Members[0].LastHeard = true, true, new(job.Duration)
+	o.Members[0].Leader, o.Members[0].Self, o.Members[0].LastHeard = true, true, new(times.Duration)
 	o.Members[1].ClockOffset = &ahead
 	o.Members[2].Reachable, o.Members[2].LastHeard, o.Members[2].LastError = false, nil, "connection refused"
 	o.Warnings = []members.Warning{
@@ -102,10 +103,10 @@ func TestDoctorWithoutALeader(t *testing.T) {
 func TestReopen(t *testing.T) {
 	s := newSession(t)
 	m := s.master
-	head := func() job.Header { return job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: "ada"} }
+	head := func() job.Header { return job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: "ada"} }
 	m.Must(t, job.AddBackend{Header: head(), Address: job.Address{Host: "10.0.0.7", BePort: 9060, HeartbeatPort: 9050}})
 	began := m.Now().Add(-time.Minute)
-	m.Must(t, job.Quarantine{Header: job.Header{At: job.Millis(began.UnixMilli()), Actor: job.ActorSystem}, Incarnation: 2, Cause: "restored from a backup", Members: jobtest.Members("master-1")})
+	m.Must(t, job.Quarantine{Header: job.Header{At: times.Millis(began.UnixMilli()), Actor: job.ActorSystem}, Incarnation: 2, Cause: "restored from a backup", Members: jobtest.Members("master-1")})
 	confirmed := []string{"cluster", "reopen", "--note", "after the fire", "--masters-stopped", "--backends-restarted"}
 	want := func(status int, says string, args ...string) {
 		t.Helper()

@@ -5,7 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -22,13 +23,13 @@ func (a *cli) folderArg(arg string) (folder, error) {
 	}
 	if strings.HasPrefix(strings.ToLower(strings.TrimSpace(arg)), "s3+ddb:") {
 		return "", usagef("DynamoDB is an option of the catalog here: start lancemaster up with the s3:// URI, and before you make a rule,"+
-			" run: lancemaster catalog update local --option %s=TABLE", job.OptionDynamoDB)
+			" run: lancemaster catalog update local --option %s=TABLE", catalog.OptionDynamoDB)
 	}
 	locator, err := scanLocator(arg)
 	if err != nil {
 		return "", err
 	}
-	if dir, local := job.LocalPath(locator); local {
+	if dir, local := uri.LocalPath(locator); local {
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			return "", usagef("there is no folder %s; name the one with your tables", dir)
 		}
@@ -38,16 +39,16 @@ func (a *cli) folderArg(arg string) (folder, error) {
 
 // String is how people write it.
 func (f folder) String() string {
-	if dir, local := job.LocalPath(string(f)); local {
+	if dir, local := uri.LocalPath(string(f)); local {
 		return dir
 	}
 	return string(f)
 }
 
-func (f folder) onDisk() bool { return job.LocatorScheme(string(f)) == "file" }
+func (f folder) onDisk() bool { return uri.Scheme(string(f)) == "file" }
 
 func (f folder) isTable() bool {
-	dir, local := job.LocalPath(string(f))
+	dir, local := uri.LocalPath(string(f))
 	if !local {
 		return strings.HasSuffix(string(f), lance.Suffix)
 	}
@@ -57,9 +58,9 @@ func (f folder) isTable() bool {
 
 // resolved follows the links in a path.
 func (f folder) resolved() folder {
-	if dir, local := job.LocalPath(string(f)); local {
+	if dir, local := uri.LocalPath(string(f)); local {
 		if target, err := filepath.EvalSymlinks(dir); err == nil {
-			if locator, err := job.NormalizeLocator(target); err == nil {
+			if locator, err := uri.Normalize(target); err == nil {
 				return folder(locator)
 			}
 		}
@@ -69,6 +70,6 @@ func (f folder) resolved() folder {
 
 // parent is false at the top of a disk or a bucket.
 func (f folder) parent() (folder, bool) {
-	above, err := job.NormalizeLocator(string(f[:strings.LastIndexByte(string(f), '/')]))
+	above, err := uri.Normalize(string(f[:strings.LastIndexByte(string(f), '/')]))
 	return folder(above), err == nil && len(above) < len(f)
 }

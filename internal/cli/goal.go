@@ -10,7 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // goalFlags adds --recall, --max-size and --metric. Those that are given are set in g.
@@ -20,8 +21,8 @@ func (a *cli) goalFlags(cmd *cobra.Command, g *api.IndexGoal) {
 		"of a vector index: the least recall@10 of a query without options; default: 0.95 for a new index without a type")
 	f.Var(optionalFlag[int64]{&g.MaxSize, text.ParseSize}, "max-size", "the most that the index may take, as 500MB or 2GiB")
 	f.Var(optionalFlag[string]{&g.Metric, func(s string) (string, error) { return strings.ToLower(strings.TrimSpace(s)), nil }}, "metric",
-		strings.Join(job.Metrics(), ", ")+": queries with another metric bypass the index; default: l2")
-	a.complete(cmd, "metric", job.Metrics()...)
+		strings.Join(indextype.Metrics(), ", ")+": queries with another metric bypass the index; default: l2")
+	a.complete(cmd, "metric", indextype.Metrics()...)
 }
 
 // optionalFlag is nil until it is given.
@@ -61,7 +62,7 @@ func metricNote(out *page, metric string) {
 }
 
 // aimRule puts the flags into a rule.
-func (a *cli) aimRule(ctx context.Context, r *job.Rule, g api.IndexGoal) error {
+func (a *cli) aimRule(ctx context.Context, r *rule.Rule, g api.IndexGoal) error {
 	return a.withClient(func(c *client.Client) error {
 		return g.Apply(r, func(table string) (api.Table, error) { return c.Inspect(ctx, api.Inspect{Table: table}) })
 	})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -225,7 +226,7 @@ func (s *session) happen(t *testing.T, what string) {
 func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {
 	t.Helper()
 	m := s.master
-	head := job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: job.ActorSystem}
+	head := job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: job.ActorSystem}
 	if verb == "backend" || verb == "worker" {
 		b := m.Must(t, job.AddBackend{Header: head, Worker: verb == "worker", Address: job.Address{Host: "10.0.0.7", BePort: 9060, HeartbeatPort: 9050}}).Backend
 		m.Beats[b.ID] = backends.Status{Alive: true, LastOK: m.Now(), ProcessEpoch: 7, Version: "stub"}

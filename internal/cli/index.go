@@ -15,6 +15,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -65,9 +69,9 @@ recall target must meet it again, and one that the worker chose is chosen again 
   lancemaster index create lake/items vec --type ivf_pq --set num_partitions=64`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
 		s.Column = args[1]
-		s.Mutation = job.MutationCreate
+		s.Mutation = mutation.Create
 		if replace {
-			s.Mutation = job.MutationReplace
+			s.Mutation = mutation.Replace
 		}
 		if replace && s.IfNotExists {
 			return usagef("--replace and --if-not-exists exclude each other")
@@ -110,7 +114,7 @@ func (a *cli) indexDropCmd() *cobra.Command {
 		Example: `  lancemaster index drop lake/items vec_idx
   lancemaster index drop lake/items vec_idx --if-exists --wait`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		s.Mutation, s.IndexName = job.MutationDrop, args[1]
+		s.Mutation, s.IndexName = mutation.Drop, args[1]
 		return a.submit(ctx, &s, args[0])
 	})
 	cmd.Flags().BoolVar(&s.IfExists, "if-exists", false, "do nothing if the index is missing")
@@ -157,7 +161,7 @@ func (s *submission) prepare() (err error) {
 	if err := s.Respell(); err != nil {
 		return usagef("--set %v", err)
 	}
-	s.ExecuteDeadline = job.Duration(s.deadline)
+	s.ExecuteDeadline = times.Duration(s.deadline)
 	if s.RequestID == "" && !s.DryRun {
 		s.RequestID = client.NewRequestID()
 	}
@@ -170,12 +174,12 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		return err
 	}
 	return a.withClient(func(c *client.Client) error {
-		names := namer{c: c, exact: s.Mutation == job.MutationDrop || s.Mutation == job.MutationCleanup}
+		names := namer{c: c, exact: s.Mutation == mutation.Drop || s.Mutation == mutation.Cleanup}
 		if s.Table, err = names.table(ctx, table); err != nil {
 			return err
 		}
 		answer, err := c.Submit(ctx, s.Submission)
-		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeOutcomeUnknown {
+		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
 			p.Next = "run it again with: --request-id " + s.RequestID
 		}
 		if err != nil {
@@ -223,7 +227,7 @@ func submitted(out *page, s api.Submitted) {
 		}
 		if s.Removes != nil {
 			fmt.Fprintf(out, "It would delete %s.\n", text.Expiry(*s.Removes))
-		} else if s.Job.Spec.Mutation == job.MutationCleanup && s.Detail != "" {
+		} else if s.Job.Spec.Mutation == mutation.Cleanup && s.Detail != "" {
 			fmt.Fprintf(out, "Nothing was counted: %s\n", clean(s.Detail))
 		} else if s.Detail != "" {
 			fmt.Fprintln(out, clean(s.Detail))
@@ -277,7 +281,7 @@ func indexTable(out *page, table api.Table) {
 		if !out.wide && slices.ContainsFunc(table.Indexes[i+1:], newer) { // each time that rows are folded in, it gets a further segment
 			continue
 		}
-		key, q := job.NormalizeIndexName(x.Name), planner.QualityOf(table.Quality, x.Name)
+		key, q := indextype.NormalizeName(x.Name), planner.QualityOf(table.Quality, x.Name)
 		t.row(x.Name, x.Type, strings.Join(x.Columns, ","), out.age(x.CreatedAt), holder(held[key]),
 			text.IndexRecall(q), text.EarlierRecall(q), parameters(x), x.DatasetVersion, x.UUID)
 		delete(held, key)

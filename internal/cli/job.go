@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -111,7 +112,7 @@ func (a *cli) instant(flag, s string) (string, error) {
 		return "", usagef("%s: %v", flag, err)
 	}
 	if err == nil && d >= 0 {
-		return job.Millis(a.now().Add(-d).UnixMilli()).String(), nil
+		return times.Millis(a.now().Add(-d).UnixMilli()).String(), nil
 	}
 	at, err := value.Instant(s)
 	if err != nil {

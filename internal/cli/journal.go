@@ -11,7 +11,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -77,7 +78,7 @@ func (a *cli) journalOf(f folder) (string, error) {
 	}
 	data := filepath.Join(state, "lancemaster", fmt.Sprintf("%.60s-%s", notPlain.ReplaceAllString(string(f), "-"), digest(string(f))))
 	if noted, ok := readOrigin(data); ok && noted != a.originOf(f) {
-		return "", usagef("the journal of %s was made with another endpoint; if it is the same store, give --data %s, and else a new folder", f, job.Quoted(data))
+		return "", usagef("the journal of %s was made with another endpoint; if it is the same store, give --data %s, and else a new folder", f, safetext.Quoted(data))
 	}
 	return data, nil
 }
@@ -102,7 +103,7 @@ func (a *cli) journalBelow(f folder) (inner, data string) {
 		own, _ := a.journalOf(f) // without a state folder there is none
 		all, _ := filepath.Glob(filepath.Join(filepath.Dir(own), "*", originFile))
 		for _, file := range all {
-			if o, ok := readOrigin(filepath.Dir(file)); ok && o.Folder != f && job.Within(string(o.Folder), string(f)) {
+			if o, ok := readOrigin(filepath.Dir(file)); ok && o.Folder != f && uri.Within(string(o.Folder), string(f)) {
 				return o.Folder.String(), filepath.Dir(file)
 			}
 		}

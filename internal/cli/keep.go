@@ -9,7 +9,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -40,7 +42,7 @@ begins to ask for those that the table has, or for one on its only vector column
 		}
 		tables, err := a.ruleTables(ctx, args[0])
 		if err == nil {
-			err = a.changeRule(ctx, tables, func(r *job.Rule) error { return a.applyFlags(ctx, cmd, &flags, r) }, dryRun)
+			err = a.changeRule(ctx, tables, func(r *rule.Rule) error { return a.applyFlags(ctx, cmd, &flags, r) }, dryRun)
 		}
 		if metric := flags.goal.Metric; err == nil && metric != nil && *metric != "" {
 			a.note("queries with another metric than %s bypass these indexes", *metric)
@@ -54,7 +56,7 @@ begins to ask for those that the table has, or for one on its only vector column
 
 // ruleFlags are the flags that change a rule.
 type ruleFlags struct {
-	given               job.Rule
+	given               rule.Rule
 	indexes             []string
 	lag, versions, rows string
 	goal                api.IndexGoal
@@ -86,7 +88,7 @@ func (k *ruleFlags) read() error {
 }
 
 // applyFlags puts the flags that were given into a rule.
-func (a *cli) applyFlags(ctx context.Context, cmd *cobra.Command, k *ruleFlags, r *job.Rule) error {
+func (a *cli) applyFlags(ctx context.Context, cmd *cobra.Command, k *ruleFlags, r *rule.Rule) error {
 	for flag, take := range map[string]func(){
 		"index":         func() { r.AskFor(k.indexes) },
 		"lag":           func() { r.Lag = k.given.Lag },
@@ -114,43 +116,43 @@ func (a *cli) ruleTables(ctx context.Context, arg string) (pattern string, err e
 }
 
 // forbid sets what a rule never does. To what a new rule has inherited it only adds, unless the list is empty.
-func forbid(r *job.Rule, never []string) {
-	inherited := job.Rule{Never: r.Never, KeepVersions: r.KeepVersions}
+func forbid(r *rule.Rule, never []string) {
+	inherited := rule.Rule{Never: r.Never, KeepVersions: r.KeepVersions}
 	if r.Never = never; r.UpdatedAt == 0 && len(never) > 0 {
 		r.Protect(&inherited)
 	}
 }
 
 // changeRule changes the rule with a pattern, or makes it. If somebody else changes it meanwhile, both changes count.
-func (a *cli) changeRule(ctx context.Context, tables string, change func(*job.Rule) error, dryRun bool) error {
+func (a *cli) changeRule(ctx context.Context, tables string, change func(*rule.Rule) error, dryRun bool) error {
 	for tries := 5; ; tries-- {
-		var rule job.Rule
+		var r rule.Rule
 		err := a.withClient(func(c *client.Client) error {
 			all, err := c.Rules(ctx)
 			if err == nil {
-				rule, err = all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) { return c.Plan(ctx, b) })
+				r, err = all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) { return c.Plan(ctx, b) })
 			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		seen := rule.UpdatedAt
-		if err := change(&rule); err != nil {
+		seen := r.UpdatedAt
+		if err := change(&r); err != nil {
 			return err
 		}
 		if dryRun {
-			return a.planRules(ctx, []job.Rule{rule}, false)
+			return a.planRules(ctx, []rule.Rule{r}, false)
 		}
-		err = a.applyRules(ctx, api.RulesBody{Rules: []job.Rule{rule}, Expected: &seen}, false)
-		if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != job.CodeRevisionMismatch || tries == 1 {
+		err = a.applyRules(ctx, api.RulesBody{Rules: []rule.Rule{r}, Expected: &seen}, false)
+		if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != refuse.CodeRevisionMismatch || tries == 1 {
 			return err
 		}
 	}
 }
 
 // readSpan reads a flag that is a length of time. Nothing stands for the default.
-func readSpan(flag, text string, to *job.Duration) error {
+func readSpan(flag, text string, to *times.Duration) error {
 	if text == "" {
 		return nil
 	}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -34,13 +36,13 @@ func lostText(out *page, lost []upkeep.LostProtection) {
 
 // takeOverText warns of the protections that are lost where a wider rule takes over from a removed one.
 func takeOverText(out *page, before, after api.Rules) {
-	var left []*job.Rule
+	var left []*rule.Rule
 	for i := range after.Rules {
 		left = append(left, &after.Rules[i])
 	}
 	for _, old := range before.Rules {
-		next := job.RuleFor(left, old.Tables)
-		if next == nil || slices.ContainsFunc(left, func(r *job.Rule) bool { return r.Tables == old.Tables }) {
+		next := rule.For(left, old.Tables)
+		if next == nil || slices.ContainsFunc(left, func(r *rule.Rule) bool { return r.Tables == old.Tables }) {
 			continue
 		}
 		for _, what := range next.Lacks(&old) {
@@ -60,8 +62,8 @@ func cleanupText(out *page, p upkeep.Plan) {
 	least := ""
 	for _, c := range list {
 		sum.Versions, sum.Bytes = sum.Versions+c.Versions, sum.Bytes+c.Bytes
-		never := strings.ToLower(strings.Join(append(c.Never, job.MutationCleanup.String()), ","))
-		if command := fmt.Sprintf("lancemaster keep %s --never %s", job.Quoted(c.Rule), never); !slices.Contains(advice, command) {
+		never := strings.ToLower(strings.Join(append(c.Never, mutation.Cleanup.String()), ","))
+		if command := fmt.Sprintf("lancemaster keep %s --never %s", safetext.Quoted(c.Rule), never); !slices.Contains(advice, command) {
 			advice = append(advice, command)
 		}
 		if c.Error != "" {

@@ -16,6 +16,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -34,7 +40,7 @@ const (
 type tableOutcome struct {
 	Table string `json:"table"`
 	api.Submitted
-	Code job.Code `json:"code,omitzero"` // of a refusal
+	Code refuse.Code `json:"code,omitzero"` // of a refusal
 }
 
 // batch is one kind of job for all tables of a pattern.
@@ -45,10 +51,10 @@ type batch struct {
 	a        *cli
 	c        *client.Client
 	s        *submission
-	rules    []*job.Rule
+	rules    []*rule.Rule
 	read     time.Time // when the rules were
 	hinted   bool      // it was said what a job waits for
-	catalogs []*job.Catalog
+	catalogs []*catalog.Catalog
 	open     []*tableOutcome // those with a job that was not waited for, the oldest first
 }
 
@@ -85,7 +91,7 @@ func (b *batch) find(ctx context.Context, arg string) (err error) {
 	if b.Pattern, err = n.wildcard(ctx, arg); err != nil {
 		return err
 	}
-	pattern, refusal := job.CheckRule(job.Rule{Tables: b.Pattern})
+	pattern, refusal := rule.Check(rule.Rule{Tables: b.Pattern})
 	if refusal != nil {
 		return usagef("%q is no pattern like 'lake/**' or 'lake/logs_*', with ** at most once", arg)
 	}
@@ -94,7 +100,7 @@ func (b *batch) find(ctx context.Context, arg string) (err error) {
 	if err != nil {
 		return err
 	}
-	fits := func(name string) bool { return job.RuleFor([]*job.Rule{&pattern}, name) != nil }
+	fits := func(name string) bool { return rule.For([]*rule.Rule{&pattern}, name) != nil }
 	aside := map[string]bool{}
 	for _, s := range list.Skipped {
 		switch aside[s.Table] = true; {
@@ -110,7 +116,7 @@ func (b *batch) find(ctx context.Context, arg string) (err error) {
 		}
 	}
 	if len(b.Tables) == 0 {
-		return &statusError{status: exitFailed, message: "no table fits " + b.Pattern, next: "see their names with: lancemaster catalog tables " + job.Quoted(catalog)}
+		return &statusError{status: exitFailed, message: "no table fits " + b.Pattern, next: "see their names with: lancemaster catalog tables " + safetext.Quoted(catalog)}
 	}
 	slices.SortFunc(b.Tables, func(x, y tableOutcome) int { return strings.Compare(x.Table, y.Table) })
 	err = n.load(ctx)
@@ -138,7 +144,7 @@ func (b *batch) run(ctx context.Context) error {
 	case interruptible.Err() != nil:
 		stopped = &statusError{status: exitFailed, message: "the command was ended; the jobs that it has started go on"}
 	case bounded.Err() != nil:
-		stopped = &statusError{status: exitTimedOut, message: fmt.Sprintf("%s have passed; the jobs that were started go on", job.Duration(b.s.timeout)), next: "lancemaster job list"}
+		stopped = &statusError{status: exitTimedOut, message: fmt.Sprintf("%s have passed; the jobs that were started go on", times.Duration(b.s.timeout)), next: "lancemaster job list"}
 	}
 	return cmp.Or(b.a.print(b, b.text), stopped, b.verdict())
 }
@@ -151,12 +157,12 @@ func (b *batch) start(ctx context.Context, t *tableOutcome) error {
 		switch {
 		case !refused || ctx.Err() != nil || passing(err):
 			return err
-		case p.Code == job.CodeOutcomeUnknown:
+		case p.Code == refuse.CodeOutcomeUnknown:
 			p.Next = "run it again with: --request-id " + b.s.RequestID
 			return p
-		case p.Code == job.CodeGateClosed, p.Code == job.CodeQuarantined, p.Code == job.CodePermission:
+		case p.Code == refuse.CodeGateClosed, p.Code == refuse.CodeQuarantined, p.Code == refuse.CodePermission:
 			return p
-		case p.Code != job.CodeQuotaCatalog && p.Code != job.CodeQuotaGlobal:
+		case p.Code != refuse.CodeQuotaCatalog && p.Code != refuse.CodeQuotaGlobal:
 			t.Outcome, t.Code, t.Detail = outcomeRefused, p.Code, p.Detail
 			return nil
 		case !b.s.wait:
@@ -175,25 +181,25 @@ func (b *batch) submit(ctx context.Context, t *tableOutcome) error {
 	if err != nil {
 		return err
 	}
-	rule, err := b.ruleOf(ctx, health)
+	r, err := b.ruleOf(ctx, health)
 	if err != nil {
 		return err
 	}
 	request, note := b.s.Submission, ""
-	if why := b.skips(health, rule); why != "" {
+	if why := b.skips(health, r); why != "" {
 		t.Outcome, t.Detail = outcomeSkipped, why
 		return nil
 	}
-	usual := (&job.Rule{KeepVersions: request.OlderThan}).Keeps()
-	if request.Mutation == job.MutationCleanup && rule != nil && rule.Keeps() > usual {
-		request.OlderThan, note = rule.Keeps(), fmt.Sprintf("the rule for %s keeps versions for %s", rule.Tables, rule.Keeps().InDays())
+	usual := (&rule.Rule{KeepVersions: request.OlderThan}).Keeps()
+	if request.Mutation == mutation.Cleanup && r != nil && r.Keeps() > usual {
+		request.OlderThan, note = r.Keeps(), fmt.Sprintf("the rule for %s keeps versions for %s", r.Tables, r.Keeps().InDays())
 	}
 	if request.Table = t.Table; request.RequestID != "" { // each table has an id of its own, the same in each run
 		sum := sha256.Sum256([]byte(request.RequestID + "\x00" + t.Table))
 		request.RequestID = job.UUID([16]byte(sum[:]))
 	}
 	answer, err := b.c.Submit(ctx, request)
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeIndexMissing {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeIndexMissing {
 		t.Outcome, t.Detail = outcomeSkipped, p.Detail
 		return nil
 	}
@@ -211,7 +217,7 @@ func (b *batch) submit(ctx context.Context, t *tableOutcome) error {
 const rulesLast = 5 * time.Second
 
 // ruleOf returns the rule whose protections a table has, or nil.
-func (b *batch) ruleOf(ctx context.Context, t upkeep.TableHealth) (*job.Rule, error) {
+func (b *batch) ruleOf(ctx context.Context, t upkeep.TableHealth) (*rule.Rule, error) {
 	if now := b.a.now(); b.read.IsZero() || now.Sub(b.read) > rulesLast {
 		all, err := b.c.Rules(ctx)
 		if err != nil {
@@ -222,16 +228,16 @@ func (b *batch) ruleOf(ctx context.Context, t upkeep.TableHealth) (*job.Rule, er
 			b.rules = append(b.rules, &all.Rules[i])
 		}
 	}
-	if i := slices.IndexFunc(b.rules, func(r *job.Rule) bool { return r.Tables == t.Rule }); i >= 0 {
+	if i := slices.IndexFunc(b.rules, func(r *rule.Rule) bool { return r.Tables == t.Rule }); i >= 0 {
 		return b.rules[i], nil
 	}
 	return job.ProtectingRule(b.rules, b.catalogs, t.Locator, ""), nil
 }
 
 // skips says why a table is left alone, or nothing.
-func (b *batch) skips(t upkeep.TableHealth, rule *job.Rule) string {
+func (b *batch) skips(t upkeep.TableHealth, rule *rule.Rule) string {
 	switch now, do := b.a.now(), b.s.Mutation; {
-	case t.Blocked != "" && do != job.MutationCheck:
+	case t.Blocked != "" && do != mutation.Check:
 		return t.Blocked
 	case rule == nil:
 		return ""

@@ -15,7 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/config"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // This file has what makes a stopped node's data directory anew.
@@ -187,7 +187,7 @@ func (v *offlineFlags) again() string {
 		{"config", v.file}, {"data-dir", v.dataDir}, {"node-id", v.nodeID}, {"raft-advertise", v.advertise},
 	} {
 		if f.value != "" {
-			serve += " --" + f.name + " " + job.Quoted(f.value)
+			serve += " --" + f.name + " " + safetext.Quoted(f.value)
 		}
 	}
 	return serve

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // page is what a command shows to people. No value that is written to it can make a line or steer the terminal: one
@@ -260,7 +260,7 @@ func unprintable(r rune) bool {
 }
 
 // age is how long ago something was, or how long it is until then; "" where it never was.
-func (p *page) age(m job.Millis) string {
+func (p *page) age(m times.Millis) string {
 	if m == 0 {
 		return ""
 	}
@@ -268,7 +268,7 @@ func (p *page) age(m job.Millis) string {
 }
 
 // at is a time with its age.
-func (p *page) at(m job.Millis) string {
+func (p *page) at(m times.Millis) string {
 	switch {
 	case m == 0:
 		return ""
@@ -279,7 +279,7 @@ func (p *page) at(m job.Millis) string {
 }
 
 // moment is a time to the second.
-func moment(m job.Millis) string {
+func moment(m times.Millis) string {
 	if m == 0 {
 		return ""
 	}

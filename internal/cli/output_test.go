@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // oddNames are made of what a shell or a terminal takes for something else than text.
@@ -62,7 +62,7 @@ func TestQuotedNamesSurviveAShell(t *testing.T) {
 	names := oddNames(2000)
 	script := `printf '%s\0'`
 	for _, name := range names {
-		script += " " + clean(job.Quoted(name))
+		script += " " + clean(safetext.Quoted(name))
 	}
 	bash := exec.CommandContext(t.Context(), "bash")
 	bash.Stdin = strings.NewReader(script)
@@ -71,7 +71,7 @@ func TestQuotedNamesSurviveAShell(t *testing.T) {
 	got := strings.Split(string(out), "\x00")
 	for i, name := range names {
 		if got[i] != name {
-			t.Fatalf("%q is suggested as %s, which is %q", name, clean(job.Quoted(name)), got[i])
+			t.Fatalf("%q is suggested as %s, which is %q", name, clean(safetext.Quoted(name)), got[i])
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -56,7 +58,7 @@ what will happen with: lancemaster plan FILE
 }
 
 // planRules shows what rules would lead to.
-func (a *cli) planRules(ctx context.Context, rules []job.Rule, prune bool) error {
+func (a *cli) planRules(ctx context.Context, rules []rule.Rule, prune bool) error {
 	return show(a, func(c *client.Client) (upkeep.Plan, error) {
 		if err := (&namer{c: c}).rules(ctx, rules); err != nil {
 			return upkeep.Plan{}, err
@@ -82,10 +84,10 @@ func (a *cli) applyRules(ctx context.Context, change api.RulesBody, prune bool) 
 			return plan, err
 		}
 		for _, w := range plan.Work {
-			if w.Mutation != job.MutationDrop || w.Stuck {
+			if w.Mutation != mutation.Drop || w.Stuck {
 				continue
 			}
-			s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: job.MutationDrop, IndexName: w.Index, IfExists: true}
+			s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}
 			if _, err := c.Submit(ctx, s); err != nil {
 				return plan, fmt.Errorf("the rules were applied, but index %s of %s was not dropped: %w", w.Index, w.Table, err)
 			}

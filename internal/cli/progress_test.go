@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func building(id job.ID, table string, at job.Progress) api.Job {
@@ -19,7 +20,7 @@ func building(id job.ID, table string, at job.Progress) api.Job {
 func TestProgressOnATerminal(t *testing.T) {
 	out := &screen{columns: 101}
 	p := (&cli{Streams: Streams{Err: out}, now: func() time.Time { return time.UnixMilli(66_000) }}).newProgress()
-	counted := building(7, "local/a", job.Progress{Stage: "load_data", Done: 43, Total: 100, Left: job.Duration(8 * time.Second)})
+	counted := building(7, "local/a", job.Progress{Stage: "load_data", Done: 43, Total: 100, Left: times.Duration(8 * time.Second)})
 	uncounted := building(8, "local/\x1b"+strings.Repeat("表", 50), job.Progress{Stage: "train_ivf"})
 	p.update(counted, uncounted)
 	p.update(uncounted)

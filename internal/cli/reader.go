@@ -3,11 +3,11 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // readerFlag is the value of --oldest-reader. An empty one brings back the default.
-type readerFlag struct{ version *job.LanceVersion }
+type readerFlag struct{ version *readers.LanceVersion }
 
 func (readerFlag) Type() string { return "string" }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func (a *cli) jobRetryCmd() *cobra.Command {
@@ -37,7 +38,7 @@ job was submitted. It is refused then, and also while the first job runs or afte
 		body.RequestID = cmp.Or(body.RequestID, client.NewRequestID())
 		return a.withClient(func(c *client.Client) error {
 			answer, err := c.Retry(ctx, id, body)
-			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeOutcomeUnknown {
+			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
 				p.Next = "run it again with: --request-id " + body.RequestID
 			}
 			if err != nil {

@@ -12,6 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
@@ -61,7 +63,7 @@ func (a *cli) ruleListCmd() *cobra.Command {
 func ruleTable(out *page, list api.Rules) {
 	t := newTable(out, "TABLES", "LAG", "VERSIONS", "CHANGED", "SAYS").wide("BY")
 	for _, r := range list.Rules {
-		t.row(r.Tables, job.Duration(r.MaxLag()), text.Retention(r), out.age(r.UpdatedAt), text.RuleExtras(r), r.UpdatedBy)
+		t.row(r.Tables, times.Duration(r.MaxLag()), text.Retention(r), out.age(r.UpdatedAt), text.RuleExtras(r), r.UpdatedBy)
 	}
 	t.end()
 }
@@ -81,7 +83,7 @@ done for them by itself, unless another rule fits. That one applies at once, wit
 			}
 			names := &namer{c: c}
 			for i, arg := range args {
-				if slices.ContainsFunc(before.Rules, func(r job.Rule) bool { return r.Tables == arg }) {
+				if slices.ContainsFunc(before.Rules, func(r rule.Rule) bool { return r.Tables == arg }) {
 					continue
 				}
 				if args[i], err = names.pattern(ctx, arg); err != nil {
@@ -103,7 +105,7 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 		Example: `  lancemaster rule history 'lake/**'`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return show(a, func(c *client.Client) (api.RulesHistory, error) {
-			rule := []job.Rule{{Tables: append(args, "")[0]}}
+			rule := []rule.Rule{{Tables: append(args, "")[0]}}
 			if err := (&namer{c: c}).rules(ctx, rule); err != nil {
 				return api.RulesHistory{}, err
 			}
@@ -120,7 +122,7 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 	return a.staleRead(cmd)
 }
 
-func ruleText(r *job.Rule) string {
+func ruleText(r *rule.Rule) string {
 	if r == nil {
 		return ""
 	}

@@ -6,14 +6,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
 	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // maxRuleFile bounds a file of rules, in bytes.
 const maxRuleFile = 1 << 20
 
 // readRules reads a file of rules. A word that means nothing is an error.
-func (a *cli) readRules(path string) ([]job.Rule, error) {
+func (a *cli) readRules(path string) ([]rule.Rule, error) {
 	var data []byte
 	var err error
 	if path == "-" {
@@ -38,7 +38,7 @@ func (a *cli) readRules(path string) ([]job.Rule, error) {
 }
 
 // rulesOf reads all documents of a file.
-func rulesOf(data []byte) (rules []job.Rule, err error) {
+func rulesOf(data []byte) (rules []rule.Rule, err error) {
 	file, err := yamlfile.Read(data)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // runLimit is how long a run may take, if nothing else is said.
@@ -27,7 +28,7 @@ type runOptions struct {
 	flagged        bool // one of them was given
 	tables, forget []string
 	file           string
-	rules          []job.Rule // of the file
+	rules          []rule.Rule // of the file
 	dryRun         bool
 	limit          time.Duration
 }
@@ -161,7 +162,7 @@ func (r *runner) stopped(cause error) error {
 		next = "the master goes on with the jobs that it has begun; see: lancemaster status"
 	}
 	if errors.Is(cause, errTimeLimit) {
-		return &statusError{status: exitTimedOut, message: fmt.Sprintf("the time limit of %s has passed", job.Duration(r.limit)), next: next}
+		return &statusError{status: exitTimedOut, message: fmt.Sprintf("the time limit of %s has passed", times.Duration(r.limit)), next: next}
 	}
 	return &statusError{status: exitFailed, message: cause.Error(), next: next}
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // tableFolder is a folder with the tables a, sub/b and sub/c. Nothing is due for them, so no run needs a worker.
@@ -31,14 +32,14 @@ func newTableFolder(t *testing.T) tableFolder {
 func (l tableFolder) at(path string) string { return filepath.Join(l.dir, path) }
 
 // run returns the rules of a run, and what it has said on stderr.
-func (l tableFolder) run(want int, folder string, args ...string) (rules []*job.Rule, said string) {
+func (l tableFolder) run(want int, folder string, args ...string) (rules []*rule.Rule, said string) {
 	l.t.Helper()
 	var out, errs bytes.Buffer
 	args = append([]string{"run", l.at(folder), "-o", "json"}, args...)
 	if got := Run(l.t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != want {
 		l.t.Fatalf("%q exits with %d, want %d\n%s%s", args, got, want, &out, &errs)
 	}
-	var result struct{ Rules []*job.Rule }
+	var result struct{ Rules []*rule.Rule }
 	if err := json.Unmarshal(out.Bytes(), &result); err != nil && want == exitOK {
 		l.t.Fatal(err)
 	}
@@ -48,13 +49,13 @@ func (l tableFolder) run(want int, folder string, args ...string) (rules []*job.
 func TestNoRunLosesAProtection(t *testing.T) {
 	t.Parallel()
 	never := []string{"--never", "cleanup"}
-	for name, runs := range map[string]func(l tableFolder) []*job.Rule{
-		"in a folder below": func(l tableFolder) []*job.Rule {
+	for name, runs := range map[string]func(l tableFolder) []*rule.Rule{
+		"in a folder below": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", never...)
 			rules, _ := l.run(exitOK, "sub", "--lag", "2h")
 			return rules
 		},
-		"through a link": func(l tableFolder) []*job.Rule {
+		"through a link": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", never...)
 			if err := os.Symlink(l.at("sub"), l.at("../link")); err != nil {
 				l.t.Fatal(err)
@@ -62,17 +63,17 @@ func TestNoRunLosesAProtection(t *testing.T) {
 			rules, _ := l.run(exitOK, "../link")
 			return rules
 		},
-		"on one table, with a journal elsewhere": func(l tableFolder) []*job.Rule {
+		"on one table, with a journal elsewhere": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", "--data", l.at("../journal"), "--tables", "sub/*", "--never", "cleanup")
 			rules, _ := l.run(exitOK, "sub/b.lance", "--data", l.at("../journal"))
 			return rules
 		},
-		"to another --never": func(l tableFolder) []*job.Rule {
+		"to another --never": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", never...)
 			rules, _ := l.run(exitOK, "", "--never", "compact", "--tables", "**", "--tables", "a")
 			return rules
 		},
-		"to a rule that a file no longer has": func(l tableFolder) []*job.Rule {
+		"to a rule that a file no longer has": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", "--tables", "sub/*")
 			if err := os.WriteFile(l.at("../rules.yaml"), []byte("rules: [{tables: '**', never: cleanup}]"), 0o600); err != nil {
 				l.t.Fatal(err)
@@ -80,7 +81,7 @@ func TestNoRunLosesAProtection(t *testing.T) {
 			rules, _ := l.run(exitOK, "", "--rules", l.at("../rules.yaml"))
 			return rules
 		},
-		"to an earlier rule for the table": func(l tableFolder) []*job.Rule {
+		"to an earlier rule for the table": func(l tableFolder) []*rule.Rule {
 			l.run(exitOK, "", "--tables", l.at("sub/b.lance"))
 			rules, _ := l.run(exitOK, "", never...)
 			return rules
@@ -88,7 +89,7 @@ func TestNoRunLosesAProtection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if rule := job.RuleFor(runs(newTableFolder(t)), "local/sub/b"); rule == nil || rule.Allows(job.MutationCleanup) {
+			if rule := rule.For(runs(newTableFolder(t)), "local/sub/b"); rule == nil || rule.Allows(mutation.Cleanup) {
 				t.Errorf("the table has the rule %+v", rule)
 			}
 		})

@@ -13,7 +13,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // probeTime is how long a master that nobody has named may take to say which folders it serves.
@@ -114,7 +115,7 @@ func (r *runner) useUp(ctx context.Context, data string) (found bool, _ error) {
 // not know of each other, so a person has to choose between them.
 func (r *runner) useDefaultMaster(ctx context.Context, data string, first bool) (found bool, _ error) {
 	found, err := r.probe(ctx, defaultAddress, false)
-	choose := fmt.Sprintf("use that master with --addr %s, or run apart from it with --data %s", defaultAddress, job.Quoted(data))
+	choose := fmt.Sprintf("use that master with --addr %s, or run apart from it with --data %s", defaultAddress, safetext.Quoted(data))
 	switch {
 	case found && !first:
 		return false, &statusError{status: exitFailed, message: fmt.Sprintf("the master at %s serves %s, which has a journal of its own, too", defaultAddress, r.folder), next: choose}
@@ -161,7 +162,7 @@ func (r *runner) use(ctx context.Context, c *client.Client) (served bool, err er
 	for _, at := range []folder{r.folder, r.folder.resolved()} {
 		for _, catalog := range all.Catalogs {
 			for _, root := range []folder{folder(catalog.Root), folder(catalog.Root).resolved()} {
-				if inside, ok := job.Rebase(string(at), string(root), catalog.Root); ok && root != "" && len(catalog.Root) > len(r.catalog.Root) {
+				if inside, ok := uri.Rebase(string(at), string(root), catalog.Root); ok && root != "" && len(catalog.Root) > len(r.catalog.Root) {
 					r.master, r.catalog, r.folder = c, catalog, folder(inside)
 				}
 			}

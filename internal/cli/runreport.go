@@ -11,6 +11,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -27,7 +30,7 @@ const (
 type runResult struct {
 	Folder  string       `json:"folder"`
 	Master  string       `json:"master,omitzero"` // the address of the one that did the work, if it is not the run's own
-	Rules   []job.Rule   `json:"rules"`
+	Rules   []rule.Rule  `json:"rules"`
 	Tables  int          `json:"tables"`
 	Unruled int          `json:"tables_without_rule"`
 	Jobs    []api.Job    `json:"jobs"` // that have ended, in that order
@@ -121,7 +124,7 @@ func (r *runner) take(b api.Backlog) error {
 
 // blames reports whether a job makes the run fail. A compaction that lost against the application's own writes does not.
 func blames(j api.Job) bool {
-	return j.Failed() && (j.Spec.Mutation != job.MutationCompact || j.Result.Outcome != job.OutcomeConflict)
+	return j.Failed() && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
 }
 
 // end prints the result, also of a run that was cut short, and makes it the exit status.
@@ -157,7 +160,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 // countUnruled lists the folder once more, unless a rule is about all of it.
 func (r *runner) countUnruled(ctx context.Context) {
 	name := r.name() + "/"
-	if r.folder.isTable() || slices.ContainsFunc(r.result.Rules, func(rule job.Rule) bool {
+	if r.folder.isTable() || slices.ContainsFunc(r.result.Rules, func(rule rule.Rule) bool {
 		above, all := strings.CutSuffix(rule.Tables, "**")
 		return all && strings.HasPrefix(name, above)
 	}) {
@@ -214,7 +217,7 @@ func (r *runner) resultText(out *page) {
 func (r *runner) advise() {
 	res := &r.result
 	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
-	refreshed := !slices.ContainsFunc(res.Rules, func(rule job.Rule) bool { return !rule.FreshHandles })
+	refreshed := !slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
 	if res.Tables > 0 && (r.first || built) && !refreshed {
 		res.Advice = text.OpenHandles
 	}
@@ -236,6 +239,6 @@ func (r *runner) troubleText(out *page) {
 		fmt.Fprintf(out, "Left alone, as no rule matches them: %s. To maintain all, add: --tables '**'\n", text.Counted(res.Unruled, "table"))
 	}
 	if r.own != nil && res.Failed+len(res.Attention) > 0 {
-		fmt.Fprintf(out, "\nOther commands and the pages need a master: lancemaster up %s\n", job.Quoted(folder(r.catalog.Root).String()))
+		fmt.Fprintf(out, "\nOther commands and the pages need a master: lancemaster up %s\n", safetext.Quoted(folder(r.catalog.Root).String()))
 	}
 }

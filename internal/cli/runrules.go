@@ -9,14 +9,15 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
 // name is what the run's folder is called in its catalog.
 func (r *runner) name() string {
-	return r.catalog.Name + job.UnescapePath(strings.TrimPrefix(string(r.folder), r.catalog.Root))
+	return r.catalog.Name + uri.UnescapePath(strings.TrimPrefix(string(r.folder), r.catalog.Root))
 }
 
 // pattern returns what --tables or the tables of a rule stand for. Without a catalog or a path, they are in the run's folder.
@@ -26,21 +27,21 @@ func (r *runner) pattern(ctx context.Context, given string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case job.IsAddress(name):
+	case uri.IsAddress(name):
 		return names.pattern(ctx, given)
 	case name != "" && !short:
 		return name, nil
 	case r.folder.isTable() && name != "":
 		return "", usagef("%s is one table, so %q cannot be in it", r.folder, given)
 	case r.folder.isTable():
-		return job.OnlyTable(strings.TrimSuffix(r.name(), lance.Suffix)), nil
+		return rule.OnlyTable(strings.TrimSuffix(r.name(), lance.Suffix)), nil
 	}
-	return job.OnlyTable(r.name()+"/") + cmp.Or(strings.TrimSuffix(name, lance.Suffix), "**"), nil
+	return rule.OnlyTable(r.name()+"/") + cmp.Or(strings.TrimSuffix(name, lance.Suffix), "**"), nil
 }
 
 // chooseRules returns the rules that may count in the run's folder, as they are to be. Without flags it makes a rule only
 // where there is none: tables that somebody has left out stay so.
-func (r *runner) chooseRules(ctx context.Context) (given []job.Rule, err error) {
+func (r *runner) chooseRules(ctx context.Context) (given []rule.Rule, err error) {
 	given = slices.Clone(r.rules)
 	for i := range given {
 		if given[i].Tables == "" {
@@ -61,7 +62,7 @@ func (r *runner) chooseRules(ctx context.Context) (given []job.Rule, err error) 
 	if err != nil {
 		return nil, err
 	}
-	standing := slices.DeleteFunc(slices.Clone(all.Rules), func(rule job.Rule) bool { return !mayShareTables(rule.Tables, scope) })
+	standing := slices.DeleteFunc(slices.Clone(all.Rules), func(rule rule.Rule) bool { return !mayShareTables(rule.Tables, scope) })
 	r.first = len(standing) == 0
 	protecting := slices.Clone(given)
 	if r.flagged || len(r.tables) > 0 || len(given)+len(standing) == 0 {
@@ -70,7 +71,7 @@ func (r *runner) chooseRules(ctx context.Context) (given []job.Rule, err error) 
 			scopes = []string{""}
 		}
 		for _, tables := range scopes {
-			var asked job.Rule
+			var asked rule.Rule
 			if given, asked, err = r.withFlags(ctx, all, given, tables); err != nil {
 				return nil, err
 			}
@@ -78,34 +79,34 @@ func (r *runner) chooseRules(ctx context.Context) (given []job.Rule, err error) 
 			protecting = append(protecting, asked)
 		}
 	}
-	standing = slices.DeleteFunc(standing, func(old job.Rule) bool { return ruleAt(given, old.Tables) >= 0 })
+	standing = slices.DeleteFunc(standing, func(old rule.Rule) bool { return ruleAt(given, old.Tables) >= 0 })
 	for _, wide := range protecting {
 		protectNarrower(standing, wide)
 	}
 	return slices.Concat(given, standing), nil
 }
 
-func ruleAt(rules []job.Rule, tables string) int {
-	return slices.IndexFunc(rules, func(r job.Rule) bool { return r.Tables == tables })
+func ruleAt(rules []rule.Rule, tables string) int {
+	return slices.IndexFunc(rules, func(r rule.Rule) bool { return r.Tables == tables })
 }
 
 // protectNarrower gives the protections of a rule to those that would override it. A retention of their own was meant.
-func protectNarrower(rules []job.Rule, wide job.Rule) {
-	wide, _ = job.CheckRule(wide) // for the journal's spelling; the master refuses what is wrong
+func protectNarrower(rules []rule.Rule, wide rule.Rule) {
+	wide, _ = rule.Check(wide) // for the journal's spelling; the master refuses what is wrong
 	for i := range rules {
-		if rule := &rules[i]; rule.Tables != wide.Tables && job.RuleFor([]*job.Rule{&wide}, rule.Tables) != nil {
-			keeps := rule.KeepVersions
-			rule.Protect(&wide)
-			rule.KeepVersions = cmp.Or(keeps, rule.KeepVersions)
+		if r := &rules[i]; r.Tables != wide.Tables && rule.For([]*rule.Rule{&wide}, r.Tables) != nil {
+			keeps := r.KeepVersions
+			r.Protect(&wide)
+			r.KeepVersions = cmp.Or(keeps, r.KeepVersions)
 		}
 	}
 }
 
 // withFlags adds the rule of the flags for some tables, and returns the protections that the flags ask for, too. Nobody reads
 // a warning between a run's start and its cleanup, so --never takes nothing away unless it is empty.
-func (r *runner) withFlags(ctx context.Context, all api.Rules, given []job.Rule, tables string) (_ []job.Rule, asked job.Rule, err error) {
+func (r *runner) withFlags(ctx context.Context, all api.Rules, given []rule.Rule, tables string) (_ []rule.Rule, asked rule.Rule, err error) {
 	flags := r.flags.given
-	asked = job.Rule{Never: flags.Never, KeepVersions: flags.KeepVersions, Hours: flags.Hours, OldestReader: flags.OldestReader}
+	asked = rule.Rule{Never: flags.Never, KeepVersions: flags.KeepVersions, Hours: flags.Hours, OldestReader: flags.OldestReader}
 	if asked.Tables, err = r.pattern(ctx, tables); err != nil {
 		return nil, asked, err
 	}
@@ -116,25 +117,25 @@ func (r *runner) withFlags(ctx context.Context, all api.Rules, given []job.Rule,
 		}
 		given = append(given, rule)
 	}
-	rule := &given[ruleAt(given, asked.Tables)]
-	forbidden := rule.Never
-	if err := r.applyFlags(ctx, r.cmd, &r.flags, rule); err != nil {
+	ru := &given[ruleAt(given, asked.Tables)]
+	forbidden := ru.Never
+	if err := r.applyFlags(ctx, r.cmd, &r.flags, ru); err != nil {
 		return nil, asked, err
 	}
 	if len(flags.Never) > 0 {
-		rule.Protect(&job.Rule{Never: forbidden, KeepVersions: rule.KeepVersions})
+		ru.Protect(&rule.Rule{Never: forbidden, KeepVersions: ru.KeepVersions})
 	}
-	if tables != "" && ruleAt(all.Rules, rule.Tables) < 0 {
-		err = r.checkTables(ctx, *rule)
+	if tables != "" && ruleAt(all.Rules, ru.Tables) < 0 {
+		err = r.checkTables(ctx, *ru)
 	}
 	return given, asked, err
 }
 
 // checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.
-func (r *runner) checkTables(ctx context.Context, rule job.Rule) error {
-	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: []job.Rule{rule}})
+func (r *runner) checkTables(ctx context.Context, ru rule.Rule) error {
+	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{ru}})
 	if err == nil && plan.Tables+plan.Others+len(plan.Failed) == 0 {
-		err = usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+rule.Tables))
+		err = usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+ru.Tables))
 	}
 	return err
 }
@@ -174,7 +175,7 @@ func mayShareTables(a, b string) bool {
 	return strings.HasPrefix(stem(a), stem(b)) || strings.HasPrefix(stem(b), stem(a))
 }
 
-func (r *runner) preview(ctx context.Context, rules []job.Rule) error {
+func (r *runner) preview(ctx context.Context, rules []rule.Rule) error {
 	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: rules, CatchUp: true})
 	if err != nil {
 		return err
@@ -193,14 +194,14 @@ func (r *runner) preview(ctx context.Context, rules []job.Rule) error {
 }
 
 // applyChanges applies the rules that differ from the journal's, and says what that means for old versions.
-func (r *runner) applyChanges(ctx context.Context, given []job.Rule) error {
+func (r *runner) applyChanges(ctx context.Context, given []rule.Rule) error {
 	all, err := r.master.Rules(ctx)
 	if err != nil {
 		return err
 	}
-	changed := slices.DeleteFunc(slices.Clone(given), func(rule job.Rule) bool {
-		checked, refusal := job.CheckRule(rule)
-		return refusal == nil && slices.ContainsFunc(all.Rules, func(old job.Rule) bool { return job.SameRule(&checked, &old) })
+	changed := slices.DeleteFunc(slices.Clone(given), func(ru rule.Rule) bool {
+		checked, refusal := rule.Check(ru)
+		return refusal == nil && slices.ContainsFunc(all.Rules, func(old rule.Rule) bool { return rule.Same(&checked, &old) })
 	})
 	var plan upkeep.Plan
 	if len(changed) > 0 {

@@ -15,6 +15,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -73,7 +78,7 @@ func scanLocator(address string) (string, error) {
 			return "", err
 		}
 	}
-	locator, err := job.NormalizeLocator(address)
+	locator, err := uri.Normalize(address)
 	if err != nil {
 		return "", usagef("%v", err)
 	}
@@ -121,7 +126,7 @@ type scan struct {
 // add takes what was found; many call it at once.
 func (s *scan) add(found lance.Found) {
 	address := found.Locator
-	if path, local := job.LocalPath(address); local {
+	if path, local := uri.LocalPath(address); local {
 		address = path
 	}
 	var t scannedTable
@@ -151,7 +156,7 @@ func (s *scan) add(found lance.Found) {
 // examine says what a table needs: what the default rule would do for it now, if it has a problem.
 func examine(address string, found lance.Found, now time.Time) scannedTable {
 	plan := planner.For(planner.Input{
-		Table: address, Rule: &job.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
+		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
@@ -164,7 +169,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 			return job.CreateCommand(address, p.Column, "")
 		}
 		if c == health.Retarget && plan.Blocked == "" {
-			return job.RebuildCommand(address, p.Column, p.Index, job.DefaultRecall)
+			return job.RebuildCommand(address, p.Column, p.Index, indextype.DefaultRecall)
 		}
 		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
 			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck
@@ -172,7 +177,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		if !planned && (c != health.Cleanup || plan.Blocked != "") { // only the listing knows of files that no version needs
 			return ""
 		}
-		return fmt.Sprintf("lancemaster table %s %s", c, job.Quoted(address))
+		return fmt.Sprintf("lancemaster table %s %s", c, safetext.Quoted(address))
 	}
 	for _, p := range plan.Problems {
 		t.Problems = append(t.Problems, scanProblem{p.Text, command(p)})
@@ -188,7 +193,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 	return t
 }
 
-var defaultSettings = sync.OnceValue(func() job.Settings { return job.NewLive().Settings() })
+var defaultSettings = sync.OnceValue(func() settings.Settings { return job.NewLive().Settings() })
 
 func (s *scan) summary() string {
 	needy := fmt.Sprintf("%d need maintenance", s.ailing)
@@ -242,9 +247,9 @@ func (s *scan) runArguments() string {
 		columns = append(columns, t.Unindexed...)
 	}
 	slices.Sort(columns)
-	args := job.Quoted(s.address)
+	args := safetext.Quoted(s.address)
 	for _, column := range slices.Compact(columns) {
-		args += " --index " + job.Quoted(column)
+		args += " --index " + safetext.Quoted(column)
 	}
 	return args
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func (a *cli) settingsCmd() *cobra.Command {
@@ -77,7 +77,7 @@ func (a *cli) settingsSetCmd() *cobra.Command {
 		}
 		values := map[string]*string{}
 		for name, value := range pairs {
-			if spelled, refusal := job.SpellSetting(name, value); refusal == nil { // else the master says why
+			if spelled, refusal := settings.Spell(name, value); refusal == nil { // else the master says why
 				value = spelled
 			}
 			values[name] = &value

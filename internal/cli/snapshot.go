@@ -10,7 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 func (a *cli) snapshotCmd() *cobra.Command {
@@ -50,7 +50,7 @@ spares the leader.`,
 			if err != nil {
 				return err
 			}
-			return a.done(saved, "saved %s, %d bytes; see what it holds: lancemaster snapshot inspect %s", saved.File, saved.Size, job.Quoted(saved.File))
+			return a.done(saved, "saved %s, %d bytes; see what it holds: lancemaster snapshot inspect %s", saved.File, saved.Size, safetext.Quoted(saved.File))
 		})
 	}))
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it is there")

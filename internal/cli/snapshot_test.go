@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // A snapshot appears whole or not at all, and takes no name that is another's.
@@ -70,7 +71,7 @@ func TestQuoted(t *testing.T) {
 		"/etc/lancemaster.yaml": "/etc/lancemaster.yaml", "[::1]:9010": "'[::1]:9010'",
 		"a b": "'a b'", "it's": `'it'\''s'`, "$HOME": "'$HOME'", "": "''",
 	} {
-		if got := job.Quoted(word); got != want {
+		if got := safetext.Quoted(word); got != want {
 			t.Errorf("%q is written as %s", word, got)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 func (a *cli) tableCmd() *cobra.Command {
@@ -24,7 +25,7 @@ idempotent.
 }
 
 func (a *cli) optimizeCmd() *cobra.Command {
-	return a.upkeepCmd(job.MutationOptimize, &cobra.Command{
+	return a.upkeepCmd(mutation.Optimize, &cobra.Command{
 		Use:   "optimize TABLE [INDEX]",
 		Short: "Add new rows to an index, or to all indexes of a table",
 		Long: `Add the unindexed rows to an index, or to all indexes of the table, one after the other. This costs
@@ -35,7 +36,7 @@ far less than a rebuild. Beyond 10 segments, the newest of similar size are merg
 }
 
 func (a *cli) compactCmd() *cobra.Command {
-	return a.upkeepCmd(job.MutationCompact, &cobra.Command{
+	return a.upkeepCmd(mutation.Compact, &cobra.Command{
 		Use:   "compact TABLE",
 		Short: "Rewrite small fragments into large ones, and drop deleted rows for good",
 		Long: `Rewrite small fragments into large ones, and those with more than 10 % deleted rows. It runs alone: no index of the
@@ -47,7 +48,7 @@ reorder rows.`,
 }
 
 func (a *cli) cleanupCmd() *cobra.Command {
-	return a.upkeepCmd(job.MutationCleanup, &cobra.Command{
+	return a.upkeepCmd(mutation.Cleanup, &cobra.Command{
 		Use:   "cleanup TABLE",
 		Short: "Remove old versions of a table, and files that no version needs",
 		Long: `Remove old versions of a table, and files that no version needs. Readers of a removed version fail. Versions with a
@@ -58,7 +59,7 @@ tag stay, and so do those that a branch, a clone in any catalog, or a job needs.
 }
 
 // upkeepCmd submits a job that keeps a table healthy.
-func (a *cli) upkeepCmd(do job.Mutation, cmd *cobra.Command) *cobra.Command {
+func (a *cli) upkeepCmd(do mutation.Kind, cmd *cobra.Command) *cobra.Command {
 	s, olderThan := submission{Submission: job.Submission{Mutation: do}}, ""
 	cmd.Long += "\n\n" + manyHelp + "\n\n" + waitHelp + "\n\n" + exitWait
 	cmd = a.leaf(cmd, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -71,7 +72,7 @@ func (a *cli) upkeepCmd(do job.Mutation, cmd *cobra.Command) *cobra.Command {
 		return a.submitSome(ctx, &s, args[0])
 	})
 	a.jobFlags(cmd, &s)
-	if do == job.MutationCleanup {
+	if do == mutation.Cleanup {
 		cmd.Flags().StringVar(&olderThan, "older-than", "", "the age of the versions to remove, such as 14d; default: 7d")
 		cmd.Flags().BoolVar(&s.FreshHandles, "fresh-handles", false, "no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says")
 	} else {

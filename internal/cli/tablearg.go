@@ -11,7 +11,10 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -42,8 +45,8 @@ func (a *cli) table(ctx context.Context, arg string) (table string, err error) {
 // passed on, so that the master says what is wrong with it.
 type namer struct {
 	c        *client.Client
-	exact    bool           // what follows deletes something, so a name may leave out no folder
-	catalogs []*job.Catalog // nil until they are needed
+	exact    bool               // what follows deletes something, so a name may leave out no folder
+	catalogs []*catalog.Catalog // nil until they are needed
 }
 
 func (n *namer) load(ctx context.Context) error {
@@ -54,7 +57,7 @@ func (n *namer) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.catalogs = []*job.Catalog{}
+	n.catalogs = []*catalog.Catalog{}
 	for _, c := range list.Catalogs {
 		n.catalogs = append(n.catalogs, &c.Catalog)
 	}
@@ -62,7 +65,7 @@ func (n *namer) load(ctx context.Context) error {
 }
 
 func (n *namer) isCatalog(name string) bool {
-	return slices.ContainsFunc(n.catalogs, func(c *job.Catalog) bool { return c.Name == name })
+	return slices.ContainsFunc(n.catalogs, func(c *catalog.Catalog) bool { return c.Name == name })
 }
 
 // named returns the catalogs whose tables have names.
@@ -77,7 +80,7 @@ func (n *namer) named() (names []string) {
 
 // short cleans an argument, and says whether it lacks a catalog and is no address.
 func (n *namer) short(ctx context.Context, arg string) (name string, short bool, err error) {
-	if name, err = tableArg(arg); err != nil || name == "" || job.IsAddress(name) {
+	if name, err = tableArg(arg); err != nil || name == "" || uri.IsAddress(name) {
 		return name, false, err
 	}
 	name = strings.TrimRight(name, "/")
@@ -135,7 +138,7 @@ func (n *namer) direct(ctx context.Context, name string) (found []string) {
 	for _, table := range tried {
 		t, err := n.c.Inspect(ctx, api.Inspect{Table: table})
 		p, _ := errors.AsType[*api.Problem](err)
-		missing := p != nil && (p.Code == job.CodeDatasetMissing || p.Code == job.CodeInvalid) && !job.IsAddress(table)
+		missing := p != nil && (p.Code == refuse.CodeDatasetMissing || p.Code == refuse.CodeInvalid) && !uri.IsAddress(table)
 		if !missing && (err != nil || !slices.Contains(locators, t.Locator)) {
 			found, locators = append(found, table), append(locators, t.Locator)
 		}
@@ -152,7 +155,7 @@ func (n *namer) inFolders(ctx context.Context, name string) (found []string) {
 		}
 		list, _ := n.c.AllTables(ctx, c.Name) // direct has reached each catalog
 		for _, table := range list.Tables {
-			if strings.HasSuffix(job.UnescapePath(c.Root)+"/"+table, end) {
+			if strings.HasSuffix(uri.UnescapePath(c.Root)+"/"+table, end) {
 				found = append(found, c.Name+"/"+table)
 			}
 		}
@@ -160,7 +163,7 @@ func (n *namer) inFolders(ctx context.Context, name string) (found []string) {
 	return found
 }
 
-func isPattern(s string) bool { return (&job.Rule{Tables: s}).Pattern() }
+func isPattern(s string) bool { return (&rule.Rule{Tables: s}).Pattern() }
 
 // pattern returns the pattern that an argument stands for, as rules have it. It may be for a table that is yet to come.
 func (n *namer) pattern(ctx context.Context, arg string) (string, error) {
@@ -177,14 +180,14 @@ func (n *namer) pattern(ctx context.Context, arg string) (string, error) {
 // only returns the pattern for one table. Only the leader knows the name of a table that is given by its address, and
 // whether a suffix is a part of a name.
 func (n *namer) only(ctx context.Context, table string) (string, error) {
-	address, pattern := job.IsAddress(table), strings.TrimSuffix(table, lance.Suffix)
+	address, pattern := uri.IsAddress(table), strings.TrimSuffix(table, lance.Suffix)
 	if !address && pattern == table {
 		return pattern, nil
 	}
 	found, err := n.c.TableHealth(ctx, table)
 	switch {
 	case err == nil && (address || found.Name == table):
-		return job.OnlyTable(found.Name), nil
+		return rule.OnlyTable(found.Name), nil
 	case address:
 		return "", err
 	}
@@ -198,7 +201,7 @@ func (n *namer) wildcard(ctx context.Context, arg string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case job.IsAddress(name):
+	case uri.IsAddress(name):
 		if pattern, err := n.only(ctx, name); err == nil { // a folder with a star in its name
 			return pattern, nil
 		}
@@ -252,9 +255,9 @@ func (n *namer) below(ctx context.Context, pattern string) (string, error) {
 		folders = append(folders, target)
 	}
 	for _, folder := range folders {
-		locator, err := job.NormalizeLocator(folder)
-		if c := job.CatalogAbove(n.catalogs, locator+"/"); err == nil && c != nil {
-			name := job.OnlyTable(c.Name + job.UnescapePath(strings.TrimPrefix(locator, c.Root)) + "/")
+		locator, err := uri.Normalize(folder)
+		if c := catalog.Above(n.catalogs, locator+"/"); err == nil && c != nil {
+			name := rule.OnlyTable(c.Name + uri.UnescapePath(strings.TrimPrefix(locator, c.Root)) + "/")
 			return name + strings.TrimSuffix(strings.Join(parts[star:], "/"), lance.Suffix), nil
 		}
 	}
@@ -262,10 +265,10 @@ func (n *namer) below(ctx context.Context, pattern string) (string, error) {
 }
 
 // rules gives each rule the pattern that its tables stand for, and spellings that masters of every release read.
-func (n *namer) rules(ctx context.Context, rules []job.Rule) error {
+func (n *namer) rules(ctx context.Context, rules []rule.Rule) error {
 	for i := range rules {
 		name, short, err := n.short(ctx, rules[i].Tables)
-		if err == nil && (short || job.IsAddress(name)) {
+		if err == nil && (short || uri.IsAddress(name)) {
 			name, err = n.pattern(ctx, rules[i].Tables)
 		}
 		if err != nil {

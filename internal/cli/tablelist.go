@@ -12,7 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -85,7 +85,7 @@ func tableListing(out *page, l upkeep.Listing, q upkeep.Query) {
 	}
 	if s.Rules == 0 && len(l.Tables) > 0 {
 		catalog, _, _ := strings.Cut(l.Tables[0].Name, "/")
-		fmt.Fprintf(out, "There is no rule, so nothing is maintained. Make one with: lancemaster keep %s\n", job.Quoted(catalog+"/**"))
+		fmt.Fprintf(out, "There is no rule, so nothing is maintained. Make one with: lancemaster keep %s\n", safetext.Quoted(catalog+"/**"))
 	}
 	if s.Tables > 0 {
 		fmt.Fprintf(out, "%s.\n", tableCounts(s))

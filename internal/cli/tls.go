@@ -18,7 +18,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func (a *cli) tlsCmd() *cobra.Command {
@@ -51,9 +52,9 @@ type tlsFile struct {
 
 // issued is what the commands print. Keys are in files only.
 type issued struct {
-	Name     string     `json:"name"`
-	NotAfter job.Millis `json:"not_after"`
-	Files    []tlsFile  `json:"files"`
+	Name     string       `json:"name"`
+	NotAfter times.Millis `json:"not_after"`
+	Files    []tlsFile    `json:"files"`
 }
 
 // tlsFlags are those that both commands have.
@@ -162,7 +163,7 @@ A running master notices new files within 30s. A ca.crt that is there keeps its 
 		if len(r.Hosts) == 0 {
 			a.note("warning: without --host, masters cannot reach this worker over TLS; add it, with --force")
 		}
-		a.note("next: the worker registers with a token: lancemaster token create %s --role worker", job.Quoted(r.Name))
+		a.note("next: the worker registers with a token: lancemaster token create %s --role worker", safetext.Quoted(r.Name))
 		return nil
 	})
 	v.add(cmd, tlsconf.CertValidity)
@@ -198,7 +199,7 @@ func (a *cli) tlsCert(caDir string, v tlsFlags, r tlsconf.Request) error {
 		key, _, err = smallfile.Read(filepath.Join(caDir, caKeyFile), maxPEM)
 	}
 	if err != nil {
-		return &statusError{status: exitFailed, message: fmt.Sprintf("there is no CA in %s: %v", caDir, err), next: "make one: lancemaster tls ca --out " + job.Quoted(caDir)}
+		return &statusError{status: exitFailed, message: fmt.Sprintf("there is no CA in %s: %v", caDir, err), next: "make one: lancemaster tls ca --out " + safetext.Quoted(caDir)}
 	}
 	pair, err := tlsconf.Issue(tlsconf.NewPair(cert, key), r, time.Now())
 	if err != nil {
@@ -286,7 +287,7 @@ func (a *cli) keep(v tlsFlags, pair tlsconf.Pair, files []tlsFile) error {
 			return err
 		}
 	}
-	return a.print(issued{leaf.Subject.CommonName, job.Millis(leaf.NotAfter.UnixMilli()), files}, func(out *page) {
+	return a.print(issued{leaf.Subject.CommonName, times.Millis(leaf.NotAfter.UnixMilli()), files}, func(out *page) {
 		t := newTable(out, "FILE", "GOES TO")
 		for _, f := range files {
 			t.row(f.Path, f.Goes)

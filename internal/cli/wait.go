@@ -17,6 +17,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
@@ -72,7 +74,7 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 		}
 		if err != nil {
 			stopped := &statusError{
-				status: exitTimedOut, message: fmt.Sprintf("job %d goes on: after %s it is still %s", j.ID, job.Duration(timeout), text.Standing(j)),
+				status: exitTimedOut, message: fmt.Sprintf("job %d goes on: after %s it is still %s", j.ID, times.Duration(timeout), text.Standing(j)),
 				next: fmt.Sprintf("see what it waits for: lancemaster job explain %d; wait on: lancemaster job wait %d", j.ID, j.ID),
 			}
 			if interruptible.Err() != nil {
@@ -158,7 +160,7 @@ func (a *cli) pause(shown *progress, j api.Job, hinted bool) time.Duration {
 // passing reports whether a read that failed may succeed later.
 func passing(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && (p.Code == job.CodeUnavailable || p.Code == job.CodeNotLeader || p.Code == job.CodeTimeout)
+	return ok && (p.Code == refuse.CodeUnavailable || p.Code == refuse.CodeNotLeader || p.Code == refuse.CodeTimeout)
 }
 
 // hint prints what a job waits for, if the reader can do something about it.

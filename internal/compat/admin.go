@@ -21,7 +21,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -179,7 +179,7 @@ func (c *adminCall) check(m adminMethod, request *idlType) error {
 }
 
 func adminInvalid(format string, args ...any) error {
-	return &api.Problem{Code: job.CodeInvalid, Detail: fmt.Sprintf(format, args...), Next: "correct the request and send it again"}
+	return &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf(format, args...), Next: "correct the request and send it again"}
 }
 
 // endWithCaller has the call end when the client is gone or the server stops.
@@ -244,13 +244,13 @@ func (c *adminCall) stream(ctx context.Context, route string, fields adminDoc, i
 		body = rest
 	}
 	err := c.caller.Stream(ctx, method, target, body, into)
-	if p, ok := errors.AsType[*api.Problem](err); ok && method == http.MethodGet && (p.Code == job.CodeOutcomeUnknown || ctx.Err() != nil) {
+	if p, ok := errors.AsType[*api.Problem](err); ok && method == http.MethodGet && (p.Code == refuse.CodeOutcomeUnknown || ctx.Err() != nil) {
 		return errAdminCutOff
 	}
 	return err
 }
 
-var errAdminCutOff = &api.Problem{Code: job.CodeUnavailable, Detail: "the answer broke off: this master or the leader may be stopping", Next: "ask again"}
+var errAdminCutOff = &api.Problem{Code: refuse.CodeUnavailable, Detail: "the answer broke off: this master or the leader may be stopping", Next: "ask again"}
 
 func adminParameter(v any) string {
 	list, ok := v.([]any)
@@ -267,11 +267,11 @@ func adminParameter(v any) string {
 // failure is the TAdminError of a call.
 func (c *adminCall) failure(method string, err error) adminDoc {
 	p, told := errors.AsType[*api.Problem](err)
-	if r, refused := job.AsRefusal(err); refused {
+	if r, refused := refuse.As(err); refused {
 		p = &api.Problem{Code: r.Code, Detail: r.Message, Next: r.Next}
 	} else if !told {
 		c.admin.cfg.Logger.Error("an admin request failed", "method", method, "error", err.Error())
-		p = &api.Problem{Code: job.CodeInternal, Detail: "this master failed to answer", Next: "its log says why; look for " + method}
+		p = &api.Problem{Code: refuse.CodeInternal, Detail: "this master failed to answer", Next: "its log says why; look for " + method}
 	}
 	doc := adminDoc{"code": adminCode(p.Code.String()), "message": p.Detail}
 	if p.Next != "" {
@@ -283,10 +283,10 @@ func (c *adminCall) failure(method string, err error) adminDoc {
 	// These are extras: a refusal stands without them.
 	c.caller.Patience = time.Nanosecond
 	switch id := c.request["job_id"]; {
-	case p.Code == job.CodeNotLeader:
+	case p.Code == refuse.CodeNotLeader:
 		node, _ := c.call("GET /node", nil)
 		doc["leader_address"] = node["leader_address"]
-	case id != nil && slices.Contains([]job.Code{job.CodeRevisionMismatch, job.CodeWrongState, job.CodeTooEarly}, p.Code):
+	case id != nil && slices.Contains([]refuse.Code{refuse.CodeRevisionMismatch, refuse.CodeWrongState, refuse.CodeTooEarly}, p.Code):
 		if present, err := c.call("GET /jobs/{job_id}", adminDoc{"job_id": id}); err == nil {
 			doc["present"] = present
 		}
@@ -297,5 +297,5 @@ func (c *adminCall) failure(method string, err error) adminDoc {
 // adminCode is a code that the contract has. The later ones all refuse a request for what it asks.
 func adminCode(name string) string {
 	names := adminContract().types["TAdminErrorCode"]
-	return cmp.Or(names.names[names.number(name)], job.CodeInvalid.String())
+	return cmp.Or(names.names[names.number(name)], refuse.CodeInvalid.String())
 }

@@ -26,6 +26,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
@@ -159,7 +161,7 @@ func (a adminUnderTest) try(method string, request byID) (byID, error) {
 }
 
 // refusal returns the code of a call's error, which is 0 for a success, and the error.
-func (a adminUnderTest) refusal(method string, request byID) (job.Code, byID) {
+func (a adminUnderTest) refusal(method string, request byID) (refuse.Code, byID) {
 	a.t.Helper()
 	result, err := a.try(method, request)
 	if err != nil {
@@ -167,7 +169,7 @@ func (a adminUnderTest) refusal(method string, request byID) (job.Code, byID) {
 	}
 	code, _ := result.at(1, 1).(int32)
 	refusal, _ := result[1].(byID)
-	return job.Code(code), refusal
+	return refuse.Code(code), refusal
 }
 
 func (a adminUnderTest) must(method string, request byID) byID {
@@ -188,7 +190,7 @@ func adminSubmit(index string) byID {
 
 func adminWithCatalog(t *testing.T, m *apitest.Master) adminUnderTest {
 	t.Helper()
-	m.Must(t, job.PutCatalog{Header: job.Header{At: 1, Actor: "ada"}, Catalog: job.Catalog{Name: "local"}})
+	m.Must(t, job.PutCatalog{Header: job.Header{At: 1, Actor: "ada"}, Catalog: catalog.Catalog{Name: "local"}})
 	return startAdmin(t, m)
 }
 
@@ -256,13 +258,13 @@ func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
 				continue
 			}
 			for _, token := range []string{auth.NewToken(), "two\nlines"} {
-				if code, _ := a.refusal(method, c.request.with(byID{1: byID{1: token}})); code != job.CodeUnauthenticated {
+				if code, _ := a.refusal(method, c.request.with(byID{1: byID{1: token}})); code != refuse.CodeUnauthenticated {
 					t.Errorf("%s at the %s with a wrong token: %s", method, where, code)
 				}
 			}
 			for role, token := range tokens {
 				code, why := a.refusal(method, c.request.with(byID{1: byID{1: token}}))
-				if refused := code == job.CodePermission; refused == role.Includes(c.role) || code == job.CodeUnauthenticated || code == job.CodeInternal {
+				if refused := code == refuse.CodePermission; refused == role.Includes(c.role) || code == refuse.CodeUnauthenticated || code == refuse.CodeInternal {
 					t.Errorf("%s at the %s as %s: %s %v", method, where, role, code, why)
 				}
 			}
@@ -270,7 +272,7 @@ func TestAdminRolesAreThoseOfTheFirstRelease(t *testing.T) {
 	}
 	guarded := startAdmin(t, m)
 	for method := range calls {
-		if code, _ := guarded.refusal(method, none); code != job.CodeUnauthenticated {
+		if code, _ := guarded.refusal(method, none); code != refuse.CodeUnauthenticated {
 			t.Errorf("%s without a token: %s", method, code)
 		}
 	}
@@ -282,37 +284,37 @@ func TestAdminRefusesBadInput(t *testing.T) {
 	for _, c := range []struct {
 		method  string
 		request byID
-		code    job.Code
+		code    refuse.Code
 		says    string
 	}{
-		{"getJob", byID{}, job.CodeInvalid, "job_id is missing"},
-		{"getJob", byID{2: "1"}, job.CodeInvalid, "job_id is missing"}, // a field of another type is skipped
-		{"getJob", byID{2: -1}, job.CodeInvalid, "id"},
-		{"getCatalog", byID{2: "local/tables"}, job.CodeNotFound, `"local/tables"`},
-		{"removeCatalog", byID{2: ".."}, job.CodeNotFound, ".."},
-		{"removeCatalog", byID{2: "local", 1: byID{4: true}}, job.CodeInvalid, "stale"},
-		{"submit", good.with(byID{8: int32(20002)}), job.CodeInvalid, "mutation"},
-		{"submit", good.with(byID{11: ""}), job.CodeInvalid, "index_type is missing"},
-		{"submit", good.with(byID{2: ""}), job.CodeInvalid, "request_id"},
-		{"submit", good.with(byID{13: []any{pair, pair}}), job.CodeInvalid, "more than once"},
-		{"submit", good.with(byID{14: 1 << 62}), job.CodeInvalid, "execute_deadline"},
-		{"submit", good.with(byID{14: -1}), job.CodeInvalid, "deadline"},
-		{"submit", good.with(byID{16: byID{1: 0}}), job.CodeInvalid, "dataset_version"},
-		{"submit", good.with(byID{12: strings.Repeat("x", api.MaxBody)}), job.CodeInvalid, "too large"},
-		{"listJobs", byID{2: []any{int32(9)}}, job.CodeInvalid, "unknown(9)"},
-		{"listJobs", byID{7: "items"}, job.CodeInvalid, "DATABASE.TABLE"},
-		{"listJobs", byID{7: "demo.items"}, job.CodeInvalid, "catalog"},
-		{"listJobs", byID{12: int32(1001)}, job.CodeInvalid, "limit"},
-		{"listJobs", byID{12: int32(0)}, job.CodeInvalid, "limit"},
-		{"waitJob", byID{2: 1, 4: 60001}, job.CodeInvalid, "wait_ms"},
-		{"watchJobs", byID{2: -1}, job.CodeInvalid, "negative"},
-		{"watchJobs", byID{2: 1 << 40}, job.CodeInvalid, "has not happened"},
-		{"watchJobs", byID{3: 99}, job.CodeNotFound, "no job 99"},
-		{"putCatalog", byID{2: "c", 6: 0, 4: []any{byID{1: "region"}}}, job.CodeInvalid, "either a value or a ref"},
-		{"putCatalog", byID{2: "c"}, job.CodeInvalid, "expected_revision is missing"},
-		{"setSettings", byID{2: []any{byID{1: "no.such", 2: "1"}}}, job.CodeInvalid, "no.such"},
-		{"resetSettings", byID{2: []any{"no.such"}}, job.CodeInvalid, "no.such"},
-		{"snapshotRead", byID{2: "x", 4: int32(adminMaxChunk + 1)}, job.CodeInvalid, "limit"},
+		{"getJob", byID{}, refuse.CodeInvalid, "job_id is missing"},
+		{"getJob", byID{2: "1"}, refuse.CodeInvalid, "job_id is missing"}, // a field of another type is skipped
+		{"getJob", byID{2: -1}, refuse.CodeInvalid, "id"},
+		{"getCatalog", byID{2: "local/tables"}, refuse.CodeNotFound, `"local/tables"`},
+		{"removeCatalog", byID{2: ".."}, refuse.CodeNotFound, ".."},
+		{"removeCatalog", byID{2: "local", 1: byID{4: true}}, refuse.CodeInvalid, "stale"},
+		{"submit", good.with(byID{8: int32(20002)}), refuse.CodeInvalid, "mutation"},
+		{"submit", good.with(byID{11: ""}), refuse.CodeInvalid, "index_type is missing"},
+		{"submit", good.with(byID{2: ""}), refuse.CodeInvalid, "request_id"},
+		{"submit", good.with(byID{13: []any{pair, pair}}), refuse.CodeInvalid, "more than once"},
+		{"submit", good.with(byID{14: 1 << 62}), refuse.CodeInvalid, "execute_deadline"},
+		{"submit", good.with(byID{14: -1}), refuse.CodeInvalid, "deadline"},
+		{"submit", good.with(byID{16: byID{1: 0}}), refuse.CodeInvalid, "dataset_version"},
+		{"submit", good.with(byID{12: strings.Repeat("x", api.MaxBody)}), refuse.CodeInvalid, "too large"},
+		{"listJobs", byID{2: []any{int32(9)}}, refuse.CodeInvalid, "unknown(9)"},
+		{"listJobs", byID{7: "items"}, refuse.CodeInvalid, "DATABASE.TABLE"},
+		{"listJobs", byID{7: "demo.items"}, refuse.CodeInvalid, "catalog"},
+		{"listJobs", byID{12: int32(1001)}, refuse.CodeInvalid, "limit"},
+		{"listJobs", byID{12: int32(0)}, refuse.CodeInvalid, "limit"},
+		{"waitJob", byID{2: 1, 4: 60001}, refuse.CodeInvalid, "wait_ms"},
+		{"watchJobs", byID{2: -1}, refuse.CodeInvalid, "negative"},
+		{"watchJobs", byID{2: 1 << 40}, refuse.CodeInvalid, "has not happened"},
+		{"watchJobs", byID{3: 99}, refuse.CodeNotFound, "no job 99"},
+		{"putCatalog", byID{2: "c", 6: 0, 4: []any{byID{1: "region"}}}, refuse.CodeInvalid, "either a value or a ref"},
+		{"putCatalog", byID{2: "c"}, refuse.CodeInvalid, "expected_revision is missing"},
+		{"setSettings", byID{2: []any{byID{1: "no.such", 2: "1"}}}, refuse.CodeInvalid, "no.such"},
+		{"resetSettings", byID{2: []any{"no.such"}}, refuse.CodeInvalid, "no.such"},
+		{"snapshotRead", byID{2: "x", 4: int32(adminMaxChunk + 1)}, refuse.CodeInvalid, "limit"},
 	} {
 		if code, why := a.refusal(c.method, c.request); code != c.code || !strings.Contains(adminText(why[2]), c.says) {
 			t.Errorf("%s: %s %.200q, want %s and %q", c.method, code, why[2], c.code, c.says)
@@ -342,13 +344,13 @@ func TestAdminRefusesBadInput(t *testing.T) {
 func TestAdminErrorsTellWhatStandsInTheWay(t *testing.T) {
 	a := adminWithCatalog(t, apitest.New(t))
 	a.must("submit", adminSubmit("x"))
-	if code, why := a.refusal("submit", adminSubmit("x")); code != job.CodeFenceHeld || why[5] != 1 || why[3] == nil {
+	if code, why := a.refusal("submit", adminSubmit("x")); code != refuse.CodeFenceHeld || why[5] != 1 || why[3] == nil {
 		t.Errorf("a locked index: %s %v", code, why)
 	}
-	if code, why := a.refusal("cancelJob", byID{2: 1, 3: 7}); code != job.CodeRevisionMismatch || why.at(6, 1) != 1 {
+	if code, why := a.refusal("cancelJob", byID{2: 1, 3: 7}); code != refuse.CodeRevisionMismatch || why.at(6, 1) != 1 {
 		t.Errorf("another revision: %s %v", code, why)
 	}
-	if got := adminCode(job.CodeReaderTooOld.String()); got != "INVALID" {
+	if got := adminCode(refuse.CodeReaderTooOld.String()); got != "INVALID" {
 		t.Errorf("a later code is told as %s", got)
 	}
 }
@@ -444,7 +446,7 @@ func TestAdminNeverRepeatsAChange(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}))
 		// A second try would be refused for the lock of the first.
-		if code, why := a.refusal("submit", adminSubmit(string(rune('a'+i)))); code != job.CodeOutcomeUnknown {
+		if code, why := a.refusal("submit", adminSubmit(string(rune('a'+i)))); code != refuse.CodeOutcomeUnknown {
 			t.Errorf("%s %v", code, why)
 		}
 	}
@@ -500,7 +502,7 @@ func TestAdminWaitsEndWithTheServer(t *testing.T) {
 			<-r.Context().Done()
 		}))
 		go func() { <-arrived; _ = a.Stop(context.Background()) }()
-		if code, why := a.refusal(method, request); code != job.CodeUnavailable {
+		if code, why := a.refusal(method, request); code != refuse.CodeUnavailable {
 			t.Errorf("%s: %s %v", method, code, why)
 		}
 	}
@@ -510,7 +512,7 @@ func TestAdminSnapshotsAreBounded(t *testing.T) {
 	a := startAdmin(t, apitest.New(t))
 	id := a.must("snapshotBegin", byID{})[1]
 	a.must("snapshotBegin", byID{})
-	if code, _ := a.refusal("snapshotBegin", byID{}); code != job.CodeInUse {
+	if code, _ := a.refusal("snapshotBegin", byID{}); code != refuse.CodeInUse {
 		t.Errorf("a third snapshot: %s", code)
 	}
 	for offset, want := range map[int]string{2: "snap", 8: "ot", 1 << 60: ""} {
@@ -519,7 +521,7 @@ func TestAdminSnapshotsAreBounded(t *testing.T) {
 		}
 	}
 	a.must("snapshotEnd", byID{2: id})
-	if code, _ := a.refusal("snapshotRead", byID{2: id}); code != job.CodeNotFound {
+	if code, _ := a.refusal("snapshotRead", byID{2: id}); code != refuse.CodeNotFound {
 		t.Errorf("after its end: %s", code)
 	}
 	a.must("snapshotBegin", byID{})
@@ -592,7 +594,7 @@ func FuzzAdminRequest(f *testing.F) {
 			return
 		}
 		err = (&Admin{}).newCall(t.Context(), adminObject(doc["request"])).check(adminMethods[name], arguments.fields[0].idlType)
-		if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != job.CodeInvalid) {
+		if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != refuse.CodeInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	})

@@ -10,6 +10,10 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // adminMethod says how the API serves a method.
@@ -99,7 +103,7 @@ var adminAnswers = map[string]func(adminDoc){
 		}
 	},
 	"TAdvice":       func(d adminDoc) { d["code"] = adminCode(adminText(d["code"])) },
-	"TDatasetIndex": func(d adminDoc) { d["index_key"] = job.NormalizeIndexName(adminText(d["name"])) },
+	"TDatasetIndex": func(d adminDoc) { d["index_key"] = indextype.NormalizeName(adminText(d["name"])) },
 	"TStorageOption": func(d adminDoc) {
 		if d["ref"] == nil {
 			adminDefault(d, "value", "")
@@ -170,7 +174,7 @@ func adminSubmission(request adminDoc) error {
 	case mutation != "DROP" && kind == "":
 		return adminInvalid("index_type is missing")
 	case request["request_id"] == "":
-		return adminInvalid("request_id is empty; leave it out or give it 1 to %d bytes", job.MaxName)
+		return adminInvalid("request_id is empty; leave it out or give it 1 to %d bytes", safetext.MaxName)
 	case adminAt(request, "caller_snapshot.dataset_version") == int64(0): // the API would read the table instead
 		return adminInvalid("caller_snapshot.dataset_version must be positive")
 	}
@@ -223,8 +227,8 @@ func (c *adminCall) listJobs(route string) (adminDoc, error) {
 // caller could name that one too, and a disk takes none of its credentials.
 func (c *adminCall) inspect(route string) (adminDoc, error) {
 	table, err := c.call(route, c.request)
-	locator, _ := job.NormalizeLocator(adminText(c.request["table"]))
-	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != job.CodeNotFound || adminText(c.request["catalog"]) != "" || job.LocatorScheme(locator) != "file" {
+	locator, _ := uri.Normalize(adminText(c.request["table"]))
+	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != refuse.CodeNotFound || adminText(c.request["catalog"]) != "" || uri.Scheme(locator) != "file" {
 		return table, err
 	}
 	all, _ := c.call("GET /catalogs", nil) // else the refusal stands

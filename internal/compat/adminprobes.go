@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // Probes is http.listen of the first release: health and metrics without a token, and no API.
@@ -32,7 +32,7 @@ func (p Probes) Handler() http.Handler {
 	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		probeJSON(w, http.StatusNotFound, "application/problem+json", api.Problem{
-			Status: http.StatusNotFound, Title: http.StatusText(http.StatusNotFound), Code: job.CodeInvalid,
+			Status: http.StatusNotFound, Title: http.StatusText(http.StatusNotFound), Code: refuse.CodeInvalid,
 			Detail: "this port serves only health and metrics, since the master has a configuration of the first release",
 			Next:   "call the API at its admin.listen, " + p.API(),
 		})

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
@@ -31,7 +32,7 @@ type AdminSnapshot struct {
 	Size, Jobs int64
 	SHA256     string
 	NodeID     string
-	CreatedAt  job.Millis
+	CreatedAt  times.Millis
 }
 
 // adminSnapshots are the open snapshots, by id.
@@ -54,7 +55,7 @@ func (c *adminCall) snapshotBegin(route string) (adminDoc, error) {
 	all, id := &c.admin.snapshots, rand.Text()
 	if !all.reserve(id) {
 		return nil, &api.Problem{
-			Code: job.CodeInUse, Detail: fmt.Sprintf("%d snapshots are being read from this master already", adminMaxSnapshots),
+			Code: refuse.CodeInUse, Detail: fmt.Sprintf("%d snapshots are being read from this master already", adminMaxSnapshots),
 			Next: "try again when they have been read, or in a minute",
 		}
 	}
@@ -118,7 +119,7 @@ func (all *adminSnapshots) read(id string, offset, limit int64) ([]byte, error) 
 	s := all.open[id]
 	if s == nil || s.File == nil {
 		return nil, &api.Problem{
-			Code: job.CodeNotFound, Detail: "this master has no such snapshot: it was ended, has expired, or was begun at another master", Next: "begin another one",
+			Code: refuse.CodeNotFound, Detail: "this master has no such snapshot: it was ended, has expired, or was begun at another master", Next: "begin another one",
 		}
 	}
 	s.expiry.Reset(min(adminSnapshotIdle, time.Until(s.until)))

@@ -14,7 +14,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // runOldCatalog turns --secret-option and --unset-option into --option.
@@ -30,7 +32,7 @@ func runOldCatalog(ctx context.Context, l *Line, today func([]string) error) err
 		err := l.withClient(func(c *client.Client) error {
 			k, err := c.Catalog(ctx, l.args[0])
 			for _, key := range slices.Compact(slices.Sorted(slices.Values(l.list("unset-option")))) {
-				if err == nil && !slices.ContainsFunc(k.Options, func(o job.Option) bool { return o.Key == key }) {
+				if err == nil && !slices.ContainsFunc(k.Options, func(o catalog.Option) bool { return o.Key == key }) {
 					err = l.program.Usagef("catalog %s has no option %q", k.Name, key)
 				}
 				options = append(options, key+"=")
@@ -51,8 +53,8 @@ func runOldCatalog(ctx context.Context, l *Line, today func([]string) error) err
 
 // runOldSetting takes an unknown name for a failure, which today is wrong usage.
 func runOldSetting(_ context.Context, l *Line, today func([]string) error) error {
-	if l.old && !slices.ContainsFunc(job.DefaultSettings(), func(s job.SettingValue) bool { return s.Name == l.args[0] }) {
-		return &api.Problem{Code: job.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Next: "list them with: lancemaster settings list"}
+	if l.old && !slices.ContainsFunc(settings.Defaults(), func(s settings.Value) bool { return s.Name == l.args[0] }) {
+		return &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Next: "list them with: lancemaster settings list"}
 	}
 	return today(l.args)
 }
@@ -155,7 +157,7 @@ func askProbe(ctx context.Context, scheme, address, path string, secure *tls.Con
 	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: secure}).RoundTrip(request)
 	if err != nil {
 		return oldProbe{}, &api.Problem{
-			Code: job.CodeUnavailable, Detail: fmt.Sprintf("%s does not answer: %v", address, err),
+			Code: refuse.CodeUnavailable, Detail: fmt.Sprintf("%s does not answer: %v", address, err),
 			Next: "check that the master runs, that this is its http.listen, and whether it speaks TLS",
 		}
 	}

@@ -15,6 +15,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 var (
@@ -60,10 +65,10 @@ func oldIndexArgs(today cobra.PositionalArgs) cobra.PositionalArgs {
 
 // dataset returns the value of --dataset. It is an address, never the name of a table.
 func (l *Line) dataset() (string, error) {
-	if address := l.text("dataset"); job.IsAddress(address) {
+	if address := l.text("dataset"); uri.IsAddress(address) {
 		return address, nil
 	}
-	return "", &api.Problem{Code: job.CodeInvalid, Detail: "--dataset is no URI", Next: "give one such as file:///data/items.lance or s3://bucket/items.lance"}
+	return "", &api.Problem{Code: refuse.CodeInvalid, Detail: "--dataset is no URI", Next: "give one such as file:///data/items.lance or s3://bucket/items.lance"}
 }
 
 // runOldInspect runs index list and dataset inspect. They needed no catalog, so one without a root stands in.
@@ -77,17 +82,17 @@ func runOldInspect(ctx context.Context, l *Line, today func([]string) error) err
 		args = []string{address}
 	}
 	refused := today(args)
-	if p, ok := errors.AsType[*api.Problem](refused); !ok || p.Code != job.CodeNotFound || l.given("catalog") || !job.IsAddress(args[0]) {
+	if p, ok := errors.AsType[*api.Problem](refused); !ok || p.Code != refuse.CodeNotFound || l.given("catalog") || !uri.IsAddress(args[0]) {
 		return refused
 	}
-	locator, err := job.NormalizeLocator(args[0])
+	locator, err := uri.Normalize(args[0])
 	if err != nil {
 		return refused
 	}
 	return l.withClient(func(c *client.Client) error {
 		list, _ := c.Catalogs(ctx) // without them the refusal stands
 		for _, k := range list.Catalogs {
-			if k.Root == "" && (len(k.Options) == 0 || job.LocatorScheme(locator) == "file") { // it lends no credentials
+			if k.Root == "" && (len(k.Options) == 0 || uri.Scheme(locator) == "file") { // it lends no credentials
 				return cmp.Or(l.flags().Set("catalog", k.Name), today(args))
 			}
 		}
@@ -117,7 +122,7 @@ func runOldSubmit(ctx context.Context, l *Line, today func([]string) error) erro
 	}
 	return l.withClient(func(c *client.Client) error {
 		submitted, err := c.Submit(ctx, s)
-		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeOutcomeUnknown {
+		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
 			p.Next = "run it again with: --request-id " + s.RequestID
 		}
 		if err != nil {
@@ -155,15 +160,15 @@ func (l *Line) checkSubmitFlags() error {
 
 func (l *Line) submission() (s job.Submission, err error) {
 	s = job.Submission{
-		Mutation: job.MutationCreate, IndexName: l.args[0], Catalog: l.text("catalog"),
+		Mutation: mutation.Create, IndexName: l.args[0], Catalog: l.text("catalog"),
 		Column: l.text("column"), IndexType: l.text("type"), IfNotExists: l.on("if-not-exists"), IfExists: l.on("if-exists"),
-		RequestID: l.text("request-id"), DryRun: l.on("dry-run"), ExecuteDeadline: job.Duration(l.duration("execute-deadline")),
+		RequestID: l.text("request-id"), DryRun: l.on("dry-run"), ExecuteDeadline: times.Duration(l.duration("execute-deadline")),
 		DatasetVersion: l.integer("dataset-version"), StoredIndexName: l.text("stored-name"),
 	}
 	if l.cmd.Name() == "drop" {
-		s.Mutation = job.MutationDrop
+		s.Mutation = mutation.Drop
 	} else if l.on("replace") {
-		s.Mutation = job.MutationReplace
+		s.Mutation = mutation.Replace
 	}
 	if s.RequestID == "" && !s.DryRun {
 		s.RequestID = client.NewRequestID()
@@ -178,7 +183,7 @@ func (l *Line) submission() (s job.Submission, err error) {
 		return s, err
 	}
 	if s.IndexName == "" { // today it would be named after its column
-		return s, &api.Problem{Code: job.CodeInvalid, Detail: "the index's name is empty", Next: "give it a name"}
+		return s, &api.Problem{Code: refuse.CodeInvalid, Detail: "the index's name is empty", Next: "give it a name"}
 	}
 	s.Table, err = l.dataset()
 	return s, err
@@ -199,11 +204,11 @@ func (l *Line) properties() (map[string]string, error) {
 			return nil, l.program.Usagef("--property %q is not KEY=VALUE", pair)
 		}
 		if _, twice := properties[key]; twice {
-			return nil, &api.Problem{Code: job.CodeInvalid, Detail: fmt.Sprintf("property %q is given more than once", key), Next: "give it once"}
+			return nil, &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf("property %q is given more than once", key), Next: "give it once"}
 		}
 		properties[key] = value
 	}
-	if l.on("replace") && strings.EqualFold(l.text("type"), string(job.IndexIVFPQ)) {
+	if l.on("replace") && strings.EqualFold(l.text("type"), string(indextype.IVFPQ)) {
 		maps.Copy(properties, lackedVectorDefaults(properties))
 	}
 	return properties, nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // Today's list has the open jobs first. Its token for the next page says in which part it goes on, so that a script
@@ -78,7 +78,7 @@ func (l *Line) ListJobs(query url.Values, page, today func(url.Values) (api.Jobs
 	default:
 		list, err = page(resumed(query, query.Get("open"), token))
 	}
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeInvalid && !l.given("page-token", "dataset") {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeInvalid && !l.given("page-token", "dataset") {
 		return list, l.program.Usagef("%s", p.Detail) // the program itself checked the other flags
 	}
 	if query.Has("database") { // a master of 0.2.0 ignores that filter

@@ -15,6 +15,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // The exit statuses of 0.1.0.
@@ -59,7 +62,7 @@ func runOldWait(ctx context.Context, l *Line, today func([]string) error) error 
 		return err
 	}
 	return l.withJob(ctx, func(c *client.Client, j *api.Job) error {
-		if j.Spec.Mutation == job.MutationCheck && !l.given("for") { // it has an exit status of its own
+		if j.Spec.Mutation == mutation.Check && !l.given("for") { // it has an exit status of its own
 			return today(l.args)
 		}
 		return l.wait(ctx, c, j, j)
@@ -132,13 +135,13 @@ func (l *Line) follow(ctx context.Context, c *client.Client, j *api.Job, goal st
 // outage reports whether a read may succeed once a master leads again.
 func outage(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && (p.Code == job.CodeUnavailable || p.Code == job.CodeNotLeader || p.Code == job.CodeTimeout)
+	return ok && (p.Code == refuse.CodeUnavailable || p.Code == refuse.CodeNotLeader || p.Code == refuse.CodeTimeout)
 }
 
 func (l *Line) cutShort(ctx context.Context, id job.ID, goal string) error {
 	next := fmt.Sprintf("see what it waits for: lancemaster job explain %d", id)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return l.program.Exit(exitTimedOut, fmt.Sprintf("job %d is not %s after %s; it goes on", id, goal, job.Duration(l.duration("timeout"))), next)
+		return l.program.Exit(exitTimedOut, fmt.Sprintf("job %d is not %s after %s; it goes on", id, goal, times.Duration(l.duration("timeout"))), next)
 	}
 	return l.program.Exit(exitFailed, fmt.Sprintf("the wait was ended; job %d is not %s yet and goes on", id, goal), next)
 }
@@ -183,7 +186,7 @@ func runOldWatch(ctx context.Context, l *Line, today func([]string) error) error
 			}
 			if after > k.Node.CommitIndex {
 				return &api.Problem{
-					Code: job.CodeInvalid, Detail: fmt.Sprintf("the index to watch from is %d, but the journal ends at %d", after, k.Node.CommitIndex),
+					Code: refuse.CodeInvalid, Detail: fmt.Sprintf("the index to watch from is %d, but the journal ends at %d", after, k.Node.CommitIndex),
 					Next: "the cluster was restored, or is another one; watch again without an index",
 				}
 			}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/apache/thrift/lib/go/thrift"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -90,7 +90,7 @@ func (r format1Reader) read(ctx context.Context, wire thrift.TType, v reflect.Va
 func setFormat1Number(v reflect.Value, n int64) error {
 	const mostMillis = math.MaxInt64 / int64(time.Millisecond)
 	switch {
-	case v.Type() == reflect.TypeFor[job.Duration]():
+	case v.Type() == reflect.TypeFor[times.Duration]():
 		v.SetInt(min(max(n, -mostMillis), mostMillis) * int64(time.Millisecond))
 	case v.CanInt() && !v.OverflowInt(n):
 		v.SetInt(n)

@@ -10,6 +10,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -26,12 +30,12 @@ var format1Commands = []any{
 }
 
 var format1Records = []any{
-	1: job.Record{}, job.Event{}, job.Catalog{}, job.Backend{}, job.Cluster{}, job.SettingChange{}, job.Member{}, job.Token{},
+	1: job.Record{}, job.Event{}, catalog.Catalog{}, job.Backend{}, job.Cluster{}, job.SettingChange{}, job.Member{}, job.Token{},
 }
 
 // format1Lacks are the settings of feature level 1 that format 1 did not have. A formation without them is refused, and
 // with it every later command. The values must never change: masters may convert with different builds.
-var format1Lacks = []job.SettingValue{
+var format1Lacks = []settings.Value{
 	{Name: "admission.any_address", Value: "false"},
 	{Name: "job.max_attempts", Value: "5"},
 	{Name: "upkeep.interval", Value: "10m"},
@@ -43,8 +47,8 @@ var format1Lacks = []job.SettingValue{
 	{Name: "worker.lost_after", Value: "30s"},
 }
 
-func lackedByFormat1(v job.SettingValue) bool {
-	return slices.ContainsFunc(format1Lacks, func(lacked job.SettingValue) bool { return lacked.Name == v.Name })
+func lackedByFormat1(v settings.Value) bool {
+	return slices.ContainsFunc(format1Lacks, func(lacked settings.Value) bool { return lacked.Name == v.Name })
 }
 
 // convertCommand returns the entry that does today what an entry of format 1 did.
@@ -72,7 +76,7 @@ func todaysCommand(c job.Command) job.Command {
 	switch c := c.(type) {
 	case job.Form:
 		c.Settings = slices.Concat(c.Settings, format1Lacks)
-		slices.SortFunc(c.Settings, func(a, b job.SettingValue) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(c.Settings, func(a, b settings.Value) int { return strings.Compare(a.Name, b.Name) })
 		return c
 	case job.ChangeSettings:
 		if slices.ContainsFunc(c.Values, lackedByFormat1) {
@@ -85,7 +89,7 @@ func todaysCommand(c job.Command) job.Command {
 		return c
 	case job.Cancel:
 		if utf8.ValidString(c.Note) {
-			c.Note = keptNote(cutText(cancelledBecause+c.Note, job.MaxMessage), firstLineOf(c.Note))
+			c.Note = keptNote(cutText(cancelledBecause+c.Note, safetext.MaxMessage), firstLineOf(c.Note))
 		}
 		c.Checked = isDots(c.Actor)
 		return c
@@ -109,7 +113,7 @@ func todaysCommand(c job.Command) job.Command {
 func isDots(names ...string) bool { return slices.Contains(names, ".") || slices.Contains(names, "..") }
 
 // format1UUID stands for the random id by which workers recognize a job's commit. It also tells converted jobs from others.
-func format1UUID(at job.Millis, creator, requestID, indexKey string) string {
+func format1UUID(at times.Millis, creator, requestID, indexKey string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q", int64(at), creator, requestID, indexKey))
 	return job.UUID([16]byte(sum[:16]))
 }
@@ -146,16 +150,16 @@ func firstLineOf(s string) string {
 
 func cutText(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }
 
-func acceptedToday(c job.Catalog) bool {
+func acceptedToday(c catalog.Catalog) bool {
 	if c.Refresher.Kind == "" {
-		c.Refresher.Kind = job.RefresherNone
+		c.Refresher.Kind = catalog.RefresherNone
 	}
-	return job.CheckCatalog(&c) == nil
+	return catalog.Check(&c) == nil
 }
 
 // format1Accepts is the old check of a catalog. The only secret that it saw in a value was a URL's user, so it is today's
 // check without the characters by which that finds others.
-func format1Accepts(c job.Catalog) bool {
+func format1Accepts(c catalog.Catalog) bool {
 	accepted := true
 	plain := func(s string) string {
 		_, rest, _ := strings.Cut(s, "://")

@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // Requests is what RepeatedRequest reads of the state.
@@ -80,8 +83,8 @@ func unsaidOr[T comparable](given, stored T) bool { return cmp.Or(given, stored)
 
 func sameTable(state Requests, sub job.Submission, t job.Target) (same bool) {
 	state.Read(func(l *job.Live) {
-		given, refusal := job.Locate(l, sub.Table)
-		same = refusal == nil && given == job.Respell(l.Catalogs(), t.Locator)
+		given, refusal := catalog.Locate(l, sub.Table)
+		same = refusal == nil && given == catalog.Respell(l.Catalogs(), t.Locator)
 	})
 	return same && unsaidOr(sub.Catalog, t.Catalog) && unsaidOr(sub.Database, t.Database) && unsaidOr(sub.Name, t.Table)
 }
@@ -90,9 +93,9 @@ func sameWork(sub job.Submission, r *job.Record) bool {
 	s := r.Spec
 	onlyOldOptions := sub.Recall == 0 && sub.MaxSize == 0 && len(sub.Queries) == 0 && sub.Engine == "" && sub.OlderThan == 0 &&
 		!sub.FreshHandles && sub.OldestReader == s.OldestReader
-	return onlyOldOptions && cmp.Or(sub.Mutation, job.MutationCreate) == s.Mutation &&
+	return onlyOldOptions && cmp.Or(sub.Mutation, mutation.Create) == s.Mutation &&
 		sub.IfNotExists == s.IfNotExists && sub.IfExists == s.IfExists &&
-		job.NormalizeIndexName(cmp.Or(sub.IndexName, sub.Column+"_idx")) == r.Target.IndexKey &&
+		indextype.NormalizeName(cmp.Or(sub.IndexName, sub.Column+"_idx")) == r.Target.IndexKey &&
 		strings.EqualFold(sub.Column, s.Column) && strings.EqualFold(sub.IndexType, string(s.IndexType)) &&
 		unsaidOr(sub.ExecuteDeadline, s.ExecuteDeadline) && sameProperties(sub.Properties, s)
 }

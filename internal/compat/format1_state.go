@@ -17,6 +17,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -86,7 +87,7 @@ func TodaysDescription(text []byte) []byte {
 	if json.Unmarshal(text, &fields) != nil || json.Unmarshal(fields["created_at_ms"], &at) != nil {
 		return text
 	}
-	fields["created_at_ms"], _ = json.Marshal(job.Millis(at))
+	fields["created_at_ms"], _ = json.Marshal(times.Millis(at))
 	text, _ = json.Marshal(fields) // a time that has no text becomes null
 	return text
 }

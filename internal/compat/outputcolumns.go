@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // oldColumn is a column of an old table, by its name for --columns.
@@ -233,7 +234,7 @@ func clockCell(m, _ *jsonValue) string {
 func shortSpan(text string) string {
 	d, err := time.ParseDuration(text)
 	if d.Abs() >= time.Minute {
-		return job.Duration(d.Round(time.Second)).String()
+		return times.Duration(d.Round(time.Second)).String()
 	}
 	return onlyIf(err == nil, fmt.Sprintf("%.1fs", d.Seconds()))
 }

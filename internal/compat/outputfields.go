@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // The functions here add the old fields to an answer. A field that has another type today is changed only on an old line.
@@ -63,7 +65,7 @@ func oldTableFields(l *Line, t *jsonValue) {
 	t.add("timestamp", t.at("at")).add("fences", t.at("held"))
 	within("fields", alias("logical_type", "type"))(l, t)
 	for _, x := range t.each("indexes") {
-		x.add("index_key", job.NormalizeIndexName(x.text("name"))).add("index_type", x.at("type")).add("columns", newList())
+		x.add("index_key", indextype.NormalizeName(x.text("name"))).add("index_type", x.at("type")).add("columns", newList())
 	}
 }
 
@@ -197,7 +199,7 @@ func oldSnapshotFields(l *Line, s *jsonValue) {
 	}
 	for _, setting := range s.each("settings") {
 		setting.add("value", setting.text("new_value"))
-		for _, d := range job.DefaultSettings() {
+		for _, d := range settings.Defaults() {
 			if d.Name == setting.text("name") {
 				setting.add("default", d.Value)
 			}

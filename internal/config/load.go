@@ -13,7 +13,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/smallfile"
 	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // maxFile bounds a configuration file, in bytes.
@@ -158,7 +158,7 @@ func nearVariable(name string, known map[string]string) (near string) {
 		if len(name) > len(k)+2 {
 			continue
 		}
-		d := job.EditDistance(name, k)
+		d := safetext.EditDistance(name, k)
 		if d == 2 && swapped(name, k) {
 			d = 1
 		}
@@ -317,7 +317,7 @@ func unknownKey(as, name string, known map[string]key) (meant []string, err erro
 		if len(name) > len(k)+maxTypos {
 			continue
 		}
-		if d := job.EditDistance(name, k); d < distance {
+		if d := safetext.EditDistance(name, k); d < distance {
 			best, distance = k, d
 		}
 	}

@@ -5,10 +5,19 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // admit makes a job PENDING. Nothing is stored unless all of it holds.
-func admit(v View, p Position, c Admit) (Change, *Refusal) {
+func admit(v View, p Position, c Admit) (Change, *refuse.Refusal) {
 	if c.RequestID != "" {
 		if r := knownRequest(v, c); r != nil {
 			if r.RequestHash == c.RequestHash {
@@ -17,21 +26,21 @@ func admit(v View, p Position, c Admit) (Change, *Refusal) {
 			return Change{}, RequestConflict(r)
 		}
 	}
-	for _, check := range []func() *Refusal{
-		func() *Refusal { return CheckGate(v) },
-		func() *Refusal { return checkRequestID(c) },
-		func() *Refusal { return c.unlessChecked(checkTarget(c.Target, c.Spec.Mutation)) },
-		func() *Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
-		func() *Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
-		func() *Refusal { return checkStore(v, c.Target) },
-		func() *Refusal { return CheckFence(v, c.Target) },
-		func() *Refusal { return CheckQuotas(v, c.Actor, c.Target) },
+	for _, check := range []func() *refuse.Refusal{
+		func() *refuse.Refusal { return CheckGate(v) },
+		func() *refuse.Refusal { return checkRequestID(c) },
+		func() *refuse.Refusal { return c.unlessChecked(checkTarget(c.Target, c.Spec.Mutation)) },
+		func() *refuse.Refusal { return checkSpec(v.Cluster().Level, v.Settings(), c.Spec) },
+		func() *refuse.Refusal { return checkSnapshot(c.Snapshot, c.Spec.Mutation) },
+		func() *refuse.Refusal { return checkStore(v, c.Target) },
+		func() *refuse.Refusal { return CheckFence(v, c.Target) },
+		func() *refuse.Refusal { return CheckQuotas(v, c.Actor, c.Target) },
 	} {
 		if r := check(); r != nil {
 			return Change{}, r
 		}
 	}
-	if c.Spec.Mutation == MutationCleanup {
+	if c.Spec.Mutation == mutation.Cleanup {
 		c.Snapshot = keepFrom(v, c)
 	}
 	return admitted(v, p, c), nil
@@ -84,46 +93,46 @@ func knownRequest(v View, c Admit) *Record {
 
 // RequestConflict is the refusal of a request id that its creator has used for
 // another body, which became job r.
-func RequestConflict(r *Record) *Refusal {
-	refusal := refuse(CodeRequestConflict,
+func RequestConflict(r *Record) *refuse.Refusal {
+	refusal := refuse.With(refuse.CodeRequestConflict,
 		fmt.Sprintf("the request id was used before, with another body, and became job %d", r.ID),
 		"use a new request id for a new request")
-	refusal.Holder = r.ID
+	refusal.Holder = int64(r.ID)
 	return refusal
 }
 
 // CheckGate refuses admissions while the gate is closed.
 func CheckGate(v interface {
 	Cluster() Cluster
-	Settings() Settings
-}) *Refusal {
+	Settings() settings.Settings
+}) *refuse.Refusal {
 	if v.Cluster().Quarantined {
-		return refuse(CodeQuarantined, "no job is admitted: the cluster was restored or recovered and has not been reopened",
+		return refuse.With(refuse.CodeQuarantined, "no job is admitted: the cluster was restored or recovered and has not been reopened",
 			"make sure that every master of the older incarnation is stopped and that every backend was restarted"+
 				" after that, then reopen the cluster")
 	}
 	if !v.Settings().AdmissionEnabled {
-		return refuse(CodeGateClosed, "no job is admitted: the setting admission.enabled is false",
+		return refuse.With(refuse.CodeGateClosed, "no job is admitted: the setting admission.enabled is false",
 			"an operator opens the gate with: lancemaster settings set admission.enabled=true")
 	}
 	return nil
 }
 
-func checkRequestID(c Admit) *Refusal {
-	if r := checkLine("the request id", c.RequestID, MaxName); r != nil {
+func checkRequestID(c Admit) *refuse.Refusal {
+	if r := refuse.CheckLine("the request id", c.RequestID, safetext.MaxName); r != nil {
 		return r
 	}
 	if c.RequestID != "" && c.RequestHash == (Hash{}) {
-		return invalid("the request id comes without the hash of its request")
+		return refuse.Invalid("the request id comes without the hash of its request")
 	}
 	return nil
 }
 
-func checkTarget(t Target, m Mutation) *Refusal {
+func checkTarget(t Target, m mutation.Kind) *refuse.Refusal {
 	if t.Provider != Provider {
-		return invalid("the provider is not %s", Provider)
+		return refuse.Invalid("the provider is not %s", Provider)
 	}
-	if r := checkLine("the catalog", t.Catalog, MaxName); r != nil {
+	if r := refuse.CheckLine("the catalog", t.Catalog, safetext.MaxName); r != nil {
 		return r
 	}
 	for _, f := range []struct{ what, value string }{
@@ -132,96 +141,83 @@ func checkTarget(t Target, m Mutation) *Refusal {
 		{"the table", t.Table},
 		{"the URI", t.Locator},
 	} {
-		if r := checkName(f.what, f.value); r != nil {
+		if r := refuse.CheckName(f.what, f.value); r != nil {
 			return r
 		}
 	}
-	if lock := m.Kind().Lock; lock != LockIndex && (t.IndexName == "" || lock != LockIndexOrTable) {
+	if lock := m.Def().Lock; lock != mutation.LockIndex && (t.IndexName == "" || lock != mutation.LockIndexOrTable) {
 		if t.IndexName != "" && !m.NamesIndex() || t.IndexKey != FenceName(m, "") {
-			return invalid("%s is about no single index", m)
+			return refuse.Invalid("%s is about no single index", m)
 		}
-		return cmp.Or(checkLine("the index name", t.IndexName, MaxName), checkLocator(t))
+		return cmp.Or(refuse.CheckLine("the index name", t.IndexName, safetext.MaxName), checkLocator(t))
 	}
-	if r := checkName("the index name", t.IndexName); r != nil {
+	if r := refuse.CheckName("the index name", t.IndexName); r != nil {
 		return r
 	}
-	if r := checkName("the normalized index name", t.IndexKey); r != nil {
+	if r := refuse.CheckName("the normalized index name", t.IndexKey); r != nil {
 		return r
 	}
 	// The stored spelling that REPLACE and DROP carry may be longer than a caller's name may be: upper and lower case
 	// differ in length.
-	if m == MutationCreate && len(t.IndexName) > MaxIndexName {
-		return checkText("the index name", t.IndexName, MaxIndexName)
+	if m == mutation.Create && len(t.IndexName) > indextype.MaxIndexName {
+		return refuse.CheckText("the index name", t.IndexName, indextype.MaxIndexName)
 	}
-	if strings.HasPrefix(t.IndexKey, ReservedPrefix) {
-		return reservedName()
+	if strings.HasPrefix(t.IndexKey, indextype.ReservedPrefix) {
+		return indextype.ReservedName()
 	}
 	return checkLocator(t)
 }
 
-func checkLocator(t Target) *Refusal {
-	if LocatorScheme(t.Locator) == "" {
-		return invalid("the URI is not in its normalized form")
+func checkLocator(t Target) *refuse.Refusal {
+	if uri.Scheme(t.Locator) == "" {
+		return refuse.Invalid("the URI is not in its normalized form")
 	}
 	return nil
 }
 
-func checkSpec(level int32, s Settings, spec Spec) *Refusal {
+func checkSpec(level int32, s settings.Settings, spec Spec) *refuse.Refusal {
 	if !spec.Mutation.Valid() {
-		return invalid("the mutation is not known")
+		return refuse.Invalid("the mutation is not known")
 	}
-	if spec.IfNotExists && spec.Mutation != MutationCreate {
-		return invalid("if_not_exists goes with CREATE only")
+	if spec.IfNotExists && spec.Mutation != mutation.Create {
+		return refuse.Invalid("if_not_exists goes with CREATE only")
 	}
-	if spec.IfExists && spec.Mutation != MutationDrop {
-		return invalid("if_exists goes with DROP only")
+	if spec.IfExists && spec.Mutation != mutation.Drop {
+		return refuse.Invalid("if_exists goes with DROP only")
 	}
 	if spec.ExecuteDeadline <= 0 || time.Duration(spec.ExecuteDeadline) > s.MaxExecuteDeadline {
-		return invalid("the execute deadline is %s; it must be positive and at most"+
-			" dispatch.max_execute_deadline, %s", spec.ExecuteDeadline, FormatDuration(s.MaxExecuteDeadline))
+		return refuse.Invalid("the execute deadline is %s; it must be positive and at most"+
+			" dispatch.max_execute_deadline, %s", spec.ExecuteDeadline, times.FormatDuration(s.MaxExecuteDeadline))
 	}
 	if spec.MaxNumPartitions <= 0 || spec.MaxNumSubVectors <= 0 {
-		return invalid("the bounds on partitions and sub-vectors must be positive")
+		return refuse.Invalid("the bounds on partitions and sub-vectors must be positive")
 	}
-	if r := cmp.Or(CheckKind(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec),
-		CheckGoal(level, spec.Mutation, spec.Goal), CheckGoalFits(spec), checkQueries(spec)); r != nil {
+	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec),
+		indextype.CheckGoal(level, spec.Mutation, spec.Goal), CheckGoalFits(spec), checkQueries(spec)); r != nil {
 		return r
 	}
-	kind := spec.Mutation.Kind()
-	if !kind.Builds && (spec.IndexType != "" || spec.Column != "" || spec.PropertiesJSON != "") {
-		return invalid("%s takes no index type, column or properties", spec.Mutation)
+	if spec.Mutation.Builds() {
+		return checkDefinition(spec)
 	}
-	if kind.Validate != nil {
-		return kind.Validate(level, s, spec)
-	}
-	return nil
-}
-
-// CheckKind refuses a kind of job that not all masters know yet.
-func CheckKind(level int32, m Mutation) *Refusal {
-	if need := m.Kind().Level; need > max(level, 1) {
-		return aboveLevel(m.String(), need, level)
+	if spec.IndexType != "" || spec.Column != "" || spec.PropertiesJSON != "" {
+		return refuse.Invalid("%s takes no index type, column or properties", spec.Mutation)
 	}
 	return nil
 }
 
 // CheckOlderThan refuses a cleanup of versions that are younger than LeastRetention.
-func CheckOlderThan(level int32, s Settings, spec Spec) *Refusal {
-	if spec.Mutation != MutationCleanup {
+func CheckOlderThan(level int32, s settings.Settings, spec Spec) *refuse.Refusal {
+	if spec.Mutation != mutation.Cleanup {
 		if spec.OlderThan != 0 {
-			return invalid("older_than goes with CLEANUP only")
+			return refuse.Invalid("older_than goes with CLEANUP only")
 		}
 		if spec.FreshHandles {
-			return invalid("fresh_handles goes with CLEANUP only")
+			return refuse.Invalid("fresh_handles goes with CLEANUP only")
 		}
 		return nil
 	}
-	return checkRetention(level, s, spec)
-}
-
-func checkRetention(level int32, s Settings, spec Spec) *Refusal {
 	if least := LeastRetention(level, s); spec.OlderThan < least {
-		return refuse(CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
 	}
 	return nil
 }
@@ -230,57 +226,56 @@ func checkRetention(level int32, s Settings, spec Spec) *Refusal {
 const EngineRay = "ray"
 
 // CheckEngine refuses to build with what no worker can have.
-func CheckEngine(spec Spec) *Refusal {
+func CheckEngine(spec Spec) *refuse.Refusal {
 	if spec.Engine != "" && (spec.Engine != EngineRay || !spec.Mutation.Builds()) {
-		return invalid("the engine can only be %s, and goes with CREATE and REPLACE only", EngineRay)
+		return refuse.Invalid("the engine can only be %s, and goes with CREATE and REPLACE only", EngineRay)
 	}
 	return nil
 }
 
-func checkDefinition(_ int32, _ Settings, spec Spec) *Refusal {
-	d, ok := findIndexType(string(spec.IndexType))
-	if !ok || d.Name != spec.IndexType {
-		return invalid("the index type is none of %s", indexTypeNames())
+func checkDefinition(spec Spec) *refuse.Refusal {
+	if !spec.IndexType.Valid() {
+		return refuse.Invalid("the index type is none of %s", indextype.Names())
 	}
-	if r := checkName("the column", spec.Column); r != nil {
+	if r := refuse.CheckName("the column", spec.Column); r != nil {
 		return r
 	}
-	if r := checkText("the properties", spec.PropertiesJSON, MaxProperties); r != nil {
+	if r := refuse.CheckText("the properties", spec.PropertiesJSON, indextype.MaxProperties); r != nil {
 		return r
 	}
-	if !spec.Extended && (d.Extended || (len(d.basic().Params) > 0) != (spec.PropertiesJSON != "")) {
-		return invalid("properties go with the index types that have parameters, and only with them")
+	if !spec.Extended && !spec.IndexType.IsBasic(spec.PropertiesJSON) {
+		return refuse.Invalid("properties go with the index types that have parameters, and only with them")
 	}
 	return nil
 }
 
-func checkSnapshot(s Snapshot, m Mutation) *Refusal {
+func checkSnapshot(s Snapshot, m mutation.Kind) *refuse.Refusal {
 	if !s.Source.Valid() {
-		return invalid("the source of the table's snapshot is neither manifest nor caller")
+		return refuse.Invalid("the source of the table's snapshot is neither manifest nor caller")
 	}
 	if s.DatasetVersion <= 0 {
-		return invalid("the table's version is %d; it must be positive", s.DatasetVersion)
+		return refuse.Invalid("the table's version is %d; it must be positive", s.DatasetVersion)
 	}
 	if (s.SchemaContract != "") != m.Builds() {
-		return invalid("CREATE and REPLACE need a schema contract, and the others take none")
+		return refuse.Invalid("CREATE and REPLACE need a schema contract, and the others take none")
 	}
-	return checkText("the schema contract", s.SchemaContract, MaxSchemaContract)
+	return refuse.CheckText("the schema contract", s.SchemaContract, MaxSchemaContract)
 }
 
 // checkStore refuses a target whose catalog was removed, replaced or moved to another store since the request was
 // prepared. Its fence would stand in the wrong place.
-func checkStore(v View, t Target) *Refusal {
+func checkStore(v View, t Target) *refuse.Refusal {
 	c := v.Catalog(t.Catalog)
 	if c == nil {
-		return noCatalog(t.Catalog)
+		return catalog.NotFound(t.Catalog)
 	}
-	above := CatalogAbove(v.Catalogs(), t.Locator)
+	above := catalog.Above(v.Catalogs(), t.Locator)
 	if t.Catalog == "" && above == nil && !v.Settings().AnyAddress {
-		return noCatalogAbove()
+		return catalog.NoneAbove()
 	}
 	rooted := c.Root != "" || above != nil
-	if StoreFor(c, t.Locator) != t.Store || rooted && c != above {
-		return refuse(CodeInvalid, "the catalogs changed while the request was being prepared", "submit it again")
+	if catalog.StoreFor(c, t.Locator) != t.Store || rooted && c != above {
+		return refuse.With(refuse.CodeInvalid, "the catalogs changed while the request was being prepared", "submit it again")
 	}
 	return nil
 }
@@ -295,7 +290,7 @@ type fences interface {
 
 // CheckFence refuses a target whose index name another job holds, or the whole table. It names the holder and says
 // whether waiting helps, but nothing of its request.
-func CheckFence(v fences, t Target) *Refusal {
+func CheckFence(v fences, t Target) *refuse.Refusal {
 	owner, held := fenceOwner(v, t)
 	if !held {
 		return nil
@@ -314,8 +309,8 @@ func CheckFence(v fences, t Target) *Refusal {
 	case holder.Refresh.LastFailure != nil:
 		how, next = ", whose refresh fails", "see why with: lancemaster job explain %d; ask again when that is repaired"
 	}
-	refusal := refuse(CodeFenceHeld, fmt.Sprintf("%s is locked by job %d%s", what, owner, how), fmt.Sprintf(next, owner))
-	refusal.Holder = owner
+	refusal := refuse.With(refuse.CodeFenceHeld, fmt.Sprintf("%s is locked by job %d%s", what, owner, how), fmt.Sprintf(next, owner))
+	refusal.Holder = int64(owner)
 	return refusal
 }
 
@@ -344,7 +339,7 @@ func fenceOwner(v fences, t Target) (ID, bool) {
 type quotas interface {
 	fences
 	Cluster() Cluster
-	Settings() Settings
+	Settings() settings.Settings
 	Unresolved() int
 	UnresolvedInCatalog(string) int
 }
@@ -373,7 +368,7 @@ func heldQuotas(v quotas, actor, catalog string) (inCatalog, all int) {
 
 // CheckQuotas refuses a target for which the table, its catalog or the cluster
 // has as many unresolved jobs as the settings allow.
-func CheckQuotas(v quotas, actor string, t Target) *Refusal {
+func CheckQuotas(v quotas, actor string, t Target) *refuse.Refusal {
 	s := v.Settings()
 	heldInCatalog, held := heldQuotas(v, actor, t.Catalog)
 	catalog, inCatalog := fmt.Sprintf("catalog %q", t.Catalog), " --catalog "+t.Catalog
@@ -381,21 +376,25 @@ func CheckQuotas(v quotas, actor string, t Target) *Refusal {
 		catalog, inCatalog = "everything outside of catalogs", ""
 	}
 	for _, q := range []struct {
-		code        Code
+		code        refuse.Code
 		what        string
 		held, limit int
 		setting     string
 		filter      string // of the list that has them
 	}{
 		// Catalogs may share a store, so the dataset's jobs need not be of this catalog.
-		{CodeQuotaTable, "this table", v.UnresolvedAtTable(t.TableKey()), s.MaxUnresolvedPerTable, "per_table", ""},
-		{CodeQuotaCatalog, catalog, heldInCatalog, s.MaxUnresolvedPerCatalog, "per_catalog", inCatalog},
-		{CodeQuotaGlobal, "the cluster", held, s.MaxUnresolvedGlobal, "global", ""},
+		{refuse.CodeQuotaTable, "this table", v.UnresolvedAtTable(t.TableKey()), s.MaxUnresolvedPerTable, "per_table", ""},
+		{refuse.CodeQuotaCatalog, catalog, heldInCatalog, s.MaxUnresolvedPerCatalog, "per_catalog", inCatalog},
+		{refuse.CodeQuotaGlobal, "the cluster", held, s.MaxUnresolvedGlobal, "global", ""},
 	} {
 		if q.held >= q.limit {
-			return refuse(q.code, fmt.Sprintf("%s has as many unresolved jobs as are allowed: %d of %d", q.what, q.held, q.limit),
+			return refuse.With(q.code, fmt.Sprintf("%s has as many unresolved jobs as are allowed: %d of %d", q.what, q.held, q.limit),
 				fmt.Sprintf("list the unresolved jobs with: lancemaster job list --unresolved%s; ask again when some are resolved, or raise admission.max_unresolved_%s", q.filter, q.setting))
 		}
 	}
 	return nil
 }
+
+// MaxSchemaContract bounds a schema contract, in bytes. It describes one column, and the rest of the invocation must
+// fit into the same frame.
+const MaxSchemaContract = 64 << 10

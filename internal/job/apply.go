@@ -1,13 +1,17 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
 
 // Apply answers a command: what it changes, or why it changes nothing. It is a
 // function of its arguments alone. The caller writes the Change, whole, before
 // the next command is applied.
-func Apply(v View, p Position, c Command) (Change, *Refusal) {
+func Apply(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	if c == nil {
-		return Change{}, refuse(CodeInvalid, "there is no command", "")
+		return Change{}, refuse.With(refuse.CodeInvalid, "there is no command", "")
 	}
 	if r := checkHeader(c); r != nil {
 		return Change{}, r
@@ -16,7 +20,7 @@ func Apply(v View, p Position, c Command) (Change, *Refusal) {
 		return form(v, p, c)
 	}
 	if v.Cluster().ClusterID == 0 {
-		return Change{}, refuse(CodeNotFormed, fmt.Sprintf("%s was refused: the cluster has not been formed", c.Name()),
+		return Change{}, refuse.With(refuse.CodeNotFormed, fmt.Sprintf("%s was refused: the cluster has not been formed", c.Name()),
 			"form it first; nothing else is accepted by an empty state")
 	}
 	if r := CheckLevel(v.Cluster().Level, c); r != nil && !c.Head().Checked {
@@ -25,7 +29,7 @@ func Apply(v View, p Position, c Command) (Change, *Refusal) {
 	return applyFormed(v, p, c)
 }
 
-func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
+func applyFormed(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	switch c := c.(type) {
 	case Admit:
 		return admit(v, p, c)
@@ -34,7 +38,7 @@ func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
 	case Complete:
 		change, refusal := complete(v, p, c)
 		if len(change.Jobs) > 0 {
-			change = tended(v, c, change)
+			change = countMaintenance(v, c, change)
 			change.countCreation(v, change.Jobs[0].New)
 			change.noteEnd(v)
 		}
@@ -65,7 +69,7 @@ func applyFormed(v View, p Position, c Command) (Change, *Refusal) {
 }
 
 // applyCluster answers the commands that are not about one job.
-func applyCluster(v View, p Position, c Command) (Change, *Refusal) {
+func applyCluster(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	switch c := c.(type) {
 	case Quarantine:
 		return quarantine(v, p, c)
@@ -94,7 +98,7 @@ func applyCluster(v View, p Position, c Command) (Change, *Refusal) {
 
 // applyRegistry answers the commands about who belongs to the cluster and who may
 // call it.
-func applyRegistry(v View, p Position, c Command) (Change, *Refusal) {
+func applyRegistry(v View, p Position, c Command) (Change, *refuse.Refusal) {
 	switch c := c.(type) {
 	case Reopen:
 		return reopen(v, c)
@@ -117,15 +121,15 @@ func applyRegistry(v View, p Position, c Command) (Change, *Refusal) {
 	}
 }
 
-func checkHeader(c Command) *Refusal {
+func checkHeader(c Command) *refuse.Refusal {
 	h := c.Head()
 	if h.At <= 0 {
-		return refuse(CodeInvalid, fmt.Sprintf("%s was refused: it carries no time", c.Name()), "")
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s was refused: it carries no time", c.Name()), "")
 	}
-	return h.unlessChecked(checkName("the actor", h.Actor))
+	return h.unlessChecked(refuse.CheckName("the actor", h.Actor))
 }
 
-func (h Header) unlessChecked(r *Refusal) *Refusal {
+func (h Header) unlessChecked(r *refuse.Refusal) *refuse.Refusal {
 	if h.Checked {
 		return nil
 	}
@@ -161,16 +165,16 @@ func one(c JobChange) Change {
 func unchanged(r *Record) Change { return Change{Answer: Answer{Job: r, Existing: true}} }
 
 // find returns a job that a command names.
-func find(v View, id ID) (*Record, *Refusal) {
+func find(v View, id ID) (*Record, *refuse.Refusal) {
 	if r := v.Job(id); r != nil {
 		return r, nil
 	}
-	return nil, refuse(CodeNotFound, fmt.Sprintf("there is no job %d", id),
+	return nil, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no job %d", id),
 		"list the jobs; jobs long closed are removed by retention")
 }
 
 // at returns a job that is in one of the wanted states, at exactly the revision its caller has seen.
-func at(v View, id ID, expected Revision, what string, wanted ...State) (*Record, *Refusal) {
+func at(v View, id ID, expected Revision, what string, wanted ...State) (*Record, *refuse.Refusal) {
 	r, refusal := find(v, id)
 	if refusal != nil {
 		return nil, refusal
@@ -181,29 +185,25 @@ func at(v View, id ID, expected Revision, what string, wanted ...State) (*Record
 	return r, atRevision(r, expected, what)
 }
 
-func inState(r *Record, what string, wanted ...State) *Refusal {
+func inState(r *Record, what string, wanted ...State) *refuse.Refusal {
 	for _, s := range wanted {
 		if r.State == s {
 			return nil
 		}
 	}
-	return wrongState(r, fmt.Sprintf("job %d was not %s: it is %s", r.ID, what, r.State),
+	return wrongState(fmt.Sprintf("job %d was not %s: it is %s", r.ID, what, r.State),
 		"look at the job as it is now")
 }
 
-func atRevision(r *Record, expected Revision, what string) *Refusal {
+func atRevision(r *Record, expected Revision, what string) *refuse.Refusal {
 	if r.Revision == expected {
 		return nil
 	}
-	refusal := refuse(CodeRevisionMismatch,
+	return refuse.With(refuse.CodeRevisionMismatch,
 		fmt.Sprintf("job %d was not %s: it is at revision %d, not %d", r.ID, what, r.Revision, expected),
 		"look at the job as it is now, and ask again if you still want it")
-	refusal.Present = r
-	return refusal
 }
 
-func wrongState(r *Record, message, next string) *Refusal {
-	refusal := refuse(CodeWrongState, message, next)
-	refusal.Present = r
-	return refusal
+func wrongState(message, next string) *refuse.Refusal {
+	return refuse.With(refuse.CodeWrongState, message, next)
 }

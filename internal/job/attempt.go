@@ -4,6 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Our own workers can prove how a job ended, so such a job may be sent again. An attempt that was lost may still commit.
@@ -11,19 +17,16 @@ import (
 
 // Attempt is a dispatch that has ended.
 type Attempt struct {
-	Number    int32      `cbor:"1,keyasint" json:"number"`
-	Settle    bool       `cbor:"2,keyasint,omitzero" json:"settle,omitzero" doc:"whether it only found out how the job ended"`
-	BackendID BackendID  `cbor:"3,keyasint" json:"backend_id"`
-	StartedAt Millis     `cbor:"4,keyasint" json:"started_at"`
-	EndedAt   Millis     `cbor:"5,keyasint" json:"ended_at"`
-	Code      ResultCode `cbor:"6,keyasint" json:"code"`
-	Message   string     `cbor:"7,keyasint,omitzero" json:"message,omitzero"`
+	Number    int32        `cbor:"1,keyasint" json:"number"`
+	Settle    bool         `cbor:"2,keyasint,omitzero" json:"settle,omitzero" doc:"whether it only found out how the job ended"`
+	BackendID BackendID    `cbor:"3,keyasint" json:"backend_id"`
+	StartedAt times.Millis `cbor:"4,keyasint" json:"started_at"`
+	EndedAt   times.Millis `cbor:"5,keyasint" json:"ended_at"`
+	Code      ResultCode   `cbor:"6,keyasint" json:"code"`
+	Message   string       `cbor:"7,keyasint,omitzero" json:"message,omitzero"`
 
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as the worker says it"`
 }
-
-// MaxAttempts bounds job.max_attempts, and the attempts that are kept of a job beside one that settles.
-const MaxAttempts = 20
 
 // MaxTransaction bounds the id of a transaction, in bytes.
 const MaxTransaction = 64
@@ -77,7 +80,7 @@ func (r *Record) OnlySettles() bool {
 }
 
 // endAttempt ends the job, or has it sent again.
-func endAttempt(v View, p Position, c Complete, r *Record) (Change, *Refusal) {
+func endAttempt(v View, p Position, c Complete, r *Record) (Change, *refuse.Refusal) {
 	outcome := Classify(r.Spec.Mutation, r.Spec.IfExists, c.Code, c.MetadataAdvanced)
 	over := r.Dispatch.EndedAt > 0
 	settling := r.Settling != "" && !r.Dispatch.Settle // the next attempt will
@@ -109,7 +112,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 	}
 	r.State, r.Refresh.State = outcome.State, outcome.Refresh
 	r.Result = &Result{
-		Code: c.Code, Reason: outcome.Reason, Message: cut(joined(r.Settling, c.Message), MaxMessage),
+		Code: c.Code, Reason: outcome.Reason, Message: safetext.Cut(joined(r.Settling, c.Message), safetext.MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
 		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements,
 	}
@@ -132,7 +135,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 	}
 	// Settling must not displace the last attempt: that one says how long a commit may still come.
 	n := len(r.Attempts)
-	full := n >= MaxAttempts && (!d.Settle || level < OutcomeLevel)
+	full := n >= settings.MaxAttempts && (!d.Settle || level < OutcomeLevel)
 	if full || n > 0 && r.Attempts[n-1].Settle || r.AwaitsStore() && !d.Settle {
 		r.Attempts = r.Attempts[:n-1] // the newest tells enough
 	}
@@ -141,7 +144,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 
 // verdict says how the job ended. It is false while the job goes on: with another attempt, or with one that settles it.
 func (r *Record) verdict(c Complete, outcome Outcome, most int) (Outcome, bool) {
-	drop := r.Spec.Mutation == MutationDrop
+	drop := r.Spec.Mutation == mutation.Drop
 	switch {
 	case outcome.State == StateCommitted:
 		return outcome, true
@@ -180,7 +183,7 @@ const leastSettles = 3
 
 // settlesInVain reports whether settling has failed for so long that no attempt can commit any more. From then on the
 // job's lock protects nothing.
-func (r *Record) settlesInVain(now Millis) bool {
+func (r *Record) settlesInVain(now times.Millis) bool {
 	n := len(r.Attempts)
 	if n == 0 || !r.Attempts[n-1].Settle {
 		return false
@@ -193,19 +196,19 @@ func (r *Record) settlesInVain(now Millis) bool {
 	// down is awaited as long.
 	wait := lateCommit
 	lost := slices.ContainsFunc(r.Attempts, func(a Attempt) bool { return !a.Settle && a.Code == CodeNoTrustedResult })
-	if lost || n > MaxAttempts || r.QuarantinedAt > 0 || r.AwaitsStore() {
+	if lost || n > settings.MaxAttempts || r.QuarantinedAt > 0 || r.AwaitsStore() {
 		wait += time.Duration(r.Spec.ExecuteDeadline)
 	}
-	return tries >= leastSettles && now >= since+Millis(wait.Milliseconds())
+	return tries >= leastSettles && now >= since+times.Millis(wait.Milliseconds())
 }
 
 // giveUpSettling ends the job as UNKNOWN. c is the end of the last try.
 func (r *Record) giveUpSettling(c Complete) {
-	const part = MaxMessage / 3 // so that the next step is never cut off
-	r.Settling = cut(r.Settling, part)
+	const part = safetext.MaxMessage / 3 // so that the next step is never cut off
+	r.Settling = safetext.Cut(r.Settling, part)
 	r.finish(Complete{
 		Header: c.Header, Code: CodeNoTrustedResult, Outcome: OutcomeUnknown,
-		Message: "no worker could find out whether the job changed the table (" + cut(c.Message, part) +
+		Message: "no worker could find out whether the job changed the table (" + safetext.Cut(c.Message, part) +
 			"); no attempt runs any more; repair the table, look at its indexes, and submit the job again if needed",
 	}, Outcome{State: StateUnknown, Refresh: RefreshNotRequired, Reason: ReasonNone})
 }
@@ -215,4 +218,12 @@ func joined(why, message string) string {
 		return message
 	}
 	return why + ": " + message
+}
+
+// Short reports whether the job's next or present attempt takes a worker's short slot, and not a build slot.
+func (r *Record) Short() bool {
+	if r.HoldsSlot() {
+		return r.Dispatch.Settle || !r.Spec.Mutation.Builds()
+	}
+	return r.Settling != "" || !r.Spec.Mutation.Builds()
 }

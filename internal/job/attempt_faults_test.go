@@ -7,7 +7,14 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const faultyDeadline = 2 * time.Hour
@@ -16,17 +23,17 @@ const faultyDeadline = 2 * time.Hour
 type faulty struct {
 	t     *testing.T
 	state *jobtest.State
-	now   job.Millis
+	now   times.Millis
 }
 
 func newFaulty(t *testing.T, level int32) *faulty {
 	f := &faulty{t: t, state: jobtest.FormedAt(level)}
-	f.must(job.ChangeSettings{Header: f.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-	f.must(job.PutCatalog{Header: f.head(), Catalog: job.Catalog{Name: "a", Store: "s", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	f.must(job.ChangeSettings{Header: f.head(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+	f.must(job.PutCatalog{Header: f.head(), Catalog: catalog.Catalog{Name: "a", Store: "s", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	f.must(job.AddBackend{Header: f.head(), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
 	f.must(job.Admit{
 		Header: f.head(), Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller, SchemaContract: "{}"},
-		Spec:   job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "c", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(faultyDeadline)},
+		Spec:   job.Spec{Mutation: mutation.Create, IndexType: indextype.BTree, Column: "c", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(faultyDeadline)},
 		Target: job.Target{Catalog: "a", Store: "s", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/1", IndexName: "x", IndexKey: "x"},
 	})
 	return f
@@ -56,7 +63,7 @@ func (f *faulty) send(code job.ResultCode, outcome job.WorkerOutcome) job.Comple
 func TestOnlyRealFailuresCount(t *testing.T) {
 	f := newFaulty(t, 2)
 	for failures := range 5 {
-		for range 2 * job.MaxAttempts {
+		for range 2 * settings.MaxAttempts {
 			if r := f.must(f.send(job.CodeResourceRejected, job.OutcomeUnreachable)); !r.Waiting() || !r.Stalled() || len(r.Attempts) != failures+1 {
 				t.Fatalf("after %d failures the job is %s with the attempts %+v", failures, r.State, r.Attempts)
 			}
@@ -83,7 +90,7 @@ func TestGivingUpKeepsTheNextStep(t *testing.T) {
 	f := newFaulty(t, 2)
 	for range 10 {
 		c := f.send(job.CodeNativeIO, job.OutcomeUnknown)
-		c.Message, c.MayRetry = strings.Repeat("x", job.MaxMessage), false
+		c.Message, c.MayRetry = strings.Repeat("x", safetext.MaxMessage), false
 		if r := f.must(c); r.State == job.StateUnknown {
 			if r.Open() || !strings.HasSuffix(r.Result.Message, "submit the job again if needed") {
 				t.Errorf("open: %v, and it says %q", r.Open(), r.Result.Message)
@@ -96,9 +103,9 @@ func TestGivingUpKeepsTheNextStep(t *testing.T) {
 
 // The last attempt is lost, long after the others, and may run until its deadline.
 func TestSettlingOutlastsTheLastAttempt(t *testing.T) {
-	for _, most := range []int{2, job.MaxAttempts} {
+	for _, most := range []int{2, settings.MaxAttempts} {
 		f := newFaulty(t, 2)
-		f.must(job.ChangeSettings{Header: f.head(), Values: []job.SettingValue{{Name: "job.max_attempts", Value: fmt.Sprint(most)}}})
+		f.must(job.ChangeSettings{Header: f.head(), Values: []settings.Value{{Name: "job.max_attempts", Value: fmt.Sprint(most)}}})
 		for range most - 1 {
 			f.must(f.send(job.CodeResourceRejected, job.OutcomeFailed))
 		}
@@ -130,7 +137,7 @@ func TestOutcomesAndFiguresAreBounded(t *testing.T) {
 	} {
 		c := done
 		spoil(&c)
-		if _, refusal := f.state.Apply(c); refusal == nil || refusal.Code != job.CodeInvalid {
+		if _, refusal := f.state.Apply(c); refusal == nil || refusal.Code != refuse.CodeInvalid {
 			t.Errorf("%s: got %v", name, refusal)
 		}
 	}

@@ -8,14 +8,19 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // trial has workers that die, hang and come back, and a table that says the truth.
 type trial struct {
 	t       *rapid.T
 	state   *jobtest.State
-	now     job.Millis
+	now     times.Millis
 	working []*work
 	tables  map[job.ID]*truth
 	seen    map[string]int
@@ -36,8 +41,8 @@ func TestVerdicts(t *testing.T) {
 	seen := map[string]int{}
 	history := func(t *rapid.T) {
 		w := &trial{t: t, state: jobtest.Formed(), now: 1000, tables: map[job.ID]*truth{}, seen: seen}
-		w.must(job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-		w.must(job.PutCatalog{Header: w.head(), Catalog: job.Catalog{Name: "a", Store: "s"}})
+		w.must(job.ChangeSettings{Header: w.head(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+		w.must(job.PutCatalog{Header: w.head(), Catalog: catalog.Catalog{Name: "a", Store: "s"}})
 		for _, host := range []string{"w1", "w2"} {
 			w.must(job.AddBackend{Header: w.head(), Worker: true, Address: job.Address{Host: host, BePort: 1, HeartbeatPort: 2}})
 		}
@@ -83,10 +88,10 @@ func (w *trial) one(fits func(*job.Record) bool) *job.Record {
 
 func (w *trial) admit(t *rapid.T) {
 	w.t = t
-	spec := job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000}
+	spec := job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000}
 	snapshot := job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller}
 	if rapid.Bool().Draw(t, "replace") {
-		spec.Mutation, spec.IndexType, spec.Column, snapshot.SchemaContract = job.MutationReplace, job.IndexBTree, "c", "{}"
+		spec.Mutation, spec.IndexType, spec.Column, snapshot.SchemaContract = mutation.Replace, indextype.BTree, "c", "{}"
 	}
 	change, refusal := w.state.Apply(job.Admit{
 		Header: w.head(), Spec: spec, Snapshot: snapshot,
@@ -138,7 +143,7 @@ func (w *trial) work(t *rapid.T) {
 	case a.settle:
 		table.sealed = true
 		code := job.CodeNativeCommitConflict
-		if w.state.Job(a.Job).Spec.Mutation == job.MutationDrop {
+		if w.state.Job(a.Job).Spec.Mutation == mutation.Drop {
 			code = job.CodeNativeNotFound // one may be on its way
 		}
 		if table.committed {

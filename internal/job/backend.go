@@ -5,6 +5,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Bounds on a backend's labels.
@@ -16,7 +19,7 @@ const (
 
 // addBackend registers an address under an id of its own. An id's address never
 // changes and one address has one id, so that a slot is never counted twice.
-func addBackend(v View, c AddBackend) (Change, *Refusal) {
+func addBackend(v View, c AddBackend) (Change, *refuse.Refusal) {
 	if refusal := checkAddress(c.Address); refusal != nil {
 		return Change{}, refusal
 	}
@@ -27,7 +30,7 @@ func addBackend(v View, c AddBackend) (Change, *Refusal) {
 		if old := v.Backend(id); c.Worker && old.Worker && old.Address == c.Address {
 			return registerAgain(old, c)
 		}
-		return Change{}, refuse(CodeAlreadyExists, fmt.Sprintf("backend %d is registered at this host with one of these ports already", id),
+		return Change{}, refuse.With(refuse.CodeAlreadyExists, fmt.Sprintf("backend %d is registered at this host with one of these ports already", id),
 			"use that one, or remove it first")
 	}
 	cluster := v.Cluster()
@@ -45,13 +48,13 @@ func addBackend(v View, c AddBackend) (Change, *Refusal) {
 
 // setBackendState drains or undrains: a draining backend keeps what it has and
 // takes nothing new.
-func setBackendState(v View, c SetBackendState) (Change, *Refusal) {
+func setBackendState(v View, c SetBackendState) (Change, *refuse.Refusal) {
 	old, refusal := findBackend(v, c.Backend)
 	if refusal != nil {
 		return Change{}, refusal
 	}
 	if !c.State.Valid() {
-		return Change{}, invalid("a backend is active or draining and nothing else")
+		return Change{}, refuse.Invalid("a backend is active or draining and nothing else")
 	}
 	if old.State == c.State {
 		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
@@ -67,7 +70,7 @@ func setBackendState(v View, c SetBackendState) (Change, *Refusal) {
 	}, nil
 }
 
-func removeBackend(v View, p Position, c RemoveBackend) (Change, *Refusal) {
+func removeBackend(v View, p Position, c RemoveBackend) (Change, *refuse.Refusal) {
 	old, refusal := findBackend(v, c.Backend)
 	if refusal != nil {
 		return Change{}, refusal
@@ -78,7 +81,7 @@ func removeBackend(v View, p Position, c RemoveBackend) (Change, *Refusal) {
 		}, nil
 	}
 	if held := v.SlotsHeld(old.ID); held > 0 {
-		return Change{}, refuse(CodeInUse, fmt.Sprintf("backend %d was not removed: slots (%d) are held on it", old.ID, held),
+		return Change{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("backend %d was not removed: slots (%d) are held on it", old.ID, held),
 			fmt.Sprintf("see who holds them with: lancemaster job list --open --backend %d; drain it and wait for termination proofs,"+
 				" or release the slots of jobs whose workers you know to be gone", old.ID))
 	}
@@ -98,48 +101,48 @@ func abandon(v View, p Position, h Header, id BackendID) (changes []JobChange) {
 	return changes
 }
 
-func findBackend(v View, id BackendID) (*Backend, *Refusal) {
+func findBackend(v View, id BackendID) (*Backend, *refuse.Refusal) {
 	if b := v.Backend(id); b != nil {
 		return b, nil
 	}
-	return nil, refuse(CodeNotFound, fmt.Sprintf("there is no worker or backend %d", id), "see: lancemaster worker list")
+	return nil, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no worker or backend %d", id), "see: lancemaster worker list")
 }
 
-func checkAddress(a Address) *Refusal {
+func checkAddress(a Address) *refuse.Refusal {
 	if ip, err := netip.ParseAddr(a.Host); err == nil {
 		if ip.Zone() != "" {
-			return invalid("the host is an address with a zone, which means something else on each master")
+			return refuse.Invalid("the host is an address with a zone, which means something else on each master")
 		}
-	} else if !isHostName(a.Host) {
-		return invalid("the host must be a DNS name of at most %d bytes, or an IP address without brackets", MaxHost)
+	} else if !safetext.IsHostName(a.Host) {
+		return refuse.Invalid("the host must be a DNS name of at most %d bytes, or an IP address without brackets", safetext.MaxHost)
 	}
 	for _, port := range []int32{a.BePort, a.HeartbeatPort} {
 		if port < 1 || port > 65535 {
-			return invalid("port %d is not between 1 and 65535", port)
+			return refuse.Invalid("port %d is not between 1 and 65535", port)
 		}
 	}
 	if a.BePort == a.HeartbeatPort {
-		return invalid("the backend port and the heartbeat port are the same")
+		return refuse.Invalid("the backend port and the heartbeat port are the same")
 	}
 	return nil
 }
 
-func checkLabels(labels []Label) *Refusal {
+func checkLabels(labels []Label) *refuse.Refusal {
 	if len(labels) > MaxLabels {
-		return invalid("%d labels were given; at most %d are allowed", len(labels), MaxLabels)
+		return refuse.Invalid("%d labels were given; at most %d are allowed", len(labels), MaxLabels)
 	}
 	for i, l := range labels {
 		if l.Key == "" {
-			return invalid("a label has no key")
+			return refuse.Invalid("a label has no key")
 		}
-		if r := checkLine("a label's key", l.Key, MaxLabelKey); r != nil {
+		if r := refuse.CheckLine("a label's key", l.Key, MaxLabelKey); r != nil {
 			return r
 		}
-		if r := checkLine("a label's value", l.Value, MaxLabelValue); r != nil {
+		if r := refuse.CheckLine("a label's value", l.Value, MaxLabelValue); r != nil {
 			return r
 		}
 		if i > 0 && labels[i-1].Key >= l.Key {
-			return invalid("labels are given sorted by key, each once")
+			return refuse.Invalid("labels are given sorted by key, each once")
 		}
 	}
 	return nil
@@ -151,5 +154,5 @@ func hostKey(host string) string {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.Unmap().String()
 	}
-	return strings.TrimSuffix(lower(host), ".")
+	return strings.TrimSuffix(safetext.Lower(host), ".")
 }

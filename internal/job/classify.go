@@ -1,5 +1,7 @@
 package job
 
+import "github.com/lancemaster/lancemaster/internal/job/mutation"
+
 // Outcome is what a result means for a job.
 type Outcome struct {
 	State   State
@@ -10,15 +12,15 @@ type Outcome struct {
 // Classify says what a result code means for a mutation. It looks at typed values
 // only; no message is ever read. A code it does not know means UNKNOWN, since
 // nothing safe follows from it.
-func Classify(m Mutation, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
+func Classify(m mutation.Kind, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
 	outcome := classify(m, ifExists, code, metadataAdvanced)
-	if m.Kind().ReadOnly {
+	if m.Def().ReadOnly {
 		outcome.Refresh = RefreshNotRequired
 	}
 	return outcome
 }
 
-func classify(m Mutation, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
+func classify(m mutation.Kind, ifExists bool, code ResultCode, metadataAdvanced bool) Outcome {
 	switch code {
 	case CodeStaleAdmission, CodeUnsupportedSchemaContract, CodeCredentialExpired, CodeResourceRejected:
 		if metadataAdvanced {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // TestClassify is the contract's table, row by row, for each mutation, with and
@@ -51,18 +52,18 @@ func TestClassify(t *testing.T) {
 		if uint8(row.code) != row.wire {
 			t.Errorf("%s is %d on the wire, want %d", row.code, uint8(row.code), row.wire)
 		}
-		for _, m := range []job.Mutation{job.MutationCreate, job.MutationReplace, job.MutationDrop} {
+		for _, m := range []mutation.Kind{mutation.Create, mutation.Replace, mutation.Drop} {
 			for _, ifExists := range []bool{false, true} {
 				for _, advanced := range []bool{false, true} {
 					want := row.build
-					if m == job.MutationDrop {
+					if m == mutation.Drop {
 						want = row.drop
 					}
 					outcome := job.Outcome{State: want.state, Refresh: want.refresh, Reason: job.ReasonNone}
 					if advanced {
 						outcome.Refresh = want.advanced
 					}
-					if row.noopIfExists && m == job.MutationDrop && ifExists {
+					if row.noopIfExists && m == mutation.Drop && ifExists {
 						outcome.Reason = job.ReasonIfConditionNoop
 					}
 					name := fmt.Sprintf("%s/%s/%v/%v", row.code, m, ifExists, advanced)

@@ -5,6 +5,11 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // FirstIncarnation is the incarnation of a cluster that was never restored.
@@ -16,16 +21,16 @@ const quarantineJump = ID(1) << 32
 
 // form makes an empty state a cluster's. It brings every setting of its level, so
 // that no default of a build ever decides what a command does.
-func form(v View, p Position, c Form) (Change, *Refusal) {
+func form(v View, p Position, c Form) (Change, *refuse.Refusal) {
 	if v.Cluster().ClusterID != 0 {
-		return Change{}, refuse(CodeAlreadyFormed, fmt.Sprintf("the cluster was formed already; its id is %d", v.Cluster().ClusterID),
+		return Change{}, refuse.With(refuse.CodeAlreadyFormed, fmt.Sprintf("the cluster was formed already; its id is %d", v.Cluster().ClusterID),
 			"a cluster is formed once")
 	}
 	if c.ClusterID <= 0 {
-		return Change{}, invalid("the cluster id is %d; it must be positive", c.ClusterID)
+		return Change{}, refuse.Invalid("the cluster id is %d; it must be positive", c.ClusterID)
 	}
 	if c.Level < 1 {
-		return Change{}, invalid("the feature level is %d; the first is 1", c.Level)
+		return Change{}, refuse.Invalid("the feature level is %d; the first is 1", c.Level)
 	}
 	changes, refusal := introduce(c.Header, c.Settings, 0, c.Level)
 	if refusal != nil {
@@ -41,47 +46,27 @@ func form(v View, p Position, c Form) (Change, *Refusal) {
 	}}, nil
 }
 
-// introduce makes the first values of the settings of the levels above from, up
-// to to. The values must be those settings', all of them and no other.
-func introduce(h Header, values []SettingValue, from, to int32) ([]SettingChange, *Refusal) {
-	var want []string
-	for _, d := range settingDefs {
-		if d.Level > from && d.Level <= to {
-			want = append(want, d.Name)
-		}
+// introduce journals the first values of the settings that the levels above from, up to to, bring.
+func introduce(h Header, values []settings.Value, from, to int32) ([]SettingChange, *refuse.Refusal) {
+	values, refusal := settings.CheckLevelValues(values, from, to)
+	if refusal != nil {
+		return nil, refusal
 	}
-	if len(values) != len(want) {
-		return nil, invalid("level %d brings %d settings, and %d were given", to, len(want), len(values))
-	}
-	var s Settings
-	changes := make([]SettingChange, 0, len(values))
+	changes := make([]SettingChange, len(values))
 	for i, v := range values {
-		if v.Name != want[i] {
-			return nil, invalid("setting %d is %+q where %q is due: settings are given sorted by name, all of the level's",
-				i+1, clipped(v.Name), want[i])
-		}
-		value, refusal := CheckSetting(v.Name, v.Value)
-		if refusal != nil {
-			return nil, refusal
-		}
-		d, _ := findSetting(v.Name)
-		d.assign(&s, value)
-		changes = append(changes, SettingChange{Name: v.Name, New: value, At: h.At, Actor: h.Actor})
+		changes[i] = SettingChange{Name: v.Name, New: v.Value, At: h.At, Actor: h.Actor}
 	}
-	if from > 0 {
-		return changes, nil // a rule between settings is between those of one level
-	}
-	return changes, checkTogether(s)
+	return changes, nil
 }
 
 // raiseLevel allows the commands and fields of a higher level, for good.
-func raiseLevel(v View, c RaiseLevel) (Change, *Refusal) {
+func raiseLevel(v View, c RaiseLevel) (Change, *refuse.Refusal) {
 	cluster := v.Cluster()
 	if c.Level == cluster.Level {
 		return Change{Answer: Answer{Existing: true}}, nil
 	}
 	if c.Level < cluster.Level {
-		return Change{}, refuse(CodeUnsupportedLevel,
+		return Change{}, refuse.With(refuse.CodeUnsupportedLevel,
 			fmt.Sprintf("the feature level is %d and was not lowered to %d", cluster.Level, c.Level),
 			"the journal may hold what the lower level cannot read; a level is never lowered")
 	}
@@ -94,10 +79,10 @@ func raiseLevel(v View, c RaiseLevel) (Change, *Refusal) {
 }
 
 // termStart begins a leader's term. Refreshes that older terms began are owed again.
-func termStart(v View, p Position, c TermStart) (Change, *Refusal) {
+func termStart(v View, p Position, c TermStart) (Change, *refuse.Refusal) {
 	cluster := v.Cluster()
 	if c.Term <= cluster.LastTerm {
-		return Change{}, refuse(CodeStaleTerm, fmt.Sprintf("term %d did not begin: term %d has begun already", c.Term, cluster.LastTerm),
+		return Change{}, refuse.With(refuse.CodeStaleTerm, fmt.Sprintf("term %d did not begin: term %d has begun already", c.Term, cluster.LastTerm),
 			"this leader has been replaced; it must stop")
 	}
 	cluster.LastTerm = c.Term
@@ -126,12 +111,12 @@ func termStart(v View, p Position, c TermStart) (Change, *Refusal) {
 
 // quarantine follows a restore or a recovery. The journal may lack its end, so jobs that it shows as unsettled may have
 // ended in any way.
-func quarantine(v View, p Position, c Quarantine) (Change, *Refusal) {
+func quarantine(v View, p Position, c Quarantine) (Change, *refuse.Refusal) {
 	cluster := v.Cluster()
 	if c.Incarnation != cluster.Incarnation+1 {
-		return Change{}, invalid("incarnation %d does not follow the present one, %d", c.Incarnation, cluster.Incarnation)
+		return Change{}, refuse.Invalid("incarnation %d does not follow the present one, %d", c.Incarnation, cluster.Incarnation)
 	}
-	if r := checkNote("the cause", c.Cause); r != nil {
+	if r := refuse.CheckNote("the cause", c.Cause); r != nil {
 		return Change{}, r
 	}
 	members, refusal := registry(v, p, c.Header, c.Members)
@@ -139,7 +124,7 @@ func quarantine(v View, p Position, c Quarantine) (Change, *Refusal) {
 		return Change{}, refusal
 	}
 	if cluster.NextJob > math.MaxInt64-quarantineJump || cluster.NextBackend > math.MaxInt64-BackendID(quarantineJump) {
-		return Change{}, invalid("the ids are used up")
+		return Change{}, refuse.Invalid("the ids are used up")
 	}
 	cluster.Incarnation = c.Incarnation
 	cluster.NextJob += quarantineJump
@@ -149,7 +134,7 @@ func quarantine(v View, p Position, c Quarantine) (Change, *Refusal) {
 	change := Change{Cluster: &cluster, Members: members}
 	for _, id := range v.OpenJobs() {
 		if r := v.Job(id); r != nil && !r.State.Terminal() {
-			change.Jobs = append(change.Jobs, transition(r, p, c.Header, EventQuarantined, firstLine(c.Cause), func(r *Record) {
+			change.Jobs = append(change.Jobs, transition(r, p, c.Header, EventQuarantined, safetext.FirstLine(c.Cause), func(r *Record) {
 				r.quarantine(c, cluster.Quarantined, cluster.Level)
 			}))
 		}
@@ -161,12 +146,12 @@ func quarantine(v View, p Position, c Quarantine) (Change, *Refusal) {
 	now := v.Settings()
 	if now.AdmissionEnabled {
 		change.Settings = append(change.Settings, SettingChange{
-			Name: settingGate, Old: "true", New: "false", At: c.At, Actor: c.Actor,
+			Name: settings.AdmissionEnabled, Old: "true", New: "false", At: c.At, Actor: c.Actor,
 		})
 	}
 	if !now.DispatchPaused {
 		change.Settings = append(change.Settings, SettingChange{
-			Name: settingPaused, Old: "false", New: "true", At: c.At, Actor: c.Actor,
+			Name: settings.DispatchPaused, Old: "false", New: "true", At: c.At, Actor: c.Actor,
 		})
 	}
 	return change, nil
@@ -203,27 +188,27 @@ func (r *Record) quarantine(c Quarantine, unknown bool, level int32) {
 
 // reopen ends a quarantine. Only an operator can confirm what it asks for: no master can see whether one from the lost
 // time still sends.
-func reopen(v View, c Reopen) (Change, *Refusal) {
+func reopen(v View, c Reopen) (Change, *refuse.Refusal) {
 	cluster := v.Cluster()
 	if !cluster.Quarantined {
-		return Change{}, refuse(CodeWrongState, "the cluster was not reopened: it is not quarantined", "nothing needs to be done")
+		return Change{}, refuse.With(refuse.CodeWrongState, "the cluster was not reopened: it is not quarantined", "nothing needs to be done")
 	}
-	if refusal := checkNote("the note", c.Note); refusal != nil {
+	if refusal := refuse.CheckNote("the note", c.Note); refusal != nil {
 		return Change{}, refusal
 	}
-	window := FormatDuration(MaxSendWindow)
+	window := times.FormatDuration(settings.MaxSendWindow)
 	if !c.MastersStopped {
-		return Change{}, refuse(CodeInvalid, "the cluster was not reopened: it is not confirmed that every master of the older"+
+		return Change{}, refuse.With(refuse.CodeInvalid, "the cluster was not reopened: it is not confirmed that every master of the older"+
 			" incarnation is stopped", "stop them for good, wait "+window+", restart every backend, then confirm both")
 	}
 	if !c.BackendsRestarted {
-		return Change{}, refuse(CodeInvalid, "the cluster was not reopened: it is not confirmed that every backend was restarted at least "+
+		return Change{}, refuse.With(refuse.CodeInvalid, "the cluster was not reopened: it is not confirmed that every backend was restarted at least "+
 			window+" after the last master of the older incarnation had stopped", "restart every backend, then confirm it")
 	}
-	if earliest := cluster.QuarantinedAt + Millis(MaxSendWindow.Milliseconds()); c.At < earliest {
+	if earliest := cluster.QuarantinedAt + times.Millis(settings.MaxSendWindow.Milliseconds()); c.At < earliest {
 		left := (time.Duration(earliest-c.At)*time.Millisecond + time.Second - 1).Truncate(time.Second)
-		return Change{}, refuse(CodeTooEarly, "the cluster was not reopened: it was quarantined less than "+window+" ago, so that"+
-			" a master of the older incarnation can have sent since", "wait "+FormatDuration(left)+", restart every backend, then confirm it")
+		return Change{}, refuse.With(refuse.CodeTooEarly, "the cluster was not reopened: it was quarantined less than "+window+" ago, so that"+
+			" a master of the older incarnation can have sent since", "wait "+times.FormatDuration(left)+", restart every backend, then confirm it")
 	}
 	cluster.Quarantined = false
 	cluster.ReopenedAt, cluster.ReopenedBy, cluster.ReopenNote = c.At, c.Actor, c.Note

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TestScenariosCoverRefusals: a scenario shows each refusal code that a transition can give.
@@ -30,7 +31,7 @@ func TestScenariosCoverRefusals(t *testing.T) {
 		scenarios += string(text)
 	}
 	used := 0
-	for code := range job.Code(64) {
+	for code := range refuse.Code(64) {
 		constant, ok := names[code.String()]
 		if !ok || !usedInCode(t, constant) {
 			continue
@@ -45,9 +46,9 @@ func TestScenariosCoverRefusals(t *testing.T) {
 	}
 }
 
-// refusalConstants returns the constants of refusal.go by the names of their codes.
+// refusalConstants returns the constants of package refuse by the names of their codes.
 func refusalConstants(t *testing.T) map[string]string {
-	file, err := parser.ParseFile(token.NewFileSet(), "refusal.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "refuse/code.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +74,7 @@ func usedInCode(t *testing.T, constant string) bool {
 		t.Fatal(err)
 	}
 	for _, f := range files {
-		if strings.HasSuffix(f, "_test.go") || f == "refusal.go" {
+		if strings.HasSuffix(f, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), f, nil, 0)
@@ -128,14 +129,14 @@ func TestScenariosCoverCommands(t *testing.T) {
 
 func TestCodeNames(t *testing.T) {
 	seen := map[string]bool{}
-	for c := job.CodeInvalid; c <= job.CodeRefreshFailed; c++ {
+	for c := refuse.CodeInvalid; c <= refuse.CodeRefreshFailed; c++ {
 		if name := c.String(); strings.HasPrefix(name, "unknown") || seen[name] {
 			t.Errorf("code %d is called %q", int32(c), name)
 		} else {
 			seen[name] = true
 		}
 	}
-	if got := job.Code(0).String(); got != "unknown(0)" {
+	if got := refuse.Code(0).String(); got != "unknown(0)" {
 		t.Error(got)
 	}
 }
@@ -148,7 +149,7 @@ func (strange) Name() string { return "STRANGE" }
 func TestApplyUnknown(t *testing.T) {
 	s := jobtest.Formed()
 	for _, c := range []job.Command{nil, strange{job.Header{At: 1, Actor: "ann"}}, &job.Cancel{Header: job.Header{At: 1, Actor: "ann"}}} {
-		if _, refusal := s.Apply(c); refusal == nil || refusal.Code != job.CodeInvalid {
+		if _, refusal := s.Apply(c); refusal == nil || refusal.Code != refuse.CodeInvalid {
 			t.Errorf("%v: %v", c, refusal)
 		}
 	}

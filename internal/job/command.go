@@ -1,10 +1,17 @@
 package job
 
+import (
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
 // Header is what every command carries: the time and the caller's name, as the leader saw them. Applying reads no other
 // clock.
 type Header struct {
-	At    Millis `cbor:"1,keyasint"`
-	Actor string `cbor:"2,keyasint"`
+	At    times.Millis `cbor:"1,keyasint"`
+	Actor string       `cbor:"2,keyasint"`
 	// Checked marks a command that was converted from an earlier format, whose rules for names and catalogs it has
 	// passed. Today's are stricter and do not apply to it, nor does the feature level. No proposer sets it.
 	Checked bool `cbor:"63,keyasint,omitzero" json:"-" level:"2"`
@@ -28,9 +35,9 @@ const ActorSystem = "system"
 // and brings every setting's default with it.
 type Form struct {
 	Header
-	ClusterID int32          `cbor:"3,keyasint"`
-	Level     int32          `cbor:"4,keyasint"`
-	Settings  []SettingValue `cbor:"5,keyasint"` // every setting of the level, sorted by name
+	ClusterID int32            `cbor:"3,keyasint"`
+	Level     int32            `cbor:"4,keyasint"`
+	Settings  []settings.Value `cbor:"5,keyasint"` // every setting of the level, sorted by name
 	// Members are the founders, sorted by node id, at least one. Set NodeID, InstanceID and Address of each; the
 	// transition sets the rest.
 	Members []Member `cbor:"6,keyasint"`
@@ -50,14 +57,14 @@ type Admit struct {
 // MarkRunning is the permission to send, journaled before any byte leaves.
 type MarkRunning struct {
 	Header
-	Job          ID        `cbor:"3,keyasint"`
-	Expected     Revision  `cbor:"4,keyasint"`
-	Backend      BackendID `cbor:"5,keyasint"`
-	ProcessEpoch int64     `cbor:"6,keyasint"`
-	InvocationID string    `cbor:"7,keyasint" max:"256"`
-	SecretHash   Hash      `cbor:"8,keyasint"`
-	DeadlineAt   Millis    `cbor:"9,keyasint"`
-	Slots        int32     `cbor:"10,keyasint,omitzero"` // that a worker announced; 0: dispatch.max_inflight_per_backend counts
+	Job          ID           `cbor:"3,keyasint"`
+	Expected     Revision     `cbor:"4,keyasint"`
+	Backend      BackendID    `cbor:"5,keyasint"`
+	ProcessEpoch int64        `cbor:"6,keyasint"`
+	InvocationID string       `cbor:"7,keyasint" max:"256"`
+	SecretHash   Hash         `cbor:"8,keyasint"`
+	DeadlineAt   times.Millis `cbor:"9,keyasint"`
+	Slots        int32        `cbor:"10,keyasint,omitzero"` // that a worker announced; 0: dispatch.max_inflight_per_backend counts
 }
 
 // Identity names one dispatch of one job; a command that concludes it must match
@@ -197,8 +204,8 @@ type TermStart struct {
 // RemoveResolved removes jobs that are not open and were closed before a time.
 type RemoveResolved struct {
 	Header
-	Before Millis `cbor:"3,keyasint"`
-	Limit  int32  `cbor:"4,keyasint"` // 1..MaxRemoveBatch
+	Before times.Millis `cbor:"3,keyasint"`
+	Limit  int32        `cbor:"4,keyasint"` // 1..MaxRemoveBatch
 }
 
 // MaxRemoveBatch bounds one RemoveResolved.
@@ -208,8 +215,8 @@ const MaxRemoveBatch = 1000
 // catalog's present revision.
 type PutCatalog struct {
 	Header
-	Expected int64   `cbor:"3,keyasint"`
-	Catalog  Catalog `cbor:"4,keyasint"` // Revision and times are set by the transition
+	Expected int64           `cbor:"3,keyasint"`
+	Catalog  catalog.Catalog `cbor:"4,keyasint"` // Revision and times are set by the transition
 	// Moved says that the same tables are below the new root, so rules, open jobs and the catalogs inside follow them.
 	// Nothing but the root changes.
 	Moved bool `cbor:"5,keyasint,omitzero" level:"2"`
@@ -277,17 +284,17 @@ type RemoveToken struct {
 // ChangeSettings changes settings together: all or none.
 type ChangeSettings struct {
 	Header
-	Values []SettingValue `cbor:"3,keyasint"`          // sorted by name, no duplicates
-	Reset  bool           `cbor:"4,keyasint,omitzero"` // the values are the defaults; for the record only
+	Values []settings.Value `cbor:"3,keyasint"`          // sorted by name, no duplicates
+	Reset  bool             `cbor:"4,keyasint,omitzero"` // the values are the defaults; for the record only
 }
 
 // ChangeRules changes the rules of upkeep together: all or none.
 type ChangeRules struct {
 	Header
-	Put    []Rule   `cbor:"3,keyasint,omitzero"`
-	Remove []string `cbor:"4,keyasint,omitzero"` // the patterns of rules
+	Put    []rule.Rule `cbor:"3,keyasint,omitzero"`
+	Remove []string    `cbor:"4,keyasint,omitzero"` // the patterns of rules
 	// Expected is when the rules to put were last changed, or 0 if they are new. Without it they may be as they will.
-	Expected *Millis `cbor:"5,keyasint,omitzero"`
+	Expected *times.Millis `cbor:"5,keyasint,omitzero"`
 }
 
 // Told says that the webhook has taken all events up to one.
@@ -299,8 +306,8 @@ type Told struct {
 // RaiseLevel allows the commands and fields of a higher feature level.
 type RaiseLevel struct {
 	Header
-	Level    int32          `cbor:"3,keyasint"`
-	Defaults []SettingValue `cbor:"4,keyasint,omitzero"` // of settings the level brings, see LevelDefaults
+	Level    int32            `cbor:"3,keyasint"`
+	Defaults []settings.Value `cbor:"4,keyasint,omitzero"` // of settings the level brings, see LevelDefaults
 }
 
 // Name methods: the journal's names of the commands.

@@ -3,6 +3,9 @@ package job
 import (
 	"fmt"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // CredentialLevel is the feature level from which a worker's entry records its credential.
@@ -29,7 +32,7 @@ type Credential struct {
 	Kind      CredentialKind `cbor:"1,keyasint" json:"kind"`
 	Name      string         `cbor:"2,keyasint,omitzero" json:"name,omitzero"`
 	Hash      Hash           `cbor:"3,keyasint,omitzero" json:"-"`
-	ExpiresAt Millis         `cbor:"4,keyasint,omitzero" json:"expires_at,omitzero"`
+	ExpiresAt times.Millis   `cbor:"4,keyasint,omitzero" json:"expires_at,omitzero"`
 }
 
 // Owner returns the credential of a worker's entry. An entry from before CredentialLevel has only the name of its last
@@ -61,7 +64,7 @@ func (b *Backend) RegisteredWith(t *Token) bool {
 }
 
 // Unauthorized says why a worker must get no job, given the valid tokens; empty if it may.
-func (b *Backend) Unauthorized(tokens []*Token, now Millis) string {
+func (b *Backend) Unauthorized(tokens []*Token, now times.Millis) string {
 	switch owner := b.Owner(); {
 	case !b.Worker:
 	case owner.Kind == CredentialUnknown:
@@ -75,7 +78,7 @@ func (b *Backend) Unauthorized(tokens []*Token, now Millis) string {
 }
 
 // CheckOwner refuses a credential that would take over a worker's entry from another.
-func (b *Backend) CheckOwner(c Credential) *Refusal {
+func (b *Backend) CheckOwner(c Credential) *refuse.Refusal {
 	switch owner := b.Owner(); {
 	case owner.Kind == CredentialNone, owner.Kind == CredentialUnknown:
 		return nil
@@ -84,12 +87,12 @@ func (b *Backend) CheckOwner(c Credential) *Refusal {
 	case owner.Hash != Hash{} && owner.Hash == c.Hash:
 		return nil
 	}
-	return refuse(CodePermission, fmt.Sprintf("worker %d is registered at this address with another credential", b.ID),
+	return refuse.With(refuse.CodePermission, fmt.Sprintf("worker %d is registered at this address with another credential", b.ID),
 		fmt.Sprintf("use that credential, revoke it, or free the address with: lancemaster worker remove %d", b.ID))
 }
 
 // registerAgain answers a worker that has an entry, and records its credential there.
-func registerAgain(old *Backend, c AddBackend) (Change, *Refusal) {
+func registerAgain(old *Backend, c AddBackend) (Change, *refuse.Refusal) {
 	if c.Credential == (Credential{}) || c.Credential == old.Credential {
 		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
 	}

@@ -1,8 +1,12 @@
-// Package job is the core of lancemaster: the durable record of an index
-// mutation, the states it moves through, and the rules of every transition.
+// Package job is the core of lancemaster: the durable record of a job, the states it moves through, and the transition of
+// every command of the journal.
 //
-// The package is pure. It does no I/O, reads no clock and no randomness, and starts no goroutine. A transition takes a
-// View and a Command. It returns a Change (what to write) or a Refusal (why nothing happens). So masters that apply the
+// The packages in its folder describe what jobs are about: mutation (the kinds of jobs), indextype, readers, estimate, rule,
+// catalog and settings. The files apply_*.go here are the commands that change the last three, and table_*.go are what the
+// journal keeps of each table; see [TableRecord].
+//
+// All of these packages are pure. They do no I/O, read no clock and no randomness, and start no goroutine. A transition
+// takes a View and a Command. It returns a Change (what to write) or a Refusal (why nothing happens). So masters that apply the
 // same commands in the same order hold the same state. The replicated journal rests on that.
 //
 // # Mutation state

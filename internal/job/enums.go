@@ -1,6 +1,6 @@
 package job
 
-import "fmt"
+import "github.com/lancemaster/lancemaster/internal/job/enum"
 
 // State is the mutation state of a job.
 type State uint8
@@ -20,16 +20,16 @@ var stateNames = map[State]string{
 }
 
 // String returns the name the contract uses.
-func (s State) String() string { return nameOf(stateNames, s) }
+func (s State) String() string { return enum.Name(stateNames, s) }
 
 // Valid reports whether s is one of the five states.
-func (s State) Valid() bool { return has(stateNames, s) }
+func (s State) Valid() bool { return enum.Has(stateNames, s) }
 
 // Terminal reports whether the mutation's outcome is settled.
 func (s State) Terminal() bool { return s >= StateCommitted && s <= StateUnknown }
 
 // ParseState reads the name that String returns.
-func ParseState(name string) (State, bool) { return parse(stateNames, name) }
+func ParseState(name string) (State, bool) { return enum.Parse(stateNames, name) }
 
 // RefreshState says what has become of the metadata refresh a known outcome owes.
 type RefreshState uint8
@@ -49,13 +49,13 @@ var refreshNames = map[RefreshState]string{
 }
 
 // String returns the name the contract uses.
-func (s RefreshState) String() string { return nameOf(refreshNames, s) }
+func (s RefreshState) String() string { return enum.Name(refreshNames, s) }
 
 // Valid reports whether s is one of the five states.
-func (s RefreshState) Valid() bool { return has(refreshNames, s) }
+func (s RefreshState) Valid() bool { return enum.Has(refreshNames, s) }
 
 // ParseRefreshState reads the name that String returns.
-func ParseRefreshState(name string) (RefreshState, bool) { return parse(refreshNames, name) }
+func ParseRefreshState(name string) (RefreshState, bool) { return enum.Parse(refreshNames, name) }
 
 // ResultCode is the typed outcome of an invocation.
 type ResultCode uint8
@@ -95,10 +95,10 @@ var codeNames = map[ResultCode]string{
 }
 
 // String returns the name the contract uses.
-func (c ResultCode) String() string { return nameOf(codeNames, c) }
+func (c ResultCode) String() string { return enum.Name(codeNames, c) }
 
 // Valid reports whether c is a code of this contract.
-func (c ResultCode) Valid() bool { return has(codeNames, c) }
+func (c ResultCode) Valid() bool { return enum.Has(codeNames, c) }
 
 // OnWire reports whether a backend may report c.
 func (c ResultCode) OnWire() bool { return c >= CodeStaleAdmission && c <= CodeNativeInternal }
@@ -132,10 +132,10 @@ var reasonNames = map[Reason]string{
 }
 
 // String returns the name the contract uses.
-func (r Reason) String() string { return nameOf(reasonNames, r) }
+func (r Reason) String() string { return enum.Name(reasonNames, r) }
 
 // Valid reports whether r is a known reason.
-func (r Reason) Valid() bool { return has(reasonNames, r) }
+func (r Reason) Valid() bool { return enum.Has(reasonNames, r) }
 
 // Proof is why the worker of an invocation can no longer touch the dataset.
 type Proof uint8
@@ -156,10 +156,10 @@ var proofNames = map[Proof]string{
 }
 
 // String returns the name the contract uses.
-func (p Proof) String() string { return nameOf(proofNames, p) }
+func (p Proof) String() string { return enum.Name(proofNames, p) }
 
 // Valid reports whether p is a known proof; NONE is known, and proves nothing.
-func (p Proof) Valid() bool { return has(proofNames, p) }
+func (p Proof) Valid() bool { return enum.Has(proofNames, p) }
 
 // Proves reports whether p says that the worker is gone.
 func (p Proof) Proves() bool { return p.Valid() && p != ProofNone }
@@ -176,10 +176,10 @@ const (
 var sourceNames = map[SnapshotSource]string{SnapshotManifest: "manifest", SnapshotCaller: "caller"}
 
 // String returns the name the contract uses.
-func (s SnapshotSource) String() string { return nameOf(sourceNames, s) }
+func (s SnapshotSource) String() string { return enum.Name(sourceNames, s) }
 
 // Valid reports whether s is a known source.
-func (s SnapshotSource) Valid() bool { return has(sourceNames, s) }
+func (s SnapshotSource) Valid() bool { return enum.Has(sourceNames, s) }
 
 // BackendState says whether a backend takes new jobs.
 type BackendState uint8
@@ -193,45 +193,7 @@ const (
 var backendNames = map[BackendState]string{BackendActive: "active", BackendDraining: "draining"}
 
 // String returns the name the contract uses.
-func (s BackendState) String() string { return nameOf(backendNames, s) }
+func (s BackendState) String() string { return enum.Name(backendNames, s) }
 
 // Valid reports whether s is a known state.
-func (s BackendState) Valid() bool { return has(backendNames, s) }
-
-// RefresherKind says how a catalog's metadata is refreshed.
-type RefresherKind string
-
-// The refreshers a catalog may name.
-const (
-	RefresherNone  RefresherKind = "none"
-	RefresherHTTP  RefresherKind = "http"
-	RefresherDoris RefresherKind = "doris"
-)
-
-// Valid reports whether k is one of the refreshers.
-func (k RefresherKind) Valid() bool {
-	return k == RefresherNone || k == RefresherHTTP || k == RefresherDoris
-}
-
-func nameOf[E interface {
-	comparable
-	~uint8
-}](names map[E]string, v E) string {
-	if n, ok := names[v]; ok {
-		return n
-	}
-	return fmt.Sprintf("unknown(%d)", uint8(v))
-}
-
-func has[E comparable](names map[E]string, v E) bool { _, ok := names[v]; return ok }
-
-func parse[E comparable](names map[E]string, name string) (E, bool) {
-	//order: names are unique, so at most one entry matches
-	for v, n := range names {
-		if n == name {
-			return v, true
-		}
-	}
-	var none E
-	return none, false
-}
+func (s BackendState) Valid() bool { return enum.Has(backendNames, s) }

@@ -6,7 +6,10 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TestEnumNumbers: the numbers are stored and travel; they never change.
@@ -24,7 +27,7 @@ func TestEnumNumbers(t *testing.T) {
 		add(job.RefreshState(n).Valid(), n, job.RefreshState(n))
 	}
 	for n := range uint8(255) {
-		add(job.Mutation(n).Valid(), n, job.Mutation(n))
+		add(mutation.Kind(n).Valid(), n, mutation.Kind(n))
 	}
 	for n := range uint8(255) {
 		add(job.Reason(n).Valid(), n, job.Reason(n))
@@ -67,8 +70,8 @@ func TestParseEnums(t *testing.T) {
 			t.Errorf("%s: %s, %v", s, got, ok)
 		}
 	}
-	for m := job.MutationCreate; m <= job.MutationDrop; m++ {
-		if got, ok := job.ParseMutation(m.String()); !ok || got != m {
+	for m := mutation.Create; m <= mutation.Drop; m++ {
+		if got, ok := mutation.Parse(m.String()); !ok || got != m {
 			t.Errorf("%s: %s, %v", m, got, ok)
 		}
 	}
@@ -98,23 +101,23 @@ func TestCommandNames(t *testing.T) {
 
 // TestBoundsOnLists: what is given as a list is bounded.
 func TestBoundsOnLists(t *testing.T) {
-	options := func(n int) (list []job.Option) {
+	options := func(n int) (list []catalog.Option) {
 		for i := range n {
-			list = append(list, job.Option{Key: fmt.Sprintf("k%03d", i), Value: "v"})
+			list = append(list, catalog.Option{Key: fmt.Sprintf("k%03d", i), Value: "v"})
 		}
 		return list
 	}
 	for n, want := range map[int]bool{64: true, 65: false} {
-		c := &job.Catalog{Name: "c", Options: options(n), Refresher: job.Refresher{Kind: job.RefresherNone}}
-		if got := job.CheckCatalog(c) == nil; got != want {
+		c := &catalog.Catalog{Name: "c", Options: options(n), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
+		if got := catalog.Check(c) == nil; got != want {
 			t.Errorf("%d options accepted: %v", n, got)
 		}
 	}
 	for n, want := range map[int]bool{16: true, 17: false} {
-		c := &job.Catalog{Name: "c", Refresher: job.Refresher{
-			Kind: job.RefresherDoris, User: "u", Frontends: strings.Split(strings.Repeat("h:1,", n)[:4*n-1], ","),
+		c := &catalog.Catalog{Name: "c", Refresher: catalog.Refresher{
+			Kind: catalog.RefresherDoris, User: "u", Frontends: strings.Split(strings.Repeat("h:1,", n)[:4*n-1], ","),
 		}}
-		if got := job.CheckCatalog(c) == nil; got != want {
+		if got := catalog.Check(c) == nil; got != want {
 			t.Errorf("%d frontends accepted: %v", n, got)
 		}
 	}
@@ -165,7 +168,7 @@ func TestRoles(t *testing.T) {
 // TestTokensAreBounded: there are at most so many, and one that is removed makes room.
 func TestTokensAreBounded(t *testing.T) {
 	s := jobtest.Formed()
-	put := func(n int) *job.Refusal {
+	put := func(n int) *refuse.Refusal {
 		_, refusal := s.Apply(job.PutToken{
 			Header: job.Header{At: 1, Actor: "ann"}, Token: fmt.Sprint("t", n), Role: job.RoleRead,
 			Hash: job.Hash{byte(n >> 8), byte(n), 1},
@@ -177,7 +180,7 @@ func TestTokensAreBounded(t *testing.T) {
 			t.Fatal(refusal)
 		}
 	}
-	if refusal := put(job.MaxTokens); refusal == nil || refusal.Code != job.CodeInvalid {
+	if refusal := put(job.MaxTokens); refusal == nil || refusal.Code != refuse.CodeInvalid {
 		t.Fatalf("one more is answered by %v", refusal)
 	}
 	if _, refusal := s.Apply(job.RemoveToken{Header: job.Header{At: 1, Actor: "ann"}, Token: "t7"}); refusal != nil {

@@ -9,6 +9,12 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // pylance is the list that the engine's tests hold against pylance and against the engine.
@@ -33,10 +39,10 @@ func readPylance(t *testing.T) (list pylance) {
 
 func TestIndexTypesAreThoseOfPylance(t *testing.T) {
 	list := readPylance(t)
-	if got := len(job.IndexTypes()); got != len(list.Types) {
+	if got := len(indextype.All()); got != len(list.Types) {
 		t.Errorf("%d types, want %v", got, slices.Sorted(maps.Keys(list.Types)))
 	}
-	for _, d := range job.IndexTypes() {
+	for _, d := range indextype.All() {
 		want, listed := list.Types[string(d.Name)]
 		if d.Name.Takes("metric") {
 			want = slices.Concat(want, list.Vectors)
@@ -45,7 +51,7 @@ func TestIndexTypesAreThoseOfPylance(t *testing.T) {
 		for _, p := range d.Params {
 			got = append(got, p.Name)
 			words := slices.Sorted(slices.Values(slices.Concat(p.Words, p.MoreWords)))
-			if d.Name == job.IndexInverted && p.Name == "base_tokenizer" && !slices.Equal(words, append([]string{job.AutoTokenizer}, list.Tokenizers...)) {
+			if d.Name == indextype.Inverted && p.Name == "base_tokenizer" && !slices.Equal(words, append([]string{indextype.AutoTokenizer}, list.Tokenizers...)) {
 				t.Errorf("the tokenizers are %v", words)
 			}
 		}
@@ -58,15 +64,15 @@ func TestIndexTypesAreThoseOfPylance(t *testing.T) {
 
 const floatVector = "fixed_size_list of float32"
 
-func define(m job.Mutation, asked, columnType, set string, level int32) (job.Spec, *job.Refusal) {
-	settings, _ := job.NewSettings(nil)
-	c := job.Column{Name: "c", Type: columnType, Rows: 1000}
+func define(m mutation.Kind, asked, columnType, set string, level int32) (job.Spec, *refuse.Refusal) {
+	settings, _ := settings.New(nil)
+	c := indextype.Column{Name: "c", Type: columnType, Rows: 1000}
 	if strings.Contains(columnType, " of ") {
 		c.Dimension = 48
 	}
-	given := job.RuleIndex{Set: strings.Fields(set)}.Properties()
+	given := rule.Index{Set: strings.Fields(set)}.Properties()
 	spec := job.Spec{Mutation: m}
-	kind, properties, refusal := job.ChooseIndex(asked, given, c, settings, true)
+	kind, properties, refusal := indextype.Choose(asked, given, c, settings, true)
 	if refusal == nil {
 		refusal = spec.Define(kind, properties, given, c, settings, level)
 	}
@@ -95,11 +101,11 @@ func TestExtendedJobsNeedLevel2AndAWorker(t *testing.T) {
 		{"", "geometry", "", ""},
 		{"fm", "utf8", "", ""},
 	} {
-		spec, refusal := define(job.MutationCreate, tt.asked, tt.column, tt.set, 2)
+		spec, refusal := define(mutation.Create, tt.asked, tt.column, tt.set, 2)
 		if refusal != nil || !spec.Extended || !spec.NeedsProtocol() || job.LevelOf(spec) != 2 || !strings.Contains(spec.PropertiesJSON, tt.want) {
 			t.Errorf("%v: %+v, %v", tt, spec, refusal)
 		}
-		if _, refusal = define(job.MutationCreate, tt.asked, tt.column, tt.set, 1); refusal == nil || refusal.Code != job.CodeUnsupportedLevel {
+		if _, refusal = define(mutation.Create, tt.asked, tt.column, tt.set, 1); refusal == nil || refusal.Code != refuse.CodeUnsupportedLevel {
 			t.Errorf("%v at level 1: %v", tt, refusal)
 		}
 	}
@@ -108,18 +114,18 @@ func TestExtendedJobsNeedLevel2AndAWorker(t *testing.T) {
 func TestBasicJobsKeepTheirProperties(t *testing.T) {
 	for _, tt := range []struct {
 		asked, column, set string
-		kind               job.IndexType
+		kind               indextype.Type
 		want               string
 	}{
-		{"", floatVector, "", job.IndexIVFPQ, `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"1","num_sub_vectors":"3"}`},
-		{"ivf_rq", floatVector, "num_bits=4", job.IndexIVFRQ, `{"index_type":"IVF_RQ","metric":"l2","num_bits":"4","num_partitions":"1"}`},
-		{"", "bool", "", job.IndexBitmap, ""},
-		{"", "int64", "", job.IndexBTree, ""},
-		{"", "list<utf8>", "", job.IndexLabelList, ""},
-		{"zonemap", "int64", "", job.IndexZoneMap, ""},
+		{"", floatVector, "", indextype.IVFPQ, `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"1","num_sub_vectors":"3"}`},
+		{"ivf_rq", floatVector, "num_bits=4", indextype.IVFRQ, `{"index_type":"IVF_RQ","metric":"l2","num_bits":"4","num_partitions":"1"}`},
+		{"", "bool", "", indextype.Bitmap, ""},
+		{"", "int64", "", indextype.BTree, ""},
+		{"", "list<utf8>", "", indextype.LabelList, ""},
+		{"zonemap", "int64", "", indextype.ZoneMap, ""},
 	} {
 		for _, level := range []int32{1, 2} {
-			spec, refusal := define(job.MutationReplace, tt.asked, tt.column, tt.set, level)
+			spec, refusal := define(mutation.Replace, tt.asked, tt.column, tt.set, level)
 			if refusal != nil || spec.NeedsProtocol() || job.LevelOf(spec) != 1 || spec.IndexType != tt.kind || spec.PropertiesJSON != tt.want {
 				t.Errorf("%v: %+v, %v", tt, spec, refusal)
 			}
@@ -129,18 +135,18 @@ func TestBasicJobsKeepTheirProperties(t *testing.T) {
 
 func TestTheWorkerChoosesAnUnnamedTokenizer(t *testing.T) {
 	for _, tt := range []struct {
-		mutation  job.Mutation
+		mutation  mutation.Kind
 		set       string
 		level     int32
 		want      string
 		anyWorker bool
 	}{
-		{job.MutationCreate, "", 2, "", true},
-		{job.MutationCreate, "base_tokenizer=auto", 2, "", true},
-		{job.MutationCreate, "base_tokenizer=simple", 2, "simple", true},
-		{job.MutationReplace, "base_tokenizer=auto", 2, "auto", false},
-		{job.MutationReplace, "", 1, "simple", true},
-		{job.MutationReplace, "base_tokenizer=auto", 1, "simple", true},
+		{mutation.Create, "", 2, "", true},
+		{mutation.Create, "base_tokenizer=auto", 2, "", true},
+		{mutation.Create, "base_tokenizer=simple", 2, "simple", true},
+		{mutation.Replace, "base_tokenizer=auto", 2, "auto", false},
+		{mutation.Replace, "", 1, "simple", true},
+		{mutation.Replace, "base_tokenizer=auto", 1, "simple", true},
 	} {
 		spec, refusal := define(tt.mutation, "fts", "utf8", tt.set, tt.level)
 		if refusal != nil || spec.Properties()["base_tokenizer"] != tt.want || spec.NeedsProtocol() == tt.anyWorker {
@@ -167,7 +173,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 		{"json", "json", "", "path=KEY"},
 		{"json", "json", "path=a.b", "top-level"},
 	} {
-		if _, refusal := define(job.MutationCreate, tt[0], tt[1], tt[2], 2); refusal == nil || !strings.Contains(refusal.Error(), tt[3]) {
+		if _, refusal := define(mutation.Create, tt[0], tt[1], tt[2], 2); refusal == nil || !strings.Contains(refusal.Error(), tt[3]) {
 			t.Errorf("%.60v: %v", tt, refusal)
 		}
 	}
@@ -175,7 +181,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 
 func TestRulesWithExtensionsNeedLevel2(t *testing.T) {
 	for _, tt := range []struct {
-		kind  job.IndexType
+		kind  indextype.Type
 		set   string
 		level int32
 	}{
@@ -189,28 +195,28 @@ func TestRulesWithExtensionsNeedLevel2(t *testing.T) {
 		{"fts", "base_tokenizer=icu", 2},
 		{"fm", "", 2},
 	} {
-		rule := job.Rule{Indexes: []job.RuleIndex{{Column: "c", Type: tt.kind, Set: strings.Fields(tt.set)}}}
+		rule := rule.Rule{Indexes: []rule.Index{{Column: "c", Type: tt.kind, Set: strings.Fields(tt.set)}}}
 		if got := job.LevelOf(rule); got != tt.level {
 			t.Errorf("%v: level %d", tt, got)
 		}
 	}
 }
 
-func checkFeatures(s *job.Spec, snapshot job.Snapshot) *job.Refusal {
+func checkFeatures(s *job.Spec, snapshot job.Snapshot) *refuse.Refusal {
 	return s.Features(snapshot).Check(s.OldestReader, s.Mutation, s.IndexType)
 }
 
 func TestFeaturesThatOldReadersLack(t *testing.T) {
 	doubles := job.Snapshot{SchemaContract: `{"flds":[{"nt":"fixed_size_list","vet":"float64"}]}`}
-	flat := job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexIVFFlat, OldestReader: job.Lance(4, 0)}
+	flat := job.Spec{Mutation: mutation.Create, IndexType: indextype.IVFFlat, OldestReader: readers.Lance(4, 0)}
 	if checkFeatures(&flat, doubles) == nil || checkFeatures(&flat, job.Snapshot{}) != nil {
 		t.Error("IVF_FLAT needs Lance 6 on float64 alone")
 	}
 	if types := flat.UnreadableTypes(doubles); types["IVF_FLAT"] == "" || types["IVF_SQ"] != "" {
 		t.Errorf("a worker must avoid %v", types)
 	}
-	icu := job.Spec{Mutation: job.MutationCreate, IndexType: job.IndexInverted, PropertiesJSON: `{"base_tokenizer":"icu"}`}
-	for reader, refused := range map[job.LanceVersion]bool{job.Lance(7, 0): true, job.Lance(8, 0): false, 0: false} {
+	icu := job.Spec{Mutation: mutation.Create, IndexType: indextype.Inverted, PropertiesJSON: `{"base_tokenizer":"icu"}`}
+	for reader, refused := range map[readers.LanceVersion]bool{readers.Lance(7, 0): true, readers.Lance(8, 0): false, 0: false} {
 		if icu.OldestReader = reader; (checkFeatures(&icu, job.Snapshot{}) != nil) != refused {
 			t.Errorf("icu for %v: refused must be %t", reader, refused)
 		}

@@ -6,28 +6,31 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 func TestFewVectorsHaveAChoice(t *testing.T) {
 	settings := jobtest.Formed().Settings()
-	for rows, want := range map[int64][]job.IndexType{0: nil, 10: {job.IndexIVFFlat}, 256: {job.IndexIVFPQ, job.IndexIVFFlat}} {
-		column := job.Column{Name: "vec", Type: "fixed_size_list of float32", Dimension: 8, Rows: rows}
-		if got := job.Choices("", nil, column, settings); !slices.Equal(got, want) {
+	for rows, want := range map[int64][]indextype.Type{0: nil, 10: {indextype.IVFFlat}, 256: {indextype.IVFPQ, indextype.IVFFlat}} {
+		column := indextype.Column{Name: "vec", Type: "fixed_size_list of float32", Dimension: 8, Rows: rows}
+		if got := indextype.Choices("", nil, column, settings); !slices.Equal(got, want) {
 			t.Errorf("%d rows: got %v, want %v", rows, got, want)
 		}
 	}
 }
 
 func TestGoalsOfRules(t *testing.T) {
-	for says, x := range map[string]job.RuleIndex{
+	for says, x := range map[string]rule.Index{
 		"":                    {Recall: 0.9, MaxSize: 1},
 		"for 95 % write 0.95": {Recall: 95},
 		"negative":            {MaxSize: -1},
 		"which is exact":      {Type: "btree", Recall: 0.9},
 	} {
 		x.Column = "c"
-		_, refusal := job.CheckRule(job.Rule{Tables: "lake/*", Indexes: []job.RuleIndex{x}})
+		_, refusal := rule.Check(rule.Rule{Tables: "lake/*", Indexes: []rule.Index{x}})
 		if refusal == nil != (says == "") || refusal != nil && !strings.Contains(refusal.Error(), says) {
 			t.Errorf("got %v, want %q", refusal, says)
 		}
@@ -36,7 +39,7 @@ func TestGoalsOfRules(t *testing.T) {
 
 func TestACheckOwesNoRefresh(t *testing.T) {
 	for code := job.CodeStaleAdmission; code <= job.CodeNativeInternal; code++ {
-		if got := job.Classify(job.MutationCheck, false, code, true); got.Refresh != job.RefreshNotRequired {
+		if got := job.Classify(mutation.Check, false, code, true); got.Refresh != job.RefreshNotRequired {
 			t.Errorf("%s: got %+v", code, got)
 		}
 	}

@@ -7,7 +7,13 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // command makes a command of a line.
@@ -147,12 +153,12 @@ func (s *scenario) registryCommand(a args) job.Command {
 }
 
 // rules makes a rule of each pattern. index=COLUMN:TYPE:KEY=VALUE may be a list with commas.
-func (s *scenario) rules(a args) (rules []job.Rule) {
+func (s *scenario) rules(a args) (rules []rule.Rule) {
 	lag, keep := a.duration(a.text("lag", "0s")), a.duration(a.text("keep", "0s"))
 	for _, tables := range a.words[1:] {
-		r := job.Rule{
-			Tables: tables, Lag: job.Duration(lag.Time().Sub(time.UnixMilli(0))), Rows: a.number("rows", 0),
-			KeepVersions: job.Duration(keep.Time().Sub(time.UnixMilli(0))), Hours: a.text("hours", ""),
+		r := rule.Rule{
+			Tables: tables, Lag: times.Duration(lag.Time().Sub(time.UnixMilli(0))), Rows: a.number("rows", 0),
+			KeepVersions: times.Duration(keep.Time().Sub(time.UnixMilli(0))), Hours: a.text("hours", ""),
 		}
 		if lag == 0 {
 			r.Lag = 0
@@ -163,9 +169,9 @@ func (s *scenario) rules(a args) (rules []job.Rule) {
 		r.Never = strings.FieldsFunc(a.text("never", ""), func(r rune) bool { return r == ',' })
 		for word := range strings.FieldsFuncSeq(a.text("index", ""), func(r rune) bool { return r == ',' }) {
 			parts := strings.SplitN(word, ":", 3)
-			x := job.RuleIndex{Column: parts[0]}
+			x := rule.Index{Column: parts[0]}
 			if len(parts) > 1 {
-				x.Type = job.IndexType(parts[1])
+				x.Type = indextype.Type(parts[1])
 			}
 			if len(parts) > 2 {
 				x.Set = parts[2:]
@@ -210,16 +216,16 @@ func (s *scenario) registered() string {
 
 func (s *scenario) form(a args) job.Command {
 	level := int32(a.number("level", 1))
-	settings := job.LevelDefaults(0, level)
-	settings = slices.DeleteFunc(settings, func(v job.SettingValue) bool { return v.Name == a.keys["without"] })
-	for i, v := range settings {
-		settings[i].Value = a.text(v.Name, v.Value)
+	values := settings.LevelDefaults(0, level)
+	values = slices.DeleteFunc(values, func(v settings.Value) bool { return v.Name == a.keys["without"] })
+	for i, v := range values {
+		values[i].Value = a.text(v.Name, v.Value)
 	}
 	if a.has("twice") {
-		settings[1] = settings[0]
+		values[1] = values[0]
 	}
 	return job.Form{
-		Header: s.head(), ClusterID: int32(a.number("id", 7)), Level: level, Settings: settings,
+		Header: s.head(), ClusterID: int32(a.number("id", 7)), Level: level, Settings: values,
 		Members: s.members(a, "master-1"),
 	}
 }
@@ -230,16 +236,16 @@ func (s *scenario) admit(a args) job.Command {
 	h := s.head()
 	h.Actor = a.text("as", h.Actor)
 	name, locator := a.word(1), a.text("loc", "file:///d/t.lance")
-	mutation, _ := job.ParseMutation(strings.ToUpper(a.word(2)))
+	kind, _ := mutation.Parse(strings.ToUpper(a.word(2)))
 	c := job.Admit{
 		Header: h, RequestID: a.text("request", ""),
 		Target: job.Target{
 			Catalog: a.text("catalog", "local"), Store: a.text("store", "file"), Database: a.text("db", "db"),
 			Table: a.text("table", "t"), Provider: a.text("provider", job.Provider), Locator: locator,
-			IndexName: name, IndexKey: a.text("key", job.NormalizeIndexName(name)),
+			IndexName: name, IndexKey: a.text("key", indextype.NormalizeName(name)),
 		},
 		Spec: job.Spec{
-			Mutation: mutation, IfNotExists: a.has("if-not-exists"), IfExists: a.has("if-exists"),
+			Mutation: kind, IfNotExists: a.has("if-not-exists"), IfExists: a.has("if-exists"),
 			MaxNumPartitions: int32(a.number("partitions", 4096)), MaxNumSubVectors: int32(a.number("sub-vectors", 256)),
 			ExecuteDeadline: millis(a.number("deadline", 3_600_000)),
 		},
@@ -251,20 +257,20 @@ func (s *scenario) admit(a args) job.Command {
 	if c.RequestID != "" {
 		c.RequestHash = job.Hash{byte(a.number("body", 1))}
 	}
-	if mutation.Upkeep() {
+	if kind.Upkeep() {
 		if name == "all" {
 			c.Target.IndexName = ""
 		}
-		c.Target.IndexKey = a.text("key", job.FenceName(mutation, c.Target.IndexName))
+		c.Target.IndexKey = a.text("key", job.FenceName(kind, c.Target.IndexName))
 	}
-	if mutation == job.MutationCleanup {
+	if kind == mutation.Cleanup {
 		c.Spec.OlderThan = millis(a.number("older", 7*24*3_600_000))
 	}
-	if mutation.Builds() {
-		c.Spec.IndexType, c.Spec.Column = job.IndexBTree, "id"
+	if kind.Builds() {
+		c.Spec.IndexType, c.Spec.Column = indextype.BTree, "id"
 		c.Snapshot.SchemaContract = `{"scv":1,"flds":[]}`
 	}
-	c.Spec.IndexType = job.IndexType(a.text("type", string(c.Spec.IndexType)))
+	c.Spec.IndexType = indextype.Type(a.text("type", string(c.Spec.IndexType)))
 	c.Spec.Column = a.text("column", c.Spec.Column)
 	c.Spec.PropertiesJSON = a.text("properties", "")
 	c.Snapshot.SchemaContract = a.text("contract", c.Snapshot.SchemaContract)
@@ -295,8 +301,8 @@ func (s *scenario) terminate(a args) job.Command {
 // catalog takes option.KEY=VALUE and ref.KEY=REFERENCE, and the refresher's fields
 // under their own names.
 func (s *scenario) catalog(a args) job.Command {
-	c := job.Catalog{Name: a.text("name", ""), Root: a.text("root", ""), Store: a.text("store", ""), Refresher: job.Refresher{
-		Kind: job.RefresherKind(a.text("refresher", "")), URL: a.text("url", ""), User: a.text("user", ""),
+	c := catalog.Catalog{Name: a.text("name", ""), Root: a.text("root", ""), Store: a.text("store", ""), Refresher: catalog.Refresher{
+		Kind: catalog.RefresherKind(a.text("refresher", "")), URL: a.text("url", ""), User: a.text("user", ""),
 		PasswordRef: a.text("password", ""), CARef: a.text("ca", ""), TLS: a.has("tls"), Timeout: millis(a.number("timeout", 0)),
 	}}
 	if len(a.words) > 1 {
@@ -307,14 +313,14 @@ func (s *scenario) catalog(a args) job.Command {
 	}
 	for _, p := range a.pairs {
 		if key, ok := strings.CutPrefix(p.key, "option."); ok {
-			c.Options = append(c.Options, job.Option{Key: key, Value: p.value})
+			c.Options = append(c.Options, catalog.Option{Key: key, Value: p.value})
 		}
 		if key, ok := strings.CutPrefix(p.key, "ref."); ok {
-			c.Options = append(c.Options, job.Option{Key: key, Ref: p.value})
+			c.Options = append(c.Options, catalog.Option{Key: key, Ref: p.value})
 		}
 	}
 	if !a.has("as-given") {
-		slices.SortStableFunc(c.Options, func(a, b job.Option) int { return cmp.Compare(a.Key, b.Key) })
+		slices.SortStableFunc(c.Options, func(a, b catalog.Option) int { return cmp.Compare(a.Key, b.Key) })
 	}
 	return job.PutCatalog{Header: s.head(), Expected: a.number("rev", 0), Catalog: c, Moved: a.has("moved")}
 }
@@ -342,13 +348,13 @@ func (s *scenario) set(a args) job.Command {
 	return job.ChangeSettings{Header: s.head(), Values: settingValues(a), Reset: a.word(0) == "reset"}
 }
 
-func settingValues(a args) []job.SettingValue {
-	var values []job.SettingValue
+func settingValues(a args) []settings.Value {
+	var values []settings.Value
 	for _, p := range a.pairs {
-		values = append(values, job.SettingValue{Name: p.key, Value: p.value})
+		values = append(values, settings.Value{Name: p.key, Value: p.value})
 	}
 	if !a.has("as-given") {
-		slices.SortFunc(values, func(a, b job.SettingValue) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(values, func(a, b settings.Value) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	return values
 }
@@ -379,4 +385,4 @@ func proofNamed(name string) job.Proof {
 	return 77
 }
 
-func millis(n int64) job.Duration { return job.Duration(time.Duration(n) * time.Millisecond) }
+func millis(n int64) times.Duration { return times.Duration(time.Duration(n) * time.Millisecond) }

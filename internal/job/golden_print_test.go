@@ -6,19 +6,16 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
-// refused prints a refusal. A record it carries must be the present one.
-func (s *scenario) refused(r *job.Refusal) string {
+// refused prints a refusal.
+func (s *scenario) refused(r *refuse.Refusal) string {
 	text := fmt.Sprintf("refused %s: %s", r.Code, r.Error())
 	if r.Holder != 0 {
 		text += fmt.Sprintf(" [holder %d]", r.Holder)
-	}
-	if r.Present != nil {
-		if r.Present != s.state.Job(r.Present.ID) {
-			s.t.Errorf("%s: the refusal carries another record than the present one", s.line)
-		}
-		text += fmt.Sprintf(" [present: job %d, %s, revision %d]", r.Present.ID, r.Present.State, r.Present.Revision)
 	}
 	return text
 }
@@ -77,7 +74,7 @@ func (s *scenario) answered(c job.Change) string {
 	return strings.Join(lines, "\n")
 }
 
-func printRule(r *job.Rule) string {
+func printRule(r *rule.Rule) string {
 	if r == nil {
 		return "no rule"
 	}
@@ -90,16 +87,16 @@ func printRule(r *job.Rule) string {
 
 // care prints what upkeep has done for a table.
 func (s *scenario) care(a args) string {
-	care := s.state.Care(job.TableKey{Store: "file", Locator: a.text("loc", "file:///d/t.lance")})
-	if care == nil {
+	stored := s.state.TableRecord(job.TableKey{Store: "file", Locator: a.text("loc", "file:///d/t.lance")})
+	if stored == nil {
 		return "nothing"
 	}
-	lines := []string{fmt.Sprintf("lost %d", care.Lost)}
-	for _, d := range care.Days {
+	lines := []string{fmt.Sprintf("lost %d", stored.Lost)}
+	for _, d := range stored.Days {
 		lines = append(lines, fmt.Sprintf("%s: %d jobs, %d rows, %d fragments, %d bytes freed, %d wasted",
 			d.Day.Time().Format("Jan 2"), d.Jobs, d.Rows, d.Fragments, d.Freed, d.Wasted))
 	}
-	for _, j := range care.Newest {
+	for _, j := range stored.Newest {
 		lines = append(lines, fmt.Sprintf("%s: job %d", j.Mutation, j.Job))
 	}
 	return strings.Join(lines, "\n")
@@ -220,7 +217,7 @@ func (s *scenario) cluster() string {
 // settings prints those that differ from the defaults, and who changed them.
 func (s *scenario) settings() string {
 	var lines []string
-	defaults := job.DefaultSettings()
+	defaults := settings.Defaults()
 	for _, v := range s.state.SettingValues() {
 		if !slices.Contains(defaults, v) {
 			lines = append(lines, v.Name+"="+v.Value)

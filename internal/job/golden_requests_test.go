@@ -5,6 +5,9 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // find prints what a caller's name of a table comes to.
@@ -18,7 +21,7 @@ func (s *scenario) find(a args) string {
 
 // choose prints the index that a column gets. A vector's type is that of its elements, as in is=float32 dim=768.
 func (s *scenario) choose(a args) string {
-	c := job.Column{Name: a.word(1), Type: a.text("is", ""), Dimension: int32(a.number("dim", 0)), Rows: a.number("rows", 1_000_000)}
+	c := indextype.Column{Name: a.word(1), Type: a.text("is", ""), Dimension: int32(a.number("dim", 0)), Rows: a.number("rows", 1_000_000)}
 	if c.Dimension > 0 {
 		c.Type = "fixed_size_list of " + c.Type
 	}
@@ -28,13 +31,13 @@ func (s *scenario) choose(a args) string {
 			given[key] = p.value
 		}
 	}
-	kind, properties, refusal := job.ChooseIndex(a.text("type", ""), given, c, s.state.Settings(), a.has("workers"))
+	kind, properties, refusal := indextype.Choose(a.text("type", ""), given, c, s.state.Settings(), a.has("workers"))
 	if text := a.text("reader", ""); text != "" && refusal == nil {
-		var reader job.LanceVersion
+		var reader readers.LanceVersion
 		if err := reader.UnmarshalText([]byte(text)); err != nil {
 			return err.Error()
 		}
-		refusal = job.CheckReader(reader, job.MutationCreate, kind)
+		refusal = readers.Check(reader, mutation.Create, kind)
 	}
 	if refusal != nil {
 		return s.refused(refusal)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what the scenarios in testdata do instead of checking it")
@@ -90,7 +92,7 @@ func play(t *testing.T, text string) string {
 type scenario struct {
 	t     *testing.T
 	state *jobtest.State
-	now   job.Millis
+	now   times.Millis
 	actor string
 	line  string
 }
@@ -192,12 +194,12 @@ func (a args) parse(s string) int64 {
 	return n
 }
 
-func (a args) duration(s string) job.Millis {
+func (a args) duration(s string) times.Millis {
 	d, err := time.ParseDuration(s)
 	if err != nil {
 		a.t.Fatalf("%v: %v", a.words, err)
 	}
-	return job.Millis(d.Milliseconds())
+	return times.Millis(d.Milliseconds())
 }
 
 // run does one line.
@@ -229,7 +231,7 @@ func (s *scenario) run(a args) string {
 	case "care":
 		return s.care(a)
 	case "rule-for":
-		if r := job.RuleFor(s.state.Rules(), a.word(1)); r != nil {
+		if r := rule.For(s.state.Rules(), a.word(1)); r != nil {
 			return r.Tables
 		}
 		return "none"

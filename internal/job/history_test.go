@@ -5,31 +5,38 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func TestWhatARuleKeepsFromAutomaticCleanup(t *testing.T) {
-	const day, now = job.Millis(24 * time.Hour / time.Millisecond), job.Millis(1e12)
-	seen := func(at job.Millis) *job.Care { return &job.Care{Facts: job.Facts{RetainedSince: at}} }
+	const day, now = times.Millis(24 * time.Hour / time.Millisecond), times.Millis(1e12)
+	seen := func(at times.Millis) *job.TableRecord {
+		return &job.TableRecord{Facts: job.SafetyFacts{RetainedSince: at}}
+	}
 	for name, c := range map[string]struct {
-		rule job.Rule
-		care *job.Care
-		want job.Millis
+		rule   rule.Rule
+		stored *job.TableRecord
+		want   times.Millis
 	}{
-		"never cleanup":       {job.Rule{Never: []string{"CLEANUP"}}, seen(now - 2*day), 1},
-		"not seen yet":        {job.Rule{}, nil, 1},
-		"the first day":       {job.Rule{}, seen(now - day/2), 1},
-		"a rule just changed": {job.Rule{UpdatedAt: now}, seen(now - 2*day), 1},
-		"after the first day": {job.Rule{}, seen(now - 2*day), 0},
-		"a chosen retention":  {job.Rule{KeepVersions: job.Duration(30 * 24 * time.Hour)}, nil, now - 30*day},
+		"never cleanup":       {rule.Rule{Never: []string{"CLEANUP"}}, seen(now - 2*day), 1},
+		"not seen yet":        {rule.Rule{}, nil, 1},
+		"the first day":       {rule.Rule{}, seen(now - day/2), 1},
+		"a rule just changed": {rule.Rule{UpdatedAt: now}, seen(now - 2*day), 1},
+		"after the first day": {rule.Rule{}, seen(now - 2*day), 0},
+		"a chosen retention":  {rule.Rule{KeepVersions: times.Duration(30 * 24 * time.Hour)}, nil, now - 30*day},
 	} {
-		if got := c.rule.KeepsSince(c.care, now); got != c.want {
+		if got := c.stored.KeepsSince(&c.rule, now); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
 }
 
 func TestOnlyAWorkerThatKnowsTheGuardGetsAProtectedTable(t *testing.T) {
-	plain := job.Spec{Mutation: job.MutationCreate, IndexType: "BTREE"}
+	plain := job.Spec{Mutation: mutation.Create, IndexType: "BTREE"}
 	guarded := plain
 	guarded.KeepSince = 1
 	if plain.NeedsProtocol() || !guarded.NeedsProtocol() {
@@ -38,8 +45,8 @@ func TestOnlyAWorkerThatKnowsTheGuardGetsAProtectedTable(t *testing.T) {
 }
 
 func TestARebuildThatInheritsWaitsForAllMasters(t *testing.T) {
-	spec := job.Spec{Mutation: job.MutationReplace, IndexType: job.IndexInverted, PropertiesJSON: "{}"}
-	if old, now := spec.CheckProtocol(1), spec.CheckProtocol(2); old == nil || old.Code != job.CodeUnsupportedLevel || now != nil {
+	spec := job.Spec{Mutation: mutation.Replace, IndexType: indextype.Inverted, PropertiesJSON: "{}"}
+	if old, now := spec.CheckProtocol(1), spec.CheckProtocol(2); old == nil || old.Code != refuse.CodeUnsupportedLevel || now != nil {
 		t.Errorf("at level 1: %v; at level 2: %v", old, now)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Invocation is the one dispatch of a job in full, as it goes to a backend. It carries secrets. They live in memory
@@ -14,7 +17,7 @@ type Invocation struct {
 	DispatchRevision Revision
 	InvocationID     string
 	ProcessEpoch     int64
-	DeadlineAt       Millis
+	DeadlineAt       times.Millis
 	StorageOptions   map[string]string
 	Secret           string // 32 hexadecimal digits
 	Spared           Spared // by a CLEANUP
@@ -81,15 +84,15 @@ type HeartbeatReply struct {
 
 // WorkerInfo is what a worker says of itself.
 type WorkerInfo struct {
-	IndexTypes []IndexType `json:"index_types"`
-	Mutations  []string    `json:"mutations,omitzero" doc:"what it does to tables"`
-	Slots      int32       `json:"slots" doc:"how many builds it runs at once"`
-	ShortSlots int32       `json:"short_slots,omitzero" doc:"how many other jobs it runs beside them; missing: all jobs share the slots"`
-	Engine     string      `json:"engine"`
-	JobMemory  int64       `json:"job_memory_bytes,omitzero" doc:"how much memory a job may use; missing: it is not limited"`
-	LocalFiles bool        `json:"local_files" doc:"whether it sees the master's files"`
-	Protocol   int32       `json:"protocol,omitzero" doc:"2: it keeps the parameters of a rebuilt index, and heeds the oldest reader"`
-	Jobs       []Progress  `json:"jobs"`
+	IndexTypes []indextype.Type `json:"index_types"`
+	Mutations  []string         `json:"mutations,omitzero" doc:"what it does to tables"`
+	Slots      int32            `json:"slots" doc:"how many builds it runs at once"`
+	ShortSlots int32            `json:"short_slots,omitzero" doc:"how many other jobs it runs beside them; missing: all jobs share the slots"`
+	Engine     string           `json:"engine"`
+	JobMemory  int64            `json:"job_memory_bytes,omitzero" doc:"how much memory a job may use; missing: it is not limited"`
+	LocalFiles bool             `json:"local_files" doc:"whether it sees the master's files"`
+	Protocol   int32            `json:"protocol,omitzero" doc:"2: it keeps the parameters of a rebuilt index, and heeds the oldest reader"`
+	Jobs       []Progress       `json:"jobs"`
 }
 
 // Runs reports whether the worker builds with an engine. One may have several, as in "pylance 15.0.0, ray".
@@ -104,11 +107,11 @@ func (w *WorkerInfo) Has(invocation string) bool {
 
 // Progress is how far a worker is with a job.
 type Progress struct {
-	InvocationID string   `json:"-"`
-	Stage        string   `json:"stage"`
-	Done         int64    `json:"done,omitzero"`
-	Total        int64    `json:"total,omitzero" doc:"missing: not known"`
-	Unit         string   `json:"unit,omitzero"`
-	Memory       int64    `json:"memory_bytes,omitzero"`
-	Left         Duration `json:"left,omitzero" doc:"the time until the stage ends at its present pace"`
+	InvocationID string         `json:"-"`
+	Stage        string         `json:"stage"`
+	Done         int64          `json:"done,omitzero"`
+	Total        int64          `json:"total,omitzero" doc:"missing: not known"`
+	Unit         string         `json:"unit,omitzero"`
+	Memory       int64          `json:"memory_bytes,omitzero"`
+	Left         times.Duration `json:"left,omitzero" doc:"the time until the stage ends at its present pace"`
 }

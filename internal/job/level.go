@@ -5,6 +5,10 @@ import (
 	"reflect"
 	"strconv"
 	"sync"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // A feature level is what all masters of a cluster can read and write. During an upgrade, masters of two builds apply
@@ -43,12 +47,13 @@ func levelOf(v reflect.Value) int32 {
 	if !v.IsValid() {
 		return need
 	}
-	if t := v.Type(); t == reflect.TypeFor[IndexType]() || t == reflect.TypeFor[RuleIndex]() {
-		own, _ := v.Interface().(interface{ level() int32 }) // their level depends on their value
-		need = own.level()
-	} else if t == reflect.TypeFor[Rule]() {
-		rule, _ := reflect.TypeAssert[Rule](v)
-		need = rule.level()
+	switch v.Type() { // their level depends on their value
+	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index]():
+		own, _ := reflect.TypeAssert[interface{ FeatureLevel() int32 }](v)
+		need = own.FeatureLevel()
+	case reflect.TypeFor[rule.Rule]():
+		r, _ := reflect.TypeAssert[rule.Rule](v)
+		need = r.FeatureLevel()
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -87,34 +92,16 @@ func fieldLevels(t reflect.Type) []int32 {
 	return levels
 }
 
-// LevelDefaults returns the defaults of the settings that came with the levels after above, up to upTo, sorted by name.
-// RaiseLevel journals them, and so does Form with above 0.
-func LevelDefaults(above, upTo int32) []SettingValue {
-	var values []SettingValue
-	for _, d := range settingDefs {
-		if d.Level > above && d.Level <= upTo {
-			values = append(values, SettingValue{Name: d.Name, Value: d.Default})
-		}
-	}
-	return values
-}
-
 // CheckLevel refuses a command that the level in force does not know. The proposer checks this first. If such a command
 // is journaled anyway, masters of older builds stop, and the others must do nothing.
-func CheckLevel(inForce int32, c Command) *Refusal {
+func CheckLevel(inForce int32, c Command) *refuse.Refusal {
 	need, level := LevelOf(c), max(inForce, 1)
 	if need <= level {
 		return nil
 	}
-	return aboveLevel("this "+c.Name()+" request", need, level)
+	return refuse.AboveLevel("this "+c.Name()+" request", need, level)
 }
 
-func aboveLevel(what string, need, level int32) *Refusal {
-	return refuse(CodeUnsupportedLevel,
-		fmt.Sprintf("%s needs feature level %d, and the cluster's is %d", what, need, level),
-		"upgrade every master; the level rises by itself once all are online (see: lancemaster cluster status)")
-}
-
-func unknownCommand(c Command) *Refusal {
-	return refuse(CodeInvalid, fmt.Sprintf("%s is no command of this contract", c.Name()), "")
+func unknownCommand(c Command) *refuse.Refusal {
+	return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is no command of this contract", c.Name()), "")
 }

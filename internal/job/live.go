@@ -3,6 +3,10 @@ package job
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // Live is what a master holds in memory: the jobs that hold something or owe a late refresh, their indexes, and the
@@ -13,7 +17,7 @@ import (
 // hands out are immutable.
 type Live struct {
 	cluster  Cluster
-	settings Settings
+	settings settings.Settings
 
 	jobs map[ID]*Record
 	// all, pending, running and refresh are ids, ascending.
@@ -26,13 +30,13 @@ type Live struct {
 	slots               map[BackendID]idSet // the jobs that hold them
 	states              map[State]int
 
-	catalogs map[string]*Catalog
+	catalogs map[string]*catalog.Catalog
 	backends map[BackendID]*Backend
 	byID     []*Backend // the same, sorted
 	ports    map[hostPort]BackendID
-	members  map[string]*Member // by node id
-	tokens   map[string]*Token  // by name
-	rules    map[string]*Rule   // by pattern
+	members  map[string]*Member    // by node id
+	tokens   map[string]*Token     // by name
+	rules    map[string]*rule.Rule // by pattern
 }
 
 type hostPort struct {
@@ -42,7 +46,7 @@ type hostPort struct {
 
 // NewLive returns the memory of an empty state, with the settings' defaults.
 func NewLive() *Live {
-	settings, _ := NewSettings(nil) // the defaults alone are never refused
+	settings, _ := settings.New(nil) // the defaults alone are never refused
 	return &Live{
 		settings:            settings,
 		jobs:                map[ID]*Record{},
@@ -52,12 +56,12 @@ func NewLive() *Live {
 		openInCatalog:       map[string]int{},
 		slots:               map[BackendID]idSet{},
 		states:              map[State]int{},
-		catalogs:            map[string]*Catalog{},
+		catalogs:            map[string]*catalog.Catalog{},
 		backends:            map[BackendID]*Backend{},
 		ports:               map[hostPort]BackendID{},
 		members:             map[string]*Member{},
 		tokens:              map[string]*Token{},
-		rules:               map[string]*Rule{},
+		rules:               map[string]*rule.Rule{},
 	}
 }
 
@@ -76,7 +80,7 @@ func (l *Live) Apply(c Change) {
 	}
 	for _, s := range c.Settings {
 		// A Change carries canonical values of known settings.
-		_ = setSetting(&l.settings, s.Name, s.New)
+		_ = l.settings.Set(settings.Value{Name: s.Name, Value: s.New})
 	}
 	if c.Catalog != nil {
 		setEntry(l.catalogs, c.Catalog.Name, c.Catalog.New)
@@ -103,15 +107,15 @@ func (l *Live) LoadCluster(c Cluster) { l.cluster = c }
 
 // LoadSetting takes a setting, when the memory is rebuilt. A setting or value that
 // this build does not know is an error: the state was written by a newer one.
-func (l *Live) LoadSetting(s SettingValue) error {
-	if refusal := setSetting(&l.settings, s.Name, s.Value); refusal != nil {
+func (l *Live) LoadSetting(s settings.Value) error {
+	if refusal := l.settings.Set(s); refusal != nil {
 		return refusal
 	}
 	return nil
 }
 
 // LoadCatalog takes a catalog, when the memory is rebuilt.
-func (l *Live) LoadCatalog(c *Catalog) { setEntry(l.catalogs, c.Name, c) }
+func (l *Live) LoadCatalog(c *catalog.Catalog) { setEntry(l.catalogs, c.Name, c) }
 
 // LoadBackend takes a backend, when the memory is rebuilt.
 func (l *Live) LoadBackend(b *Backend) { l.setBackend(b.ID, b) }
@@ -123,7 +127,7 @@ func (l *Live) LoadMember(m *Member) { setEntry(l.members, m.NodeID, m) }
 func (l *Live) LoadToken(t *Token) { setEntry(l.tokens, t.Name, t) }
 
 // LoadRule takes a rule, when the memory is rebuilt.
-func (l *Live) LoadRule(r *Rule) { setEntry(l.rules, r.Tables, r) }
+func (l *Live) LoadRule(r *rule.Rule) { setEntry(l.rules, r.Tables, r) }
 
 // LoadJob takes a job, when the memory is rebuilt. One that holds nothing and owes
 // no late refresh is not kept.

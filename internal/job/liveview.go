@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // Cluster returns the cluster's own record; ClusterID is 0 before formation.
 func (l *Live) Cluster() Cluster { return l.cluster }
 
 // Settings returns the settings in force: the defaults before formation.
-func (l *Live) Settings() Settings { return l.settings }
+func (l *Live) Settings() settings.Settings { return l.settings }
 
 // SettingValues returns the settings in force in canonical spelling, sorted by name.
-func (l *Live) SettingValues() []SettingValue { return l.settings.Values() }
+func (l *Live) SettingValues() []settings.Value { return l.settings.Values() }
 
 // Job returns a job that is open or owes a late refresh, or nil.
 func (l *Live) Job(id ID) *Record { return l.jobs[id] }
@@ -47,9 +51,9 @@ func (l *Live) SlotHolders(id BackendID) []*Record { return l.records(l.slots[id
 
 // Catalog returns a catalog by name, or nil. The empty name is
 // that of the tables in no catalog.
-func (l *Live) Catalog(name string) *Catalog {
+func (l *Live) Catalog(name string) *catalog.Catalog {
 	if name == "" {
-		return &unnamed
+		return &catalog.Unnamed
 	}
 	return l.catalogs[name]
 }
@@ -68,8 +72,8 @@ func (l *Live) BackendAt(a Address) (BackendID, bool) {
 }
 
 // Catalogs returns the catalogs, sorted by name.
-func (l *Live) Catalogs() []*Catalog {
-	return slices.SortedFunc(maps.Values(l.catalogs), func(a, b *Catalog) int { return cmp.Compare(a.Name, b.Name) })
+func (l *Live) Catalogs() []*catalog.Catalog {
+	return slices.SortedFunc(maps.Values(l.catalogs), func(a, b *catalog.Catalog) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Backends returns the backends, sorted by id.
@@ -89,8 +93,8 @@ func (l *Live) Tokens() []*Token {
 }
 
 // Rules returns the rules of upkeep, sorted by pattern.
-func (l *Live) Rules() []*Rule {
-	return slices.SortedFunc(maps.Values(l.rules), func(a, b *Rule) int { return cmp.Compare(a.Tables, b.Tables) })
+func (l *Live) Rules() []*rule.Rule {
+	return slices.SortedFunc(maps.Values(l.rules), func(a, b *rule.Rule) int { return cmp.Compare(a.Tables, b.Tables) })
 }
 
 // Token returns an access token by name, or nil.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"regexp"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 var meanings = map[ResultCode]string{
@@ -34,7 +36,7 @@ var thriftStatus = regexp.MustCompile(`^(backend \d+) answered ([A-Z_]+): `)
 func (r *Result) Cause() string {
 	message := strings.TrimPrefix(r.Message, NotStarted+": ")
 	if m := thriftStatus.FindStringSubmatch(message); m != nil {
-		status := lower(strings.ReplaceAll(strings.Replace(m[2], "NOT_IMPLEMENTED_ERROR", "NOT_IMPLEMENTED", 1), "_", " "))
+		status := safetext.Lower(strings.ReplaceAll(strings.Replace(m[2], "NOT_IMPLEMENTED_ERROR", "NOT_IMPLEMENTED", 1), "_", " "))
 		message = m[1] + " refused the job (" + status + "): " + message[len(m[0]):]
 	}
 	return cmp.Or(message, r.Code.Meaning())

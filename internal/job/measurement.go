@@ -1,5 +1,10 @@
 package job
 
+import (
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
 // Bounds on the measurements of one result.
 const (
 	MaxMeasurements = 32
@@ -43,8 +48,8 @@ type QueryOptions struct {
 
 // Bounded returns the measurement within the bounds of the journal. A result is never lost for the sake of one.
 func (m Measurement) Bounded() Measurement {
-	m.Index, m.Column, m.Type, m.Wrong = boundName(m.Index), boundName(m.Column), boundName(m.Type), SanitizeMessage(m.Wrong)
-	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, SanitizeMessage)
+	m.Index, m.Column, m.Type, m.Wrong = boundName(m.Index), boundName(m.Column), boundName(m.Type), safetext.SanitizeMessage(m.Wrong)
+	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, safetext.SanitizeMessage)
 	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
 	return m
 }
@@ -56,4 +61,12 @@ func firstOf(texts []string, most int, bound func(string) string) (kept []string
 		kept = append(kept, bound(text))
 	}
 	return kept
+}
+
+// boundName is SanitizeMessage for a name, which must still equal what it names: nothing is masked or trimmed.
+func boundName(s string) string {
+	if refuse.CheckName("", s) == nil {
+		return s
+	}
+	return safetext.Cut(safetext.WithoutControls(safetext.Cut(s, safetext.MaxName)), safetext.MaxName)
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // A table's status finds an index by the name in its measurement.
@@ -17,8 +18,8 @@ func TestNamesInAMeasurementAreNotMasked(t *testing.T) {
 	if got := m.Bounded(); !reflect.DeepEqual(got, m) {
 		t.Errorf("got %+v", got)
 	}
-	m = job.Measurement{Index: "a\x1b\xff" + strings.Repeat("é", job.MaxName), Wrong: "password=hunter2", Warnings: []string{"token=hunter2"}}.Bounded()
-	if len(m.Index) > job.MaxName || !utf8.ValidString(m.Index) || strings.Contains(m.Index, "\x1b") || strings.Contains(m.Wrong+m.Warnings[0], "hunter2") {
+	m = job.Measurement{Index: "a\x1b\xff" + strings.Repeat("é", safetext.MaxName), Wrong: "password=hunter2", Warnings: []string{"token=hunter2"}}.Bounded()
+	if len(m.Index) > safetext.MaxName || !utf8.ValidString(m.Index) || strings.Contains(m.Index, "\x1b") || strings.Contains(m.Wrong+m.Warnings[0], "hunter2") {
 		t.Errorf("got %+v", m)
 	}
 }

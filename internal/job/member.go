@@ -3,6 +3,9 @@ package job
 import (
 	"fmt"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Bounds on the registry of members.
@@ -21,9 +24,9 @@ func register(p Position, h Header, m Member) *Member {
 }
 
 // registry replaces all members by a list, sorted by node id, that a formation or a quarantine brings.
-func registry(v View, p Position, h Header, list []Member) ([]MemberChange, *Refusal) {
+func registry(v View, p Position, h Header, list []Member) ([]MemberChange, *refuse.Refusal) {
 	if len(list) == 0 {
-		return nil, invalid("no member was given; a cluster has at least one")
+		return nil, refuse.Invalid("no member was given; a cluster has at least one")
 	}
 	if len(list) > MaxMembers {
 		return nil, tooManyMembers()
@@ -34,10 +37,10 @@ func registry(v View, p Position, h Header, list []Member) ([]MemberChange, *Ref
 			return nil, refusal
 		}
 		if i > 0 && list[i-1].NodeID >= m.NodeID {
-			return nil, invalid("members are given sorted by node id, each once")
+			return nil, refuse.Invalid("members are given sorted by node id, each once")
 		}
 		if instances[m.InstanceID] || addresses[m.Address] {
-			return nil, invalid("two members have one instance id or one address")
+			return nil, refuse.Invalid("two members have one instance id or one address")
 		}
 		instances[m.InstanceID], addresses[m.Address] = true, true
 	}
@@ -70,14 +73,14 @@ func mergeMembers(old []*Member, p Position, h Header, list []Member) []MemberCh
 //
 // Two members may share an address for a while, since addresses change one at a time. Each connection checks who
 // answers.
-func putMember(v View, p Position, c PutMember) (Change, *Refusal) {
+func putMember(v View, p Position, c PutMember) (Change, *refuse.Refusal) {
 	if refusal := checkMember(c.NodeID, c.InstanceID, c.Address); refusal != nil {
 		return Change{}, refusal
 	}
 	members := v.Members()
 	for _, m := range members {
 		if m.InstanceID == c.InstanceID && m.NodeID != c.NodeID {
-			return Change{}, refuse(CodeAlreadyExists,
+			return Change{}, refuse.With(refuse.CodeAlreadyExists,
 				fmt.Sprintf("member %s was not registered: its instance id is that of member %s", c.NodeID, m.NodeID),
 				"a data directory belongs to one node; start this one with an empty data directory")
 		}
@@ -101,7 +104,7 @@ func putMember(v View, p Position, c PutMember) (Change, *Refusal) {
 		return putMemberChange(old, &moved), nil
 	}
 	if c.Replaces != old.InstanceID {
-		return Change{}, refuse(CodeInUse,
+		return Change{}, refuse.With(refuse.CodeInUse,
 			fmt.Sprintf("member %s is registered with another instance: this data directory is not the one that it joined with", c.NodeID),
 			fmt.Sprintf("if the old one is lost for good, run: lancemaster cluster replace %s; else start the node with it", c.NodeID))
 	}
@@ -121,38 +124,38 @@ func putMemberChange(old, now *Member) Change {
 
 // removeMember forgets a member. Its node is refused from then on; to come back it
 // joins anew.
-func removeMember(v View, c RemoveMember) (Change, *Refusal) {
+func removeMember(v View, c RemoveMember) (Change, *refuse.Refusal) {
 	old := v.Member(c.NodeID)
 	if old == nil {
 		return Change{}, noMember(c.NodeID)
 	}
 	if len(v.Members()) == 1 {
-		return Change{}, refuse(CodeInUse, fmt.Sprintf("member %s was not removed: it is the last one", c.NodeID),
+		return Change{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("member %s was not removed: it is the last one", c.NodeID),
 			"add another member first")
 	}
 	return Change{Members: []MemberChange{{NodeID: old.NodeID, Old: old}}, Answer: Answer{Member: old}}, nil
 }
 
-func noMember(id string) *Refusal {
-	return refuse(CodeNotFound, fmt.Sprintf("there is no member %+q", clipped(id)), "see: lancemaster cluster status")
+func noMember(id string) *refuse.Refusal {
+	return refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %+q", safetext.Clipped(id)), "see: lancemaster cluster status")
 }
 
-func tooManyMembers() *Refusal {
-	return invalid("a cluster has at most %d members", MaxMembers)
+func tooManyMembers() *refuse.Refusal {
+	return refuse.Invalid("a cluster has at most %d members", MaxMembers)
 }
 
 // checkMember holds what names a member to forms that mean the same everywhere.
 // Signs that separate ids from addresses in lists cannot be in an id.
-func checkMember(nodeID, instanceID, address string) *Refusal {
+func checkMember(nodeID, instanceID, address string) *refuse.Refusal {
 	if !isToken(nodeID, MaxNodeID) || strings.ContainsAny(nodeID, "@=,/") {
-		return invalid("a node id must be 1 to %d printable ASCII characters without spaces and without @ = , /", MaxNodeID)
+		return refuse.Invalid("a node id must be 1 to %d printable ASCII characters without spaces and without @ = , /", MaxNodeID)
 	}
 	if !isToken(instanceID, MaxInstanceID) {
-		return invalid("an instance id must be 1 to %d printable ASCII characters without spaces", MaxInstanceID)
+		return refuse.Invalid("an instance id must be 1 to %d printable ASCII characters without spaces", MaxInstanceID)
 	}
 	// An address with a zone means something else on each master.
-	if !isHostPort(address, true) || strings.Contains(address, "%") {
-		return invalid("the address of member %s must be host:port, with a DNS name, an IPv4 address or an IPv6 address in brackets", nodeID)
+	if !safetext.IsHostPort(address, true) || strings.Contains(address, "%") {
+		return refuse.Invalid("the address of member %s must be host:port, with a DNS name, an IPv4 address or an IPv6 address in brackets", nodeID)
 	}
 	return nil
 }

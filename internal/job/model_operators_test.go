@@ -4,6 +4,8 @@ import (
 	"sort"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // due is the refresh that the job's state makes count.
@@ -16,19 +18,19 @@ func (j *modelJob) due() (state *string, attempt *int64) {
 
 func (j *modelJob) terminal() bool { return j.state != "PENDING" && j.state != "RUNNING" }
 
-func (m *model) refreshStart(c job.RefreshStart) job.Code {
+func (m *model) refreshStart(c job.RefreshStart) refuse.Code {
 	j := m.jobs[c.Job]
 	switch {
 	case j == nil:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case !j.terminal():
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case j.rev != c.Expected:
-		return job.CodeRevisionMismatch
+		return refuse.CodeRevisionMismatch
 	}
 	state, attempt := j.due()
 	if *state != "REQUIRED" && (*state != "FAILED" || j.state == "UNKNOWN") {
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	}
 	*state = "RUNNING"
 	*attempt++
@@ -36,14 +38,14 @@ func (m *model) refreshStart(c job.RefreshStart) job.Code {
 	return ok
 }
 
-func (m *model) refreshFinish(c job.RefreshFinish) job.Code {
+func (m *model) refreshFinish(c job.RefreshFinish) refuse.Code {
 	j := m.jobs[c.Job]
 	if j == nil {
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	}
 	state, attempt := j.due()
 	if *state != "RUNNING" || *attempt != c.Attempt {
-		return job.CodeAttemptMismatch
+		return refuse.CodeAttemptMismatch
 	}
 	wasOpen := j.open()
 	*state = "DONE"
@@ -54,34 +56,34 @@ func (m *model) refreshFinish(c job.RefreshFinish) job.Code {
 	return ok
 }
 
-func (m *model) endPending(id job.ID, expected job.Revision, at job.Millis) job.Code {
+func (m *model) endPending(id job.ID, expected job.Revision, at times.Millis) refuse.Code {
 	j := m.jobs[id]
 	switch {
 	case j == nil:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case j.state != "PENDING":
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case j.rev != expected:
-		return job.CodeRevisionMismatch
+		return refuse.CodeRevisionMismatch
 	}
 	j.state = "NOT_COMMITTED"
 	j.moved(at, true)
 	return ok
 }
 
-func (m *model) forceRelease(c job.ForceRelease) job.Code {
+func (m *model) forceRelease(c job.ForceRelease) refuse.Code {
 	j := m.jobs[c.Job]
 	switch {
 	case j == nil:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case j.released:
 		return existing
 	case j.state != "UNKNOWN":
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case c.Note == "":
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	case j.rev != c.Expected:
-		return job.CodeRevisionMismatch
+		return refuse.CodeRevisionMismatch
 	}
 	m.everForced++
 	j.released, j.slot = true, false
@@ -89,19 +91,19 @@ func (m *model) forceRelease(c job.ForceRelease) job.Code {
 	return ok
 }
 
-func (m *model) releaseSlot(c job.ReleaseSlot) job.Code {
+func (m *model) releaseSlot(c job.ReleaseSlot) refuse.Code {
 	j := m.jobs[c.Job]
 	switch {
 	case c.Note == "":
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	case j == nil:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case !j.terminal():
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case j.rev != c.Expected:
-		return job.CodeRevisionMismatch
+		return refuse.CodeRevisionMismatch
 	case !j.slot:
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	}
 	m.everReleased++
 	j.slot = false
@@ -109,9 +111,9 @@ func (m *model) releaseSlot(c job.ReleaseSlot) job.Code {
 	return ok
 }
 
-func (m *model) termStart(c job.TermStart) job.Code {
+func (m *model) termStart(c job.TermStart) refuse.Code {
 	if c.Term <= m.term {
-		return job.CodeStaleTerm
+		return refuse.CodeStaleTerm
 	}
 	m.term = c.Term
 	for _, j := range m.jobs {
@@ -131,9 +133,9 @@ func (m *model) termStart(c job.TermStart) job.Code {
 	return ok
 }
 
-func (m *model) quarantine(c job.Quarantine) job.Code {
+func (m *model) quarantine(c job.Quarantine) refuse.Code {
 	if c.Incarnation != m.incarnation+1 {
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	}
 	m.incarnation++
 	m.next += 1 << 32
@@ -153,37 +155,37 @@ func (m *model) quarantine(c job.Quarantine) job.Code {
 	return ok
 }
 
-func (m *model) reopen(c job.Reopen) job.Code {
+func (m *model) reopen(c job.Reopen) refuse.Code {
 	switch {
 	case !m.quarantined:
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case c.Note == "", !c.MastersStopped, !c.BackendsRestarted:
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	case c.At-m.quarantinedAt < 10_000:
-		return job.CodeTooEarly
+		return refuse.CodeTooEarly
 	}
 	m.quarantined = false
 	m.everReopened++
 	return ok
 }
 
-func (m *model) putMember(c job.PutMember) job.Code {
+func (m *model) putMember(c job.PutMember) refuse.Code {
 	for id, have := range m.members {
 		if have[0] == c.InstanceID && id != c.NodeID {
-			return job.CodeAlreadyExists
+			return refuse.CodeAlreadyExists
 		}
 	}
 	have, known := m.members[c.NodeID]
 	is := [2]string{c.InstanceID, c.Address}
 	switch {
 	case !known && c.Replaces != "":
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case !known && len(m.members) == 16:
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	case known && have == is:
 		return existing
 	case known && have[0] != is[0] && have[0] != c.Replaces:
-		return job.CodeInUse
+		return refuse.CodeInUse
 	case known && have[0] != is[0]:
 		m.everReplaced++
 	}
@@ -191,43 +193,43 @@ func (m *model) putMember(c job.PutMember) job.Code {
 	return ok
 }
 
-func (m *model) removeMember(c job.RemoveMember) job.Code {
+func (m *model) removeMember(c job.RemoveMember) refuse.Code {
 	if _, known := m.members[c.NodeID]; !known {
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	}
 	if len(m.members) == 1 {
-		return job.CodeInUse
+		return refuse.CodeInUse
 	}
 	delete(m.members, c.NodeID)
 	return ok
 }
 
-func (m *model) putToken(c job.PutToken) job.Code {
+func (m *model) putToken(c job.PutToken) refuse.Code {
 	is := modelToken{c.Role.String(), c.Hash[0]}
 	if have, known := m.tokens[c.Token]; known {
 		if have == is {
 			return existing
 		}
-		return job.CodeAlreadyExists
+		return refuse.CodeAlreadyExists
 	}
 	for _, t := range m.tokens {
 		if t.hash == is.hash {
-			return job.CodeAlreadyExists
+			return refuse.CodeAlreadyExists
 		}
 	}
 	m.tokens[c.Token] = is
 	return ok
 }
 
-func (m *model) removeToken(c job.RemoveToken) job.Code {
+func (m *model) removeToken(c job.RemoveToken) refuse.Code {
 	if _, known := m.tokens[c.Token]; !known {
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	}
 	delete(m.tokens, c.Token)
 	return ok
 }
 
-func (m *model) removeResolved(c job.RemoveResolved) job.Code {
+func (m *model) removeResolved(c job.RemoveResolved) refuse.Code {
 	var closed []*modelJob
 	for _, j := range m.jobs {
 		if !j.open() && j.closed < c.Before {
@@ -250,10 +252,10 @@ func (m *model) removeResolved(c job.RemoveResolved) job.Code {
 	return ok
 }
 
-func (m *model) backendState(c job.SetBackendState) job.Code {
+func (m *model) backendState(c job.SetBackendState) refuse.Code {
 	switch m.backends[c.Backend] {
 	case "":
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case c.State.String():
 		return existing
 	}
@@ -261,53 +263,53 @@ func (m *model) backendState(c job.SetBackendState) job.Code {
 	return ok
 }
 
-func (m *model) removeBackend(c job.RemoveBackend) job.Code {
+func (m *model) removeBackend(c job.RemoveBackend) refuse.Code {
 	if m.backends[c.Backend] == "" {
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	}
 	if m.slotsOn(c.Backend) > 0 {
-		return job.CodeInUse
+		return refuse.CodeInUse
 	}
 	delete(m.backends, c.Backend)
 	return ok
 }
 
 // addBackend is only ever asked for the address that the id it brings implies.
-func (m *model) addBackend(c job.AddBackend) job.Code {
+func (m *model) addBackend(c job.AddBackend) refuse.Code {
 	m.backends[m.nextBack] = "active"
 	m.nextBack++
 	return ok
 }
 
-func (m *model) removeCatalog(c job.RemoveCatalog) job.Code {
+func (m *model) removeCatalog(c job.RemoveCatalog) refuse.Code {
 	if !m.catalogs[c.Catalog] {
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	}
 	if m.openIn(c.Catalog) > 0 {
-		return job.CodeInUse
+		return refuse.CodeInUse
 	}
 	delete(m.catalogs, c.Catalog)
 	return ok
 }
 
-func (m *model) putCatalog(c job.PutCatalog) job.Code {
+func (m *model) putCatalog(c job.PutCatalog) refuse.Code {
 	if m.catalogs[c.Catalog.Name] {
-		return job.CodeAlreadyExists
+		return refuse.CodeAlreadyExists
 	}
 	m.catalogs[c.Catalog.Name] = true
 	return ok
 }
 
 // change takes one setting of those the model knows.
-func (m *model) change(name string, value int) job.Code {
-	set := func(b *bool) job.Code {
+func (m *model) change(name string, value int) refuse.Code {
+	set := func(b *bool) refuse.Code {
 		if *b == (value == 1) {
 			return existing
 		}
 		*b = value == 1
 		return ok
 	}
-	number := func(n *int) job.Code {
+	number := func(n *int) refuse.Code {
 		if *n == value {
 			return existing
 		}
@@ -323,12 +325,12 @@ func (m *model) change(name string, value int) job.Code {
 		return ok
 	case "admission.enabled":
 		if m.quarantined && !m.gate && value == 1 {
-			return job.CodeQuarantined
+			return refuse.CodeQuarantined
 		}
 		return set(&m.gate)
 	case "dispatch.paused":
 		if m.quarantined && m.paused && value == 0 {
-			return job.CodeQuarantined
+			return refuse.CodeQuarantined
 		}
 		return set(&m.paused)
 	case "leader_change.running":

@@ -2,6 +2,9 @@ package job_test
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // model is the contract written a second time, as plainly as possible: maps, no indexes, no records, nothing shared
@@ -18,7 +21,7 @@ type model struct {
 	tokens  map[string]modelToken
 
 	gate, paused, strict, quarantined  bool
-	quarantinedAt                      job.Millis
+	quarantinedAt                      times.Millis
 	table, catalog, global, slots      int
 	term                               uint64
 	incarnation                        int64
@@ -57,7 +60,7 @@ type modelJob struct {
 	results  []string    // the outcome, then the late ones
 	lates    int
 	released bool // force released
-	closed   job.Millis
+	closed   times.Millis
 }
 
 func newModel() *model {
@@ -84,7 +87,7 @@ func (j *modelJob) fence() bool {
 func (j *modelJob) open() bool { return j.fence() || j.slot }
 
 // moved counts a transition and notes when the job was closed.
-func (j *modelJob) moved(at job.Millis, wasOpen bool) {
+func (j *modelJob) moved(at times.Millis, wasOpen bool) {
 	j.rev++
 	if wasOpen && !j.open() {
 		j.closed = at
@@ -131,41 +134,41 @@ func (m *model) openIn(catalog string) int {
 
 // Answers of the model besides a refusal's code.
 const (
-	ok       job.Code = 0
-	existing job.Code = -1
+	ok       refuse.Code = 0
+	existing refuse.Code = -1
 )
 
-func (m *model) admit(c job.Admit) job.Code {
+func (m *model) admit(c job.Admit) refuse.Code {
 	if c.RequestID != "" {
 		if id, known := m.requests[c.Actor+"/"+c.RequestID]; known {
 			if m.jobs[id].body == c.RequestHash[0] {
 				return existing
 			}
-			return job.CodeRequestConflict
+			return refuse.CodeRequestConflict
 		}
 	}
 	switch {
 	case m.quarantined:
-		return job.CodeQuarantined
+		return refuse.CodeQuarantined
 	case !m.gate:
-		return job.CodeGateClosed
+		return refuse.CodeGateClosed
 	case !m.catalogs[c.Target.Catalog]:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case m.fences(func(j *modelJob) bool {
 		return j.key == c.Target.IndexKey && j.locator == c.Target.Locator && j.store == c.Target.Store
 	}) > 0:
-		return job.CodeFenceHeld
+		return refuse.CodeFenceHeld
 	case m.fences(func(j *modelJob) bool { return j.locator == c.Target.Locator && j.store == c.Target.Store }) >= m.table:
-		return job.CodeQuotaTable
+		return refuse.CodeQuotaTable
 	case m.fences(func(j *modelJob) bool { return j.where == c.Target.Catalog }) >= m.catalog:
-		return job.CodeQuotaCatalog
+		return refuse.CodeQuotaCatalog
 	case m.fences(func(*modelJob) bool { return true }) >= m.global:
-		return job.CodeQuotaGlobal
+		return refuse.CodeQuotaGlobal
 	}
 	m.jobs[m.next] = &modelJob{
 		id: m.next, creator: c.Actor, request: c.RequestID, body: c.RequestHash[0],
 		key: c.Target.IndexKey, locator: c.Target.Locator, where: c.Target.Catalog, store: c.Target.Store,
-		drop: c.Spec.Mutation == job.MutationDrop, ifExists: c.Spec.IfExists,
+		drop: c.Spec.Mutation == mutation.Drop, ifExists: c.Spec.IfExists,
 		state: "PENDING", refresh: "NOT_REQUIRED", late: "NOT_REQUIRED",
 	}
 	if c.RequestID != "" {
@@ -175,23 +178,23 @@ func (m *model) admit(c job.Admit) job.Code {
 	return ok
 }
 
-func (m *model) markRunning(c job.MarkRunning) job.Code {
+func (m *model) markRunning(c job.MarkRunning) refuse.Code {
 	j := m.jobs[c.Job]
 	switch {
 	case j == nil:
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case j.state != "PENDING":
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	case j.rev != c.Expected:
-		return job.CodeRevisionMismatch
+		return refuse.CodeRevisionMismatch
 	case m.paused:
-		return job.CodeDispatchPaused
+		return refuse.CodeDispatchPaused
 	case m.backends[c.Backend] == "":
-		return job.CodeNotFound
+		return refuse.CodeNotFound
 	case m.backends[c.Backend] != "active":
-		return job.CodeBackendNotActive
+		return refuse.CodeBackendNotActive
 	case m.slotsOn(c.Backend) >= m.slots:
-		return job.CodeNoSlot
+		return refuse.CodeNoSlot
 	}
 	j.moved(c.At, true)
 	j.state, j.sent, j.slot = "RUNNING", true, true
@@ -215,15 +218,15 @@ func (j *modelJob) outcome(code job.ResultCode, advanced bool) (state, refresh s
 	}
 }
 
-func (m *model) sent(id job.Identity) (*modelJob, job.Code) {
+func (m *model) sent(id job.Identity) (*modelJob, refuse.Code) {
 	j := m.jobs[id.Job]
 	switch {
 	case j == nil:
-		return nil, job.CodeNotFound
+		return nil, refuse.CodeNotFound
 	case !j.sent:
-		return nil, job.CodeWrongState
+		return nil, refuse.CodeWrongState
 	case j.inv != id.InvocationID || j.epoch != id.ProcessEpoch || j.sentRev != id.Revision:
-		return nil, job.CodeIdentityMismatch
+		return nil, refuse.CodeIdentityMismatch
 	}
 	return j, ok
 }
@@ -252,16 +255,16 @@ func resultKey(code job.ResultCode, message string, advanced bool) string {
 	return code.String() + message
 }
 
-func (m *model) complete(c job.Complete) job.Code {
+func (m *model) complete(c job.Complete) refuse.Code {
 	j, code := m.sent(c.Identity)
 	if code != ok {
 		return code
 	}
 	if j.state != "RUNNING" {
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	}
 	if c.NotEnqueued && (c.Code > 4 || c.Proof != job.ProofNone) {
-		return job.CodeInvalid
+		return refuse.CodeInvalid
 	}
 	j.state, j.refresh = j.outcome(c.Code, c.MetadataAdvanced)
 	j.results = append(j.results, resultKey(c.Code, c.Message, c.MetadataAdvanced))
@@ -273,37 +276,37 @@ func (m *model) complete(c job.Complete) job.Code {
 	return ok
 }
 
-func (m *model) terminate(c job.RecordTermination) job.Code {
+func (m *model) terminate(c job.RecordTermination) refuse.Code {
 	j, code := m.sent(c.Identity)
 	if code != ok {
 		return code
 	}
 	if c.Backend != j.backend {
-		return job.CodeIdentityMismatch
+		return refuse.CodeIdentityMismatch
 	}
 	wasOpen := j.open()
 	if !j.prove(c.Proof) {
-		return job.CodeDuplicate
+		return refuse.CodeDuplicate
 	}
 	j.moved(c.At, wasOpen)
 	return ok
 }
 
-func (m *model) lateResult(c job.RecordLateResult) job.Code {
+func (m *model) lateResult(c job.RecordLateResult) refuse.Code {
 	j, code := m.sent(c.Identity)
 	if code != ok {
 		return code
 	}
 	if j.state != "UNKNOWN" {
-		return job.CodeWrongState
+		return refuse.CodeWrongState
 	}
 	refusal, wasOpen := ok, j.open()
 	if j.lates == 4 {
-		refusal = job.CodeEvidenceFull
+		refusal = refuse.CodeEvidenceFull
 	}
 	for _, r := range j.results {
 		if r == resultKey(c.Code, c.Message, c.MetadataAdvanced) {
-			refusal = job.CodeDuplicate
+			refusal = refuse.CodeDuplicate
 		}
 	}
 	proved := j.prove(c.Proof)

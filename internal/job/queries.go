@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // MaxQueries bounds the query vectors of a CHECK, in bytes of base64. It leaves room for the rest of the job in a journal
@@ -17,20 +20,20 @@ func MostQueries(dimension int) int {
 }
 
 // EncodeQueries returns vectors as Spec.Queries holds them. All must have the given dimension.
-func EncodeQueries(vectors [][]float32, dimension int) (string, *Refusal) {
+func EncodeQueries(vectors [][]float32, dimension int) (string, *refuse.Refusal) {
 	if most := MostQueries(dimension); len(vectors) > most {
-		return "", refuse(CodeInvalid, fmt.Sprintf("%d queries were given; with %d dimensions the limit is %d", len(vectors), dimension, most),
+		return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("%d queries were given; with %d dimensions the limit is %d", len(vectors), dimension, most),
 			"send a sample of them")
 	}
 	var data []byte
 	for i, vector := range vectors {
 		if len(vector) != dimension {
-			return "", refuse(CodeInvalid, fmt.Sprintf("query %d has %d dimensions, and the indexed vectors have %d", i+1, len(vector), dimension),
+			return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("query %d has %d dimensions, and the indexed vectors have %d", i+1, len(vector), dimension),
 				"give vectors of the same model as the column's")
 		}
 		for _, x := range vector {
 			if math.IsNaN(float64(x)) || math.IsInf(float64(x), 0) {
-				return "", refuse(CodeInvalid, fmt.Sprintf("query %d holds %v, so it has no nearest neighbours", i+1, x), "leave it out")
+				return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("query %d holds %v, so it has no nearest neighbours", i+1, x), "leave it out")
 			}
 			data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
 		}
@@ -38,9 +41,9 @@ func EncodeQueries(vectors [][]float32, dimension int) (string, *Refusal) {
 	return base64.StdEncoding.EncodeToString(data), nil
 }
 
-func checkQueries(spec Spec) *Refusal {
-	if spec.Queries != "" && spec.Mutation != MutationCheck {
-		return invalid("queries go with CHECK only")
+func checkQueries(spec Spec) *refuse.Refusal {
+	if spec.Queries != "" && spec.Mutation != mutation.Check {
+		return refuse.Invalid("queries go with CHECK only")
 	}
-	return checkText("the queries", spec.Queries, MaxQueries)
+	return refuse.CheckText("the queries", spec.Queries, MaxQueries)
 }

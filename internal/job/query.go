@@ -3,6 +3,8 @@ package job
 import (
 	"slices"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Bounds on the pages of a list.
@@ -25,9 +27,9 @@ type Query struct {
 	Locator       string // normalized
 	IndexKey      string // normalized
 	Backend       BackendID
-	Since         Millis // created at or after
-	Until         Millis // created before
-	Limit         int    // 1..MaxPageLimit
+	Since         times.Millis // created at or after
+	Until         times.Millis // created before
+	Limit         int          // 1..MaxPageLimit
 	// PageToken continues after the page that returned it; empty begins at the newest job.
 	PageToken string
 }
@@ -51,19 +53,6 @@ func (q Query) Accepts(r *Record) bool {
 		names = append(names, t.Locator)
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), part) })
-}
-
-// DisplayName is how the table is named on the command line.
-func (t Target) DisplayName() string {
-	switch {
-	case t.Name != "":
-		return t.Name
-	case t.Catalog == "":
-		return t.Locator
-	case t.Database == defaultDatabase:
-		return t.Catalog + "/" + t.Table
-	}
-	return t.Catalog + "/" + t.Database + "/" + t.Table
 }
 
 // Page is one page of jobs.

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // registry is about members and tokens.
@@ -45,7 +46,7 @@ func (w *world) reopen(t *rapid.T) {
 	if !w.model.quarantined && rapid.IntRange(0, 9).Draw(t, "needless") > 0 {
 		return
 	}
-	w.now += rapid.SampledFrom([]job.Millis{0, 0, 0, 9_990, 10_000}).Draw(t, "wait")
+	w.now += rapid.SampledFrom([]times.Millis{0, 0, 0, 9_990, 10_000}).Draw(t, "wait")
 	c := job.Reopen{
 		Header: w.head(), Note: rapid.SampledFrom([]string{"n", "n", "n", ""}).Draw(t, "note"),
 		MastersStopped:    rapid.IntRange(0, 9).Draw(t, "masters") > 0,

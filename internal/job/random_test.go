@@ -13,7 +13,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // world is the state under test, the model beside it, and what must never change.
@@ -21,10 +27,10 @@ type world struct {
 	t     *rapid.T
 	state *jobtest.State
 	model *model
-	now   job.Millis
+	now   times.Millis
 	// written are all records ever made, as they were then.
 	written map[*job.Record]string
-	refused map[job.Code]int
+	refused map[refuse.Code]int
 }
 
 // TestMain makes the random runs long enough for quotas to fill, unless the command
@@ -58,7 +64,7 @@ func TestRandom(t *testing.T) {
 
 // reached counts what random runs came to.
 type reached struct {
-	refused                                              map[job.Code]int
+	refused                                              map[refuse.Code]int
 	accepted, forced, released, late, reopened, replaced int
 }
 
@@ -66,7 +72,7 @@ type reached struct {
 func (r *reached) random(t *testing.T) {
 	t.Helper()
 	if r.refused == nil {
-		r.refused = map[job.Code]int{}
+		r.refused = map[refuse.Code]int{}
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
@@ -103,11 +109,11 @@ func (r *reached) random(t *testing.T) {
 // missing tells what the runs have not come to.
 func (r *reached) missing() []string {
 	var out []string
-	for _, c := range []job.Code{
-		job.CodeFenceHeld, job.CodeQuotaTable, job.CodeQuotaCatalog, job.CodeQuotaGlobal, job.CodeRevisionMismatch,
-		job.CodeWrongState, job.CodeIdentityMismatch, job.CodeNoSlot, job.CodeDuplicate, job.CodeInUse,
-		job.CodeRequestConflict, job.CodeAttemptMismatch, job.CodeGateClosed, job.CodeDispatchPaused,
-		job.CodeTooEarly, job.CodeAlreadyExists, job.CodeQuarantined,
+	for _, c := range []refuse.Code{
+		refuse.CodeFenceHeld, refuse.CodeQuotaTable, refuse.CodeQuotaCatalog, refuse.CodeQuotaGlobal, refuse.CodeRevisionMismatch,
+		refuse.CodeWrongState, refuse.CodeIdentityMismatch, refuse.CodeNoSlot, refuse.CodeDuplicate, refuse.CodeInUse,
+		refuse.CodeRequestConflict, refuse.CodeAttemptMismatch, refuse.CodeGateClosed, refuse.CodeDispatchPaused,
+		refuse.CodeTooEarly, refuse.CodeAlreadyExists, refuse.CodeQuarantined,
 	} {
 		if r.refused[c] == 0 {
 			out = append(out, fmt.Sprintf("no command was ever refused with %s", c))
@@ -126,7 +132,7 @@ func (r *reached) missing() []string {
 func newWorld(t *rapid.T) *world {
 	w := &world{
 		t: t, state: jobtest.Formed(), model: newModel(), now: 1000,
-		written: map[*job.Record]string{}, refused: map[job.Code]int{},
+		written: map[*job.Record]string{}, refused: map[refuse.Code]int{},
 	}
 	w.apply(putCatalog(w, "a"), w.model.putCatalog(putCatalog(w, "a")))
 	w.apply(putCatalog(w, "b"), w.model.putCatalog(putCatalog(w, "b")))
@@ -142,7 +148,7 @@ func newWorld(t *rapid.T) *world {
 func (w *world) head() job.Header { return job.Header{At: w.now, Actor: "ann"} }
 
 // apply applies a command and compares what it answers with what the model says.
-func (w *world) apply(c job.Command, want job.Code) {
+func (w *world) apply(c job.Command, want refuse.Code) {
 	w.t.Helper()
 	before := fingerprint(w.t, w.state)
 	change, refusal := w.state.Apply(c)
@@ -225,23 +231,23 @@ func (w *world) admit(t *rapid.T) {
 		store = "s3"
 	}
 	name := rapid.SampledFrom([]string{"x", "X", "y", "z"}).Draw(t, "name")
-	mutation := rapid.SampledFrom([]job.Mutation{job.MutationCreate, job.MutationReplace, job.MutationDrop}).Draw(t, "mutation")
+	kind := rapid.SampledFrom([]mutation.Kind{mutation.Create, mutation.Replace, mutation.Drop}).Draw(t, "mutation")
 	c := job.Admit{
 		Header: w.head(), RequestID: rapid.SampledFrom([]string{"", "", "", "", "r1", "r2"}).Draw(t, "request"),
 		Target: job.Target{
 			Catalog: catalog, Store: store, Database: "d", Table: "t", Provider: job.Provider,
 			Locator:   rapid.SampledFrom([]string{"s3://b/1", "s3://b/2", "s3://b/3"}).Draw(t, "locator"),
-			IndexName: name, IndexKey: job.NormalizeIndexName(name),
+			IndexName: name, IndexKey: indextype.NormalizeName(name),
 		},
-		Spec:     job.Spec{Mutation: mutation, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000},
+		Spec:     job.Spec{Mutation: kind, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}
 	c.Actor = rapid.SampledFrom([]string{"ann", "ben"}).Draw(t, "creator")
 	c.RequestHash = job.Hash{byte(rapid.IntRange(1, 2).Draw(t, "body"))}
-	if mutation == job.MutationDrop {
+	if kind == mutation.Drop {
 		c.Spec.IfExists = rapid.Bool().Draw(t, "if exists")
 	} else {
-		c.Spec.IndexType, c.Spec.Column, c.Snapshot.SchemaContract = job.IndexBTree, "c", "{}"
+		c.Spec.IndexType, c.Spec.Column, c.Snapshot.SchemaContract = indextype.BTree, "c", "{}"
 	}
 	w.apply(c, w.model.admit(c))
 }
@@ -249,7 +255,7 @@ func (w *world) admit(t *rapid.T) {
 // begin takes the step's own t and lets time pass, or not.
 func (w *world) begin(t *rapid.T) {
 	w.t = t
-	w.now += job.Millis(rapid.IntRange(0, 3).Draw(t, "time"))
+	w.now += times.Millis(rapid.IntRange(0, 3).Draw(t, "time"))
 }
 
 func (w *world) markRunning(t *rapid.T) {
@@ -365,7 +371,7 @@ func (w *world) cluster(t *rapid.T) {
 		w.apply(c, w.model.quarantine(c))
 	case n < 12:
 		c := job.RemoveResolved{
-			Header: w.head(), Before: w.now - job.Millis(rapid.IntRange(0, 5).Draw(t, "age")),
+			Header: w.head(), Before: w.now - times.Millis(rapid.IntRange(0, 5).Draw(t, "age")),
 			Limit: int32(rapid.IntRange(1, 3).Draw(t, "limit")),
 		}
 		w.apply(c, w.model.removeResolved(c))
@@ -407,7 +413,7 @@ func (w *world) tables(t *rapid.T) {
 }
 
 func putCatalog(w *world, name string) job.PutCatalog {
-	return job.PutCatalog{Header: w.head(), Catalog: job.Catalog{Name: name, Store: "s"}}
+	return job.PutCatalog{Header: w.head(), Catalog: catalog.Catalog{Name: name, Store: "s"}}
 }
 
 func (w *world) newBackend() job.AddBackend {
@@ -444,7 +450,7 @@ func (w *world) setting(name string, value int) job.ChangeSettings {
 	case "leader_change.running":
 		text = []string{"keep", "unknown"}[value]
 	}
-	return job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{{Name: name, Value: text}}}
+	return job.ChangeSettings{Header: w.head(), Values: []settings.Value{{Name: name, Value: text}}}
 }
 
 // check holds after every step.

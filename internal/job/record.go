@@ -1,10 +1,13 @@
 package job
 
-import "strings"
+import (
+	"strings"
 
-// Millis is a point in time: milliseconds since the Unix epoch, UTC. Zero means
-// that the event has not happened.
-type Millis int64
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
 
 // ID identifies a job. It comes from a replicated counter, starts at 1 and is
 // never reused.
@@ -20,14 +23,9 @@ type BackendID int64
 // Hash is a SHA-256 sum.
 type Hash [32]byte
 
-// Bounds on stored text, in UTF-8 bytes.
+// Bounds on a record.
 const (
-	MaxName         = 1024 // names and free text in general
-	MaxIndexName    = 64   // an index name at admission
-	MaxProperties   = 4096
-	MaxInvocationID = 256
-	MaxMessage      = 1024 // a result's or a failure's message
-	MaxNote         = 1024 // notes and warnings
+	MaxInvocationID = 256 // bytes
 	MaxLateResults  = 4
 	MaxEvidence     = 4 // proofs kept after the first
 )
@@ -38,15 +36,15 @@ const Provider = "DIRECTORY"
 // Record is everything that is stored about one job. A record is immutable once
 // it is part of a Change; a transition works on a Clone.
 type Record struct {
-	ID          ID       `cbor:"1,keyasint" json:"job_id"`
-	Creator     string   `cbor:"2,keyasint" json:"creator"`                      // the actor of the admission
-	RequestID   string   `cbor:"3,keyasint,omitzero" json:"request_id,omitzero"` // empty when the caller gave none
-	RequestHash Hash     `cbor:"4,keyasint,omitzero" json:"-"`                   // of the request's body as the caller sent it; zero without RequestID
-	Revision    Revision `cbor:"5,keyasint" json:"revision"`
-	CreatedAt   Millis   `cbor:"6,keyasint" json:"created_at"`
-	UpdatedAt   Millis   `cbor:"7,keyasint" json:"updated_at"`
-	ResolvedAt  Millis   `cbor:"8,keyasint,omitzero" json:"resolved_at,omitzero"` // when the fence was released
-	ClosedAt    Millis   `cbor:"9,keyasint,omitzero" json:"closed_at,omitzero"`   // when the job last stopped being open
+	ID          ID           `cbor:"1,keyasint" json:"job_id"`
+	Creator     string       `cbor:"2,keyasint" json:"creator"`                      // the actor of the admission
+	RequestID   string       `cbor:"3,keyasint,omitzero" json:"request_id,omitzero"` // empty when the caller gave none
+	RequestHash Hash         `cbor:"4,keyasint,omitzero" json:"-"`                   // of the request's body as the caller sent it; zero without RequestID
+	Revision    Revision     `cbor:"5,keyasint" json:"revision"`
+	CreatedAt   times.Millis `cbor:"6,keyasint" json:"created_at"`
+	UpdatedAt   times.Millis `cbor:"7,keyasint" json:"updated_at"`
+	ResolvedAt  times.Millis `cbor:"8,keyasint,omitzero" json:"resolved_at,omitzero"` // when the fence was released
+	ClosedAt    times.Millis `cbor:"9,keyasint,omitzero" json:"closed_at,omitzero"`   // when the job last stopped being open
 
 	Target   Target   `cbor:"10,keyasint" json:"target"`
 	Spec     Spec     `cbor:"11,keyasint" json:"intent"`
@@ -61,8 +59,8 @@ type Record struct {
 	// UNKNOWN job owes. It holds nothing. State is NOT_REQUIRED where none is owed.
 	LateRefresh Refresh `cbor:"18,keyasint" json:"late_refresh"`
 
-	QuarantinedAt Millis   `cbor:"19,keyasint,omitzero" json:"quarantined_at,omitzero"`
-	ForceRelease  *Release `cbor:"20,keyasint,omitzero" json:"force_release,omitzero"`
+	QuarantinedAt times.Millis `cbor:"19,keyasint,omitzero" json:"quarantined_at,omitzero"`
+	ForceRelease  *Release     `cbor:"20,keyasint,omitzero" json:"force_release,omitzero"`
 	// Cancelled asks the worker of a RUNNING job to stop it.
 	Cancelled   *Release `cbor:"22,keyasint,omitzero" json:"cancelled,omitzero"`
 	SlotRelease *Release `cbor:"21,keyasint,omitzero" json:"slot_release,omitzero"`
@@ -74,39 +72,25 @@ type Record struct {
 	Settling string    `cbor:"25,keyasint,omitzero" json:"settling,omitzero" doc:"why the job ends, while a worker finds out how"`
 }
 
-// Target says which table and index a job is about.
-type Target struct {
-	Catalog   string `cbor:"1,keyasint" json:"catalog"`
-	Store     string `cbor:"2,keyasint" json:"store"` // the store identity in force at admission
-	Database  string `cbor:"3,keyasint" json:"database"`
-	Table     string `cbor:"4,keyasint" json:"table"`
-	Provider  string `cbor:"5,keyasint" json:"provider"`
-	Locator   string `cbor:"6,keyasint" json:"locator"`    // normalized
-	IndexName string `cbor:"7,keyasint" json:"index_name"` // display spelling; empty for a job that is about no single index
-	IndexKey  string `cbor:"8,keyasint" json:"index_key"`  // normalized spelling, or what else the job keeps to itself; see FenceName
-
-	Name string `cbor:"9,keyasint,omitzero" json:"name,omitzero" level:"2" doc:"CATALOG/NAME, if a namespace calls the table otherwise than its folder"`
-}
-
 // Spec says what is to be done.
 type Spec struct {
-	Mutation         Mutation  `cbor:"1,keyasint" json:"mutation"`
-	IfNotExists      bool      `cbor:"2,keyasint,omitzero" json:"if_not_exists"`
-	IfExists         bool      `cbor:"3,keyasint,omitzero" json:"if_exists"`
-	IndexType        IndexType `cbor:"4,keyasint,omitzero" json:"index_type,omitzero"`                 // empty for DROP
-	Column           string    `cbor:"5,keyasint,omitzero" json:"column,omitzero"`                     // the stored spelling; empty for DROP
-	PropertiesJSON   string    `cbor:"6,keyasint,omitzero" json:"properties_json,omitzero" max:"4096"` // empty where the type takes none
-	MaxNumPartitions int32     `cbor:"7,keyasint" json:"max_num_partitions"`                           // bounds in force at admission
-	MaxNumSubVectors int32     `cbor:"8,keyasint" json:"max_num_sub_vectors"`
-	ExecuteDeadline  Duration  `cbor:"9,keyasint" json:"execute_deadline"`
-	UUID             string    `cbor:"10,keyasint,omitzero" json:"uuid,omitzero" max:"64"` // random; by what derives from it a commit is recognized
-	OlderThan        Duration  `cbor:"11,keyasint,omitzero" json:"older_than,omitzero"`    // CLEANUP: the age of the versions to remove
-	Engine           string    `cbor:"12,keyasint,omitzero" json:"engine,omitzero"`        // that the worker must have; empty: any
+	Mutation         mutation.Kind  `cbor:"1,keyasint" json:"mutation"`
+	IfNotExists      bool           `cbor:"2,keyasint,omitzero" json:"if_not_exists"`
+	IfExists         bool           `cbor:"3,keyasint,omitzero" json:"if_exists"`
+	IndexType        indextype.Type `cbor:"4,keyasint,omitzero" json:"index_type,omitzero"`                 // empty for DROP
+	Column           string         `cbor:"5,keyasint,omitzero" json:"column,omitzero"`                     // the stored spelling; empty for DROP
+	PropertiesJSON   string         `cbor:"6,keyasint,omitzero" json:"properties_json,omitzero" max:"4096"` // empty where the type takes none
+	MaxNumPartitions int32          `cbor:"7,keyasint" json:"max_num_partitions"`                           // bounds in force at admission
+	MaxNumSubVectors int32          `cbor:"8,keyasint" json:"max_num_sub_vectors"`
+	ExecuteDeadline  times.Duration `cbor:"9,keyasint" json:"execute_deadline"`
+	UUID             string         `cbor:"10,keyasint,omitzero" json:"uuid,omitzero" max:"64"` // random; by what derives from it a commit is recognized
+	OlderThan        times.Duration `cbor:"11,keyasint,omitzero" json:"older_than,omitzero"`    // CLEANUP: the age of the versions to remove
+	Engine           string         `cbor:"12,keyasint,omitzero" json:"engine,omitzero"`        // that the worker must have; empty: any
 
-	OldestReader LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
-	KeepSince    Millis       `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
-	Origin       Origin       `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered, and of a retry"`
-	Goal         Goal         `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
+	OldestReader readers.LanceVersion `cbor:"13,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest Lance that must be able to use the result; missing: a current one"`
+	KeepSince    times.Millis         `cbor:"14,keyasint,omitzero" json:"keep_since,omitzero" level:"2" doc:"the job must not have the table's own automatic cleanup remove versions that were written since"`
+	Origin       Origin               `cbor:"15,keyasint,omitzero" json:"origin,omitzero" level:"2" doc:"of a job that maintenance ordered, and of a retry"`
+	Goal         indextype.Goal       `cbor:"16,keyasint,omitzero" json:"goal,omitzero" level:"2"`
 	// Queries are the caller's own vectors for a CHECK: little-endian float32, one after the other, in base64. The
 	// result takes their place.
 	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
@@ -136,20 +120,20 @@ func (s Snapshot) Nullable() bool { return strings.Contains(s.SchemaContract, `"
 // Dispatch is the newest send of a job. Its identity (revision, invocation, backend, epoch) never changes. A job that was
 // sent to a plain backend has no other.
 type Dispatch struct {
-	BackendID    BackendID  `cbor:"1,keyasint" json:"backend_id"`
-	ProcessEpoch int64      `cbor:"2,keyasint" json:"process_epoch"` // the backend process the send is for: its start, UTC milliseconds
-	Revision     Revision   `cbor:"3,keyasint" json:"dispatch_revision"`
-	InvocationID string     `cbor:"4,keyasint" json:"invocation_id"`
-	SecretHash   Hash       `cbor:"5,keyasint" json:"-"`           // of the 32 ASCII bytes of the secret as sent
-	StartedAt    Millis     `cbor:"6,keyasint" json:"started_at"`  // when RUNNING was journaled
-	DeadlineAt   Millis     `cbor:"7,keyasint" json:"deadline_at"` // told to the backend
-	SlotHeld     bool       `cbor:"8,keyasint,omitzero" json:"slot_held"`
-	Proof        Proof      `cbor:"9,keyasint,omitzero" json:"proof,omitzero"` // the proof that released the slot, or NONE; never overwritten
-	ProofAt      Millis     `cbor:"10,keyasint,omitzero" json:"proof_at,omitzero"`
-	Evidence     []Evidence `cbor:"11,keyasint,omitzero" json:"evidence,omitzero"` // later proofs, oldest first, no duplicates
-	Settles      bool       `cbor:"12,keyasint,omitzero" json:"-"`                 // it was sent to one of our workers
-	Settle       bool       `cbor:"13,keyasint,omitzero" json:"settle,omitzero"`   // it builds nothing, see Record.Settling
-	EndedAt      Millis     `cbor:"14,keyasint,omitzero" json:"ended_at,omitzero"` // and another one follows
+	BackendID    BackendID    `cbor:"1,keyasint" json:"backend_id"`
+	ProcessEpoch int64        `cbor:"2,keyasint" json:"process_epoch"` // the backend process the send is for: its start, UTC milliseconds
+	Revision     Revision     `cbor:"3,keyasint" json:"dispatch_revision"`
+	InvocationID string       `cbor:"4,keyasint" json:"invocation_id"`
+	SecretHash   Hash         `cbor:"5,keyasint" json:"-"`           // of the 32 ASCII bytes of the secret as sent
+	StartedAt    times.Millis `cbor:"6,keyasint" json:"started_at"`  // when RUNNING was journaled
+	DeadlineAt   times.Millis `cbor:"7,keyasint" json:"deadline_at"` // told to the backend
+	SlotHeld     bool         `cbor:"8,keyasint,omitzero" json:"slot_held"`
+	Proof        Proof        `cbor:"9,keyasint,omitzero" json:"proof,omitzero"` // the proof that released the slot, or NONE; never overwritten
+	ProofAt      times.Millis `cbor:"10,keyasint,omitzero" json:"proof_at,omitzero"`
+	Evidence     []Evidence   `cbor:"11,keyasint,omitzero" json:"evidence,omitzero"` // later proofs, oldest first, no duplicates
+	Settles      bool         `cbor:"12,keyasint,omitzero" json:"-"`                 // it was sent to one of our workers
+	Settle       bool         `cbor:"13,keyasint,omitzero" json:"settle,omitzero"`   // it builds nothing, see Record.Settling
+	EndedAt      times.Millis `cbor:"14,keyasint,omitzero" json:"ended_at,omitzero"` // and another one follows
 }
 
 // Dispatched reports whether RUNNING was ever entered.
@@ -163,35 +147,35 @@ func (r *Record) Identity() Identity {
 
 // Evidence is a termination proof that arrived when no slot was held any more.
 type Evidence struct {
-	Proof Proof  `cbor:"1,keyasint" json:"proof"`
-	At    Millis `cbor:"2,keyasint" json:"at"`
+	Proof Proof        `cbor:"1,keyasint" json:"proof"`
+	At    times.Millis `cbor:"2,keyasint" json:"at"`
 }
 
 // Refresh is the metadata refresh of a job.
 type Refresh struct {
 	State       RefreshState `cbor:"1,keyasint" json:"state"`
 	Attempt     int64        `cbor:"2,keyasint,omitzero" json:"attempt,omitzero"`     // counts the attempts begun
-	StartedAt   Millis       `cbor:"3,keyasint,omitzero" json:"started_at,omitzero"`  // of the newest attempt
-	FinishedAt  Millis       `cbor:"4,keyasint,omitzero" json:"finished_at,omitzero"` // when DONE was reached
+	StartedAt   times.Millis `cbor:"3,keyasint,omitzero" json:"started_at,omitzero"`  // of the newest attempt
+	FinishedAt  times.Millis `cbor:"4,keyasint,omitzero" json:"finished_at,omitzero"` // when DONE was reached
 	Evidence    string       `cbor:"5,keyasint,omitzero" json:"evidence,omitzero"`    // what DONE rests on
 	LastFailure *Failure     `cbor:"6,keyasint,omitzero" json:"last_failure,omitzero"`
 }
 
 // Failure is the newest failed attempt of a refresh.
 type Failure struct {
-	At      Millis `cbor:"1,keyasint" json:"at"`
-	Message string `cbor:"2,keyasint" json:"message"` // sanitized
+	At      times.Millis `cbor:"1,keyasint" json:"at"`
+	Message string       `cbor:"2,keyasint" json:"message"` // sanitized
 }
 
 // Result is the outcome of a job's invocation.
 type Result struct {
-	Code             ResultCode `cbor:"1,keyasint,omitzero" json:"code,omitzero"` // zero where the job was never invoked
-	Reason           Reason     `cbor:"2,keyasint" json:"reason"`
-	Message          string     `cbor:"3,keyasint,omitzero" json:"message,omitzero"`           // sanitized
-	MetadataAdvanced bool       `cbor:"4,keyasint,omitzero" json:"external_metadata_advanced"` // external_metadata_advanced
-	At               Millis     `cbor:"5,keyasint" json:"at"`
-	Commit           Commit     `cbor:"6,keyasint,omitzero" json:"commit,omitzero"`
-	Work             Work       `cbor:"7,keyasint,omitzero" json:"work,omitzero"`
+	Code             ResultCode   `cbor:"1,keyasint,omitzero" json:"code,omitzero"` // zero where the job was never invoked
+	Reason           Reason       `cbor:"2,keyasint" json:"reason"`
+	Message          string       `cbor:"3,keyasint,omitzero" json:"message,omitzero"`           // sanitized
+	MetadataAdvanced bool         `cbor:"4,keyasint,omitzero" json:"external_metadata_advanced"` // external_metadata_advanced
+	At               times.Millis `cbor:"5,keyasint" json:"at"`
+	Commit           Commit       `cbor:"6,keyasint,omitzero" json:"commit,omitzero"`
+	Work             Work         `cbor:"7,keyasint,omitzero" json:"work,omitzero"`
 
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as a lancemaster worker says it; the code follows from it"`
 	Figures Figures       `cbor:"9,keyasint,omitzero" json:"figures,omitzero" level:"2" doc:"what the job has measured"`
@@ -201,18 +185,18 @@ type Result struct {
 
 // LateResult is an authenticated report that came after the job was UNKNOWN.
 type LateResult struct {
-	Code             ResultCode `cbor:"1,keyasint" json:"code"`
-	Message          string     `cbor:"2,keyasint,omitzero" json:"message,omitzero"`
-	MetadataAdvanced bool       `cbor:"3,keyasint,omitzero" json:"external_metadata_advanced"`
-	At               Millis     `cbor:"4,keyasint" json:"at"`
+	Code             ResultCode   `cbor:"1,keyasint" json:"code"`
+	Message          string       `cbor:"2,keyasint,omitzero" json:"message,omitzero"`
+	MetadataAdvanced bool         `cbor:"3,keyasint,omitzero" json:"external_metadata_advanced"`
+	At               times.Millis `cbor:"4,keyasint" json:"at"`
 }
 
 // Release records an operator's decision.
 type Release struct {
-	Actor   string `cbor:"1,keyasint" json:"actor"`
-	At      Millis `cbor:"2,keyasint" json:"at"`
-	Note    string `cbor:"3,keyasint,omitzero" json:"note,omitzero"`
-	Warning string `cbor:"4,keyasint,omitzero" json:"warning,omitzero"`
+	Actor   string       `cbor:"1,keyasint" json:"actor"`
+	At      times.Millis `cbor:"2,keyasint" json:"at"`
+	Note    string       `cbor:"3,keyasint,omitzero" json:"note,omitzero"`
+	Warning string       `cbor:"4,keyasint,omitzero" json:"warning,omitzero"`
 }
 
 // HoldsFence reports whether the job holds the fence on its index name and, with
@@ -241,20 +225,6 @@ func (r *Record) Resolved() bool { return !r.HoldsFence() }
 func (r *Record) OwesLateRefresh() bool {
 	return r.LateRefresh.State == RefreshRequired || r.LateRefresh.State == RefreshRunning
 }
-
-// FenceKey identifies a same-name fence.
-type FenceKey struct{ Store, Provider, Locator, IndexKey string }
-
-// TableKey identifies a dataset, the scope of the per-table quota.
-type TableKey struct{ Store, Locator string }
-
-// Fence returns the key of the fence this target needs.
-func (t Target) Fence() FenceKey {
-	return FenceKey{Store: t.Store, Provider: t.Provider, Locator: t.Locator, IndexKey: t.IndexKey}
-}
-
-// TableKey returns the scope of the per-table quota this target counts against.
-func (t Target) TableKey() TableKey { return TableKey{Store: t.Store, Locator: t.Locator} }
 
 // Clone returns a copy that shares nothing that a transition may write to.
 func (r *Record) Clone() *Record {
@@ -309,7 +279,7 @@ type Event struct {
 	Revision    Revision     `cbor:"2,keyasint" json:"revision"`
 	Index       uint64       `cbor:"3,keyasint" json:"raft_index"`
 	Term        uint64       `cbor:"4,keyasint" json:"raft_term"`
-	At          Millis       `cbor:"5,keyasint" json:"at"`
+	At          times.Millis `cbor:"5,keyasint" json:"at"`
 	Actor       string       `cbor:"6,keyasint" json:"actor"`
 	Kind        EventKind    `cbor:"7,keyasint" json:"kind"`
 	From        State        `cbor:"8,keyasint,omitzero" json:"from_state,omitzero"` // zero at admission

@@ -1,6 +1,10 @@
 package job
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
 
 // TestCloneSharesNothing: appending to one clone does not change another, even if the record's lists have spare
 // capacity.
@@ -16,7 +20,7 @@ func TestCloneSharesNothing(t *testing.T) {
 	for _, c := range []*Record{a, b} {
 		message := map[*Record]string{a: "a", b: "b"}[c]
 		c.LateResults = append(c.LateResults, LateResult{Message: message})
-		c.Dispatch.Evidence = append(c.Dispatch.Evidence, Evidence{At: Millis(len(message))})
+		c.Dispatch.Evidence = append(c.Dispatch.Evidence, Evidence{At: times.Millis(len(message))})
 		c.Refresh.LastFailure.Message, c.LateRefresh.LastFailure.Message = message, message
 		c.Result.Message, c.ForceRelease.Note, c.SlotRelease.Note = message, message, message
 	}

@@ -1,10 +1,17 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
 
 // refreshStart begins an attempt at a refresh. A known outcome owes one, and so does a late NATIVE_OK of an UNKNOWN
 // job.
-func refreshStart(v View, p Position, c RefreshStart) (Change, *Refusal) {
+func refreshStart(v View, p Position, c RefreshStart) (Change, *refuse.Refusal) {
 	r, refusal := at(v, c.Job, c.Expected, "refreshed", StateCommitted, StateNotCommitted, StateUnknown)
 	if refusal != nil {
 		return Change{}, refusal
@@ -13,7 +20,7 @@ func refreshStart(v View, p Position, c RefreshStart) (Change, *Refusal) {
 	// A late refresh is tried once: it holds nothing, so nothing waits for it.
 	retry := state == RefreshFailed && r.State != StateUnknown
 	if state != RefreshRequired && !retry {
-		return Change{}, wrongState(r, fmt.Sprintf("job %d was not refreshed: its refresh is %s", r.ID, state),
+		return Change{}, wrongState(fmt.Sprintf("job %d was not refreshed: its refresh is %s", r.ID, state),
 			"only a refresh that is REQUIRED, or FAILED and not a late one, can begin")
 	}
 	attempt := r.dueRefresh().Attempt + 1
@@ -25,26 +32,24 @@ func refreshStart(v View, p Position, c RefreshStart) (Change, *Refusal) {
 
 // refreshFinish ends the attempt under way. It names the attempt and no revision:
 // what else happened to the job meanwhile does not invalidate it.
-func refreshFinish(v View, p Position, c RefreshFinish) (Change, *Refusal) {
+func refreshFinish(v View, p Position, c RefreshFinish) (Change, *refuse.Refusal) {
 	r, refusal := find(v, c.Job)
 	if refusal != nil {
 		return Change{}, refusal
 	}
 	if due := r.dueRefresh(); due.State != RefreshRunning || due.Attempt != c.Attempt {
-		refusal := refuse(CodeAttemptMismatch,
+		return Change{}, refuse.With(refuse.CodeAttemptMismatch,
 			fmt.Sprintf("attempt %d at the refresh of job %d is not under way: the refresh is %s, attempt %d",
 				c.Attempt, r.ID, due.State, due.Attempt),
 			"its outcome is dropped; a new attempt decides")
-		refusal.Present = r
-		return Change{}, refusal
 	}
 	if c.Failed {
 		return refreshFailed(r, p, c)
 	}
 	if c.Evidence == "" {
-		return Change{}, invalid("the refresh of job %d is not done without evidence", r.ID)
+		return Change{}, refuse.Invalid("the refresh of job %d is not done without evidence", r.ID)
 	}
-	if refusal := checkText("the refresh's evidence", c.Evidence, MaxMessage); refusal != nil {
+	if refusal := refuse.CheckText("the refresh's evidence", c.Evidence, safetext.MaxMessage); refusal != nil {
 		return Change{}, refusal
 	}
 	return one(transition(r, p, c.Header, EventRefreshDone, c.Evidence, func(r *Record) {
@@ -53,8 +58,8 @@ func refreshFinish(v View, p Position, c RefreshFinish) (Change, *Refusal) {
 	})), nil
 }
 
-func refreshFailed(r *Record, p Position, c RefreshFinish) (Change, *Refusal) {
-	if refusal := checkText("the refresh's failure", c.Message, MaxMessage); refusal != nil {
+func refreshFailed(r *Record, p Position, c RefreshFinish) (Change, *refuse.Refusal) {
+	if refusal := refuse.CheckText("the refresh's failure", c.Message, safetext.MaxMessage); refusal != nil {
 		return Change{}, refusal
 	}
 	return one(transition(r, p, c.Header, EventRefreshFailed, c.Message, func(r *Record) {
@@ -67,8 +72,8 @@ func refreshFailed(r *Record, p Position, c RefreshFinish) (Change, *Refusal) {
 const NoRefresher = "the catalog has no refresher: there is nothing to refresh"
 
 // skipRefresh records a refresh that would do nothing as done. That saves two of a job's five journal entries.
-func (r *Record) skipRefresh(c *Catalog, at Millis) {
-	if r.Refresh.State == RefreshRequired && c != nil && c.Refresher.Kind == RefresherNone {
+func (r *Record) skipRefresh(c *catalog.Catalog, at times.Millis) {
+	if r.Refresh.State == RefreshRequired && c != nil && c.Refresher.Kind == catalog.RefresherNone {
 		r.Refresh = Refresh{State: RefreshDone, Attempt: 1, StartedAt: at, FinishedAt: at, Evidence: NoRefresher}
 	}
 }

@@ -1,6 +1,11 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
 
 // ForceReleaseWarning is shown to an operator who releases an UNKNOWN job, and stored with the release.
 const ForceReleaseWarning = "the old worker may still overwrite, remove or bring back the index;" +
@@ -8,7 +13,7 @@ const ForceReleaseWarning = "the old worker may still overwrite, remove or bring
 
 // forceRelease releases what an UNKNOWN job holds. Repeated, it is a success
 // whatever revision it carries: the answer to the first may have been lost.
-func forceRelease(v View, p Position, c ForceRelease) (Change, *Refusal) {
+func forceRelease(v View, p Position, c ForceRelease) (Change, *refuse.Refusal) {
 	r, refusal := find(v, c.Job)
 	if refusal != nil {
 		return Change{}, refusal
@@ -19,16 +24,16 @@ func forceRelease(v View, p Position, c ForceRelease) (Change, *Refusal) {
 	if refusal := Releasable(r); refusal != nil {
 		return Change{}, refusal
 	}
-	if refusal := checkNote("the note", c.Note); refusal != nil {
+	if refusal := refuse.CheckNote("the note", c.Note); refusal != nil {
 		return Change{}, refusal
 	}
-	if refusal := checkNote("the warning", c.Warning); refusal != nil {
+	if refusal := refuse.CheckNote("the warning", c.Warning); refusal != nil {
 		return Change{}, refusal
 	}
 	if refusal := atRevision(r, c.Expected, "force released"); refusal != nil {
 		return Change{}, refusal
 	}
-	return one(transition(r, p, c.Header, EventForceReleased, firstLine(c.Note), func(r *Record) {
+	return one(transition(r, p, c.Header, EventForceReleased, safetext.FirstLine(c.Note), func(r *Record) {
 		r.ForceRelease = &Release{Actor: c.Actor, At: c.At, Note: c.Note, Warning: c.Warning}
 		r.Dispatch.SlotHeld = false
 		if r.State != StateUnknown {
@@ -46,22 +51,22 @@ func (r *Record) Orphaned() bool {
 
 // Releasable says why a job cannot be force released. Our workers find out how a job ended, so it is for other backends, and
 // for tables that no worker reaches any more.
-func Releasable(r *Record) *Refusal {
+func Releasable(r *Record) *refuse.Refusal {
 	switch last := len(r.Attempts) - 1; {
 	case r.State == StateUnknown && r.HoldsFence(), r.Settling != "" && last >= 0 && r.Attempts[last].Settle:
 		return nil
 	case r.OnlySettles():
-		return wrongState(r, fmt.Sprintf("job %d needs no force release: lancemaster workers find out how it ended", r.ID),
+		return wrongState(fmt.Sprintf("job %d needs no force release: lancemaster workers find out how it ended", r.ID),
 			fmt.Sprintf("see what it waits for: lancemaster job explain %d", r.ID))
 	}
-	return wrongState(r, fmt.Sprintf("job %d was not force released: it is %s", r.ID, r.State),
+	return wrongState(fmt.Sprintf("job %d was not force released: it is %s", r.ID, r.State),
 		"only an UNKNOWN job can be force released; others are resolved by their outcome")
 }
 
 // releaseSlot releases the slot of a terminal job whose worker an operator knows
 // to be gone. The outcome, the fence and the quota stay as they are.
-func releaseSlot(v View, p Position, c ReleaseSlot) (Change, *Refusal) {
-	if refusal := checkNote("the note", c.Note); refusal != nil {
+func releaseSlot(v View, p Position, c ReleaseSlot) (Change, *refuse.Refusal) {
+	if refusal := refuse.CheckNote("the note", c.Note); refusal != nil {
 		return Change{}, refusal
 	}
 	r, refusal := at(v, c.Job, c.Expected, "relieved of its slot", StateCommitted, StateNotCommitted, StateUnknown)
@@ -69,21 +74,21 @@ func releaseSlot(v View, p Position, c ReleaseSlot) (Change, *Refusal) {
 		return Change{}, refusal
 	}
 	if !r.HoldsSlot() {
-		return Change{}, wrongState(r, fmt.Sprintf("job %d holds no slot", r.ID), "nothing needs to be done")
+		return Change{}, wrongState(fmt.Sprintf("job %d holds no slot", r.ID), "nothing needs to be done")
 	}
-	return one(transition(r, p, c.Header, EventSlotReleased, firstLine(c.Note), func(r *Record) {
+	return one(transition(r, p, c.Header, EventSlotReleased, safetext.FirstLine(c.Note), func(r *Record) {
 		r.Dispatch.SlotHeld = false
 		r.SlotRelease = &Release{Actor: c.Actor, At: c.At, Note: c.Note}
 	})), nil
 }
 
 // removeResolved removes jobs that hold nothing and were closed before a time.
-func removeResolved(v View, c RemoveResolved) (Change, *Refusal) {
+func removeResolved(v View, c RemoveResolved) (Change, *refuse.Refusal) {
 	if c.Limit < 1 || c.Limit > MaxRemoveBatch {
-		return Change{}, invalid("the number of jobs to remove is %d; it must be between 1 and %d", c.Limit, MaxRemoveBatch)
+		return Change{}, refuse.Invalid("the number of jobs to remove is %d; it must be between 1 and %d", c.Limit, MaxRemoveBatch)
 	}
 	if c.Before > c.At {
-		return Change{}, invalid("jobs are removed that were closed before a time to come")
+		return Change{}, refuse.Invalid("jobs are removed that were closed before a time to come")
 	}
 	var change Change
 	for _, id := range v.Closed(c.Before, int(c.Limit)) {
@@ -97,14 +102,4 @@ func removeResolved(v View, c RemoveResolved) (Change, *Refusal) {
 	}
 	change.Answer.Count = len(change.Jobs)
 	return change, nil
-}
-
-// firstLine is the part of a note that fits an event's one line.
-func firstLine(s string) string {
-	for i, r := range s {
-		if r == '\n' || r == '\r' {
-			return s[:i]
-		}
-	}
-	return s
 }

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // TestRequestHash: each part of a request counts, and only who asks and why, the request id
 // and the dry run do not.
 func TestRequestHash(t *testing.T) {
 	base := job.Submission{
-		Actor: "ann", RequestID: "r", Table: "lake/t", Column: "vec", IndexName: "i", Mutation: job.MutationCreate,
+		Actor: "ann", RequestID: "r", Table: "lake/t", Column: "vec", IndexName: "i", Mutation: mutation.Create,
 		IndexType: "ivf_pq", Properties: map[string]string{"a": "b", "c": "d"}, ExecuteDeadline: 5,
 		Catalog: "c", Database: "d", Name: "n", DatasetVersion: 3, SchemaContract: "{}", StoredIndexName: "I",
 	}
@@ -64,7 +65,7 @@ func TestRequestHash(t *testing.T) {
 
 // TestRequestHashPinned: the hash is stored, so it stays what it is.
 func TestRequestHashPinned(t *testing.T) {
-	h := job.RequestHash(job.Submission{Table: "lake/t", IndexName: "i", Mutation: job.MutationDrop})
+	h := job.RequestHash(job.Submission{Table: "lake/t", IndexName: "i", Mutation: mutation.Drop})
 	if got, want := hex.EncodeToString(h[:]), "944a5181040ff964007cd21f11b29bef41f8c096a5ed08d3f965f7c702c81b51"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -1,16 +1,22 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
 
 // markRunning gives the permission to send. It takes the backend's slot before any byte leaves. So even after a crash
 // every worker has a slot.
-func markRunning(v View, p Position, c MarkRunning) (Change, *Refusal) {
+func markRunning(v View, p Position, c MarkRunning) (Change, *refuse.Refusal) {
 	r, refusal := find(v, c.Job)
 	if refusal != nil {
 		return Change{}, refusal
 	}
 	if !r.Waiting() {
-		return Change{}, wrongState(r, fmt.Sprintf("job %d was not marked running: it is %s", r.ID, r.State), "look at the job as it is now")
+		return Change{}, wrongState(fmt.Sprintf("job %d was not marked running: it is %s", r.ID, r.State), "look at the job as it is now")
 	}
 	if refusal := atRevision(r, c.Expected, "marked running"); refusal != nil {
 		return Change{}, refusal
@@ -19,7 +25,7 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *Refusal) {
 		return Change{}, refusal
 	}
 	if v.Settings().DispatchPaused {
-		return Change{}, refuse(CodeDispatchPaused,
+		return Change{}, refuse.With(refuse.CodeDispatchPaused,
 			fmt.Sprintf("job %d was not marked running: the setting dispatch.paused is true", c.Job),
 			"it stays PENDING; set dispatch.paused=false to go on")
 	}
@@ -28,7 +34,7 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *Refusal) {
 	}
 	worker := v.Backend(c.Backend).Worker
 	if !worker && r.OnlySettles() {
-		return Change{}, refuse(CodeBackendNotActive, fmt.Sprintf("job %d needs a lancemaster worker, and backend %d is none", r.ID, c.Backend),
+		return Change{}, refuse.With(refuse.CodeBackendNotActive, fmt.Sprintf("job %d needs a lancemaster worker, and backend %d is none", r.ID, c.Backend),
 			"choose another")
 	}
 	return one(transition(r, p, c.Header, EventRunning, fmt.Sprintf("backend %d", c.Backend), func(r *Record) {
@@ -42,32 +48,32 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *Refusal) {
 	})), nil
 }
 
-func checkSend(c MarkRunning) *Refusal {
-	if r := checkName("the invocation id", c.InvocationID); r != nil {
+func checkSend(c MarkRunning) *refuse.Refusal {
+	if r := refuse.CheckName("the invocation id", c.InvocationID); r != nil {
 		return r
 	}
-	if r := checkText("the invocation id", c.InvocationID, MaxInvocationID); r != nil {
+	if r := refuse.CheckText("the invocation id", c.InvocationID, MaxInvocationID); r != nil {
 		return r
 	}
 	if c.ProcessEpoch <= 0 {
-		return invalid("the process epoch is %d; it must be positive", c.ProcessEpoch)
+		return refuse.Invalid("the process epoch is %d; it must be positive", c.ProcessEpoch)
 	}
 	if c.SecretHash == (Hash{}) {
-		return invalid("the hash of the invocation secret is missing")
+		return refuse.Invalid("the hash of the invocation secret is missing")
 	}
 	if c.DeadlineAt <= c.At {
-		return invalid("the deadline is not after the dispatch")
+		return refuse.Invalid("the deadline is not after the dispatch")
 	}
 	return nil
 }
 
-func checkRoom(v View, id BackendID, slots int32) *Refusal {
+func checkRoom(v View, id BackendID, slots int32) *refuse.Refusal {
 	b, refusal := findBackend(v, id)
 	if refusal != nil {
 		return refusal
 	}
 	if b.State != BackendActive {
-		return refuse(CodeBackendNotActive, fmt.Sprintf("backend %d takes no new jobs: it is %s", id, b.State),
+		return refuse.With(refuse.CodeBackendNotActive, fmt.Sprintf("backend %d takes no new jobs: it is %s", id, b.State),
 			"choose another, or undrain it")
 	}
 	held, limit := v.SlotsHeld(id), v.Settings().MaxInflightPerBackend
@@ -75,15 +81,15 @@ func checkRoom(v View, id BackendID, slots int32) *Refusal {
 		limit = int(slots)
 	}
 	if held >= limit {
-		return refuse(CodeNoSlot, fmt.Sprintf("backend %d has no free slot: %d of %d are held", id, held, limit),
+		return refuse.With(refuse.CodeNoSlot, fmt.Sprintf("backend %d has no free slot: %d of %d are held", id, held, limit),
 			"wait for one to be released, choose another, or raise dispatch.max_inflight_per_backend")
 	}
 	return nil
 }
 
 // cancel ends a job that has not been sent. One that a worker runs it asks to stop: the worker says how it ended.
-func cancel(v View, p Position, c Cancel) (Change, *Refusal) {
-	if r := checkText("the note", c.Note, MaxNote); r != nil {
+func cancel(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
+	if r := refuse.CheckText("the note", c.Note, safetext.MaxNote); r != nil {
 		return Change{}, r
 	}
 	if r := v.Job(c.Job); r != nil && r.State == StateRunning {
@@ -94,26 +100,26 @@ func cancel(v View, p Position, c Cancel) (Change, *Refusal) {
 		message: "cancelled before dispatch; nothing was sent", cancelled: &Release{Actor: c.Actor, At: c.At, Note: c.Note},
 	}
 	if c.Note != "" {
-		e.message = cut(e.message+": "+c.Note, MaxMessage)
-		e.note = firstLine(c.Note)
+		e.message = safetext.Cut(e.message+": "+c.Note, safetext.MaxMessage)
+		e.note = safetext.FirstLine(c.Note)
 	}
 	return endPending(v, p, c.Header, c.Job, c.Expected, e)
 }
 
-func cancelRunning(p Position, c Cancel, r *Record) (Change, *Refusal) {
+func cancelRunning(p Position, c Cancel, r *Record) (Change, *refuse.Refusal) {
 	switch {
 	case !r.Dispatch.Settles:
-		return Change{}, wrongState(r, fmt.Sprintf("job %d was not cancelled: it is RUNNING, and backend %d cannot stop a job", r.ID, r.Dispatch.BackendID),
+		return Change{}, wrongState(fmt.Sprintf("job %d was not cancelled: it is RUNNING, and backend %d cannot stop a job", r.ID, r.Dispatch.BackendID),
 			"wait for its report or its deadline")
 	case r.Revision != c.Expected:
 		return Change{}, atRevision(r, c.Expected, "cancelled")
-	case r.Spec.Mutation == MutationDrop:
-		return Change{}, wrongState(r, fmt.Sprintf("job %d was not cancelled: it is a DROP that a worker may have done", r.ID),
+	case r.Spec.Mutation == mutation.Drop:
+		return Change{}, wrongState(fmt.Sprintf("job %d was not cancelled: it is a DROP that a worker may have done", r.ID),
 			"wait for its end; then create the index again if you want it")
 	case r.Cancelled != nil || r.Settling != "":
 		return unchanged(r), nil
 	}
-	return one(transition(r, p, c.Header, EventCancelled, firstLine(c.Note), func(r *Record) {
+	return one(transition(r, p, c.Header, EventCancelled, safetext.FirstLine(c.Note), func(r *Record) {
 		r.Cancelled = &Release{Actor: c.Actor, At: c.At, Note: c.Note}
 		switch {
 		case !r.Waiting():
@@ -127,8 +133,8 @@ func cancelRunning(p Position, c Cancel, r *Record) (Change, *Refusal) {
 }
 
 // rejectBeforeDispatch ends a job that turned out to be impossible to send.
-func rejectBeforeDispatch(v View, p Position, c RejectBeforeDispatch) (Change, *Refusal) {
-	if r := checkText("the message", c.Message, MaxMessage); r != nil {
+func rejectBeforeDispatch(v View, p Position, c RejectBeforeDispatch) (Change, *refuse.Refusal) {
+	if r := refuse.CheckText("the message", c.Message, safetext.MaxMessage); r != nil {
 		return Change{}, r
 	}
 	return endPending(v, p, c.Header, c.Job, c.Expected, ending{
@@ -144,7 +150,7 @@ type ending struct {
 	cancelled     *Release
 }
 
-func endPending(v View, p Position, h Header, id ID, expected Revision, e ending) (Change, *Refusal) {
+func endPending(v View, p Position, h Header, id ID, expected Revision, e ending) (Change, *refuse.Refusal) {
 	r, refusal := at(v, id, expected, e.what, StatePending)
 	if refusal != nil {
 		return Change{}, refusal

@@ -3,6 +3,9 @@ package job
 import (
 	"slices"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Spared are the versions that a cleanup keeps whatever their age, beside those with a tag.
@@ -16,24 +19,17 @@ func (s Spared) Has(version int64) bool {
 	return version >= s.From || slices.Contains(s.Versions, version)
 }
 
-// FreshHandles reports whether a cleanup may remove the last version that an application wrote: its request says so, or the
-// rule that its table has now.
-func FreshHandles(l *Live, r *Record) bool {
-	rule := RuleOf(l.Rules(), l.Catalogs(), r.Target)
-	return r.Spec.FreshHandles || rule != nil && rule.FreshHandles
-}
-
 // lateCommit is how long after its worker's deadline a commit may still be on its way to the store.
 const lateCommit = 10 * time.Minute
 
 // NeedsHistory reports whether the versions since a job's admission must stay. An attempt that was lost may go on until
 // its deadline, also after the job has ended, and only those versions keep it from committing.
-func (r *Record) NeedsHistory(now Millis) bool {
+func (r *Record) NeedsHistory(now times.Millis) bool {
 	if !r.State.Terminal() {
 		return true
 	}
-	mayRun := func(started Millis) bool {
-		return started > 0 && now < started+Millis((time.Duration(r.Spec.ExecuteDeadline)+lateCommit).Milliseconds())
+	mayRun := func(started times.Millis) bool {
+		return started > 0 && now < started+times.Millis((time.Duration(r.Spec.ExecuteDeadline)+lateCommit).Milliseconds())
 	}
 	return r.State == StateUnknown && mayRun(r.Dispatch.StartedAt) ||
 		!r.Spec.Mutation.Upkeep() && slices.ContainsFunc(r.Attempts, func(a Attempt) bool {
@@ -43,11 +39,11 @@ func (r *Record) NeedsHistory(now Millis) bool {
 
 // LeastRetention is the shortest time for which a cleanup may keep versions. At feature level 1 the leader may be one that
 // does not know NeedsHistory, so it covers the longest possible job.
-func LeastRetention(level int32, s Settings) Duration {
+func LeastRetention(level int32, s settings.Settings) times.Duration {
 	if level < 2 {
-		return Duration(2 * s.MaxExecuteDeadline)
+		return times.Duration(2 * s.MaxExecuteDeadline)
 	}
-	return Duration(min(time.Second, 2*s.MaxExecuteDeadline))
+	return times.Duration(min(time.Second, 2*s.MaxExecuteDeadline))
 }
 
 // keepLonger is the next step when a retention is too short.

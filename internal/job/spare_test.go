@@ -5,14 +5,16 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func TestHistoryStaysWhileAnAttemptMayCommit(t *testing.T) {
-	const minute job.Millis = 60_000
+	const minute times.Millis = 60_000
 	for name, c := range map[string]struct {
 		state job.State
 		first job.ResultCode
-		now   job.Millis
+		now   times.Millis
 		want  bool
 	}{
 		"unfinished":              {job.StateRunning, job.CodeResourceRejected, 999 * minute, true},
@@ -23,7 +25,7 @@ func TestHistoryStaysWhileAnAttemptMayCommit(t *testing.T) {
 		"its outcome is unknown":  {job.StateUnknown, job.CodeResourceRejected, 62 * minute, true},
 	} {
 		r := job.Record{
-			State: c.state, Spec: job.Spec{Mutation: job.MutationCreate, ExecuteDeadline: job.Duration(time.Hour)},
+			State: c.state, Spec: job.Spec{Mutation: mutation.Create, ExecuteDeadline: times.Duration(time.Hour)},
 			Dispatch: job.Dispatch{StartedAt: minute}, Attempts: []job.Attempt{{StartedAt: minute, Code: c.first}},
 		}
 		if got := r.NeedsHistory(c.now); got != c.want {

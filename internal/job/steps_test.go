@@ -7,7 +7,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // Edges of the contract. A state may also stay as it is.
@@ -145,7 +149,7 @@ func (w *world) checkSlotStep(c job.Command, was, is *job.Record) {
 // one command, leave the job in the same place.
 func TestProofsAndResultsCommute(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		mutation := rapid.SampledFrom([]job.Mutation{job.MutationCreate, job.MutationDrop}).Draw(t, "mutation")
+		mutation := rapid.SampledFrom([]mutation.Kind{mutation.Create, mutation.Drop}).Draw(t, "mutation")
 		proof := rapid.SampledFrom(allProofs).Draw(t, "proof")
 		code := rapid.SampledFrom(someCodes).Draw(t, "code")
 		advanced := rapid.Bool().Draw(t, "advanced")
@@ -182,7 +186,7 @@ func TestProofsAndResultsCommute(t *testing.T) {
 }
 
 // running is a state whose job 1 is RUNNING on backend 1.
-func running(t interface{ Fatalf(string, ...any) }, mutation job.Mutation) *jobtest.State {
+func running(t interface{ Fatalf(string, ...any) }, kind mutation.Kind) *jobtest.State {
 	s := jobtest.Formed()
 	h := job.Header{At: 10, Actor: "ann"}
 	admit := job.Admit{
@@ -191,15 +195,15 @@ func running(t interface{ Fatalf(string, ...any) }, mutation job.Mutation) *jobt
 			Catalog: "c", Store: "file", Database: "d", Table: "t", Provider: job.Provider,
 			Locator: "file:///d", IndexName: "i", IndexKey: "i",
 		},
-		Spec:     job.Spec{Mutation: mutation, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000},
+		Spec:     job.Spec{Mutation: kind, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 1000},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest},
 	}
-	if mutation != job.MutationDrop {
-		admit.Spec.IndexType, admit.Spec.Column, admit.Snapshot.SchemaContract = job.IndexBTree, "c", "{}"
+	if kind != mutation.Drop {
+		admit.Spec.IndexType, admit.Spec.Column, admit.Snapshot.SchemaContract = indextype.BTree, "c", "{}"
 	}
 	for _, c := range []job.Command{
-		job.ChangeSettings{Header: h, Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}},
-		job.PutCatalog{Header: h, Catalog: job.Catalog{Name: "c"}},
+		job.ChangeSettings{Header: h, Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}},
+		job.PutCatalog{Header: h, Catalog: catalog.Catalog{Name: "c"}},
 		job.AddBackend{Header: h, Address: job.Address{Host: "h", BePort: 1, HeartbeatPort: 2}},
 		admit,
 		job.MarkRunning{

@@ -1,28 +1,44 @@
 package job
 
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
 // Submission is a request to change an index or to keep a table healthy, as its caller made it. CREATE and REPLACE need a
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
-	Actor           string            `json:"-"` // who asks; becomes the job's creator
-	Origin          Origin            `json:"-"`
-	RequestID       string            `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
-	Table           string            `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path"`
-	Column          string            `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
-	IndexName       string            `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        Mutation          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan"`
-	IfNotExists     bool              `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
-	IfExists        bool              `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
-	IndexType       string            `json:"index_type,omitempty" doc:"default: follows from the column"`
-	Properties      map[string]string `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
-	Recall          float64           `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
-	MaxSize         int64             `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
-	Queries         [][]float32       `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
-	Engine          string            `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
-	ExecuteDeadline Duration          `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
-	OlderThan       Duration          `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
-	FreshHandles    bool              `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
-	OldestReader    LanceVersion      `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says"`
-	DryRun          bool              `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
+	Actor           string               `json:"-"` // who asks; becomes the job's creator
+	Origin          Origin               `json:"-"`
+	RequestID       string               `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
+	Table           string               `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path"`
+	Column          string               `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
+	IndexName       string               `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
+	Mutation        mutation.Kind        `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan"`
+	IfNotExists     bool                 `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
+	IfExists        bool                 `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
+	IndexType       string               `json:"index_type,omitempty" doc:"default: follows from the column"`
+	Properties      map[string]string    `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
+	Recall          float64              `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
+	MaxSize         int64                `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
+	Queries         [][]float32          `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
+	Engine          string               `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
+	ExecuteDeadline times.Duration       `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
+	OlderThan       times.Duration       `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
+	FreshHandles    bool                 `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
+	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says"`
+	DryRun          bool                 `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 
 	// For tables that the master cannot read, or that no catalog's root is above.
 	Catalog         string `json:"catalog,omitempty" doc:"the catalog of an address, if no catalog's root is above it"`
@@ -35,11 +51,11 @@ type Submission struct {
 
 // SubmissionOutcome says what became of a submission.
 type SubmissionOutcome struct {
-	Kind     SubmissionKind `json:"outcome" doc:"admitted, existing, noop or dry_run"`
-	Job      *Record        `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
-	Detail   string         `json:"detail,omitempty" doc:"why there is nothing to do"`
-	Advice   []Advice       `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
-	Estimate *Estimate      `json:"estimate,omitempty" doc:"of a dry run of a build"`
+	Kind     SubmissionKind     `json:"outcome" doc:"admitted, existing, noop or dry_run"`
+	Job      *Record            `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
+	Detail   string             `json:"detail,omitempty" doc:"why there is nothing to do"`
+	Advice   []Advice           `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
+	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build"`
 }
 
 // SubmissionKind is the kind of a SubmissionOutcome.
@@ -55,6 +71,36 @@ const (
 
 // Advice is a refusal that a dry run foresees.
 type Advice struct {
-	Code    Code   `json:"code" doc:"the refusal's code"`
-	Message string `json:"message" doc:"what stands in the way, and what to do"`
+	Code    refuse.Code `json:"code" doc:"the refusal's code"`
+	Message string      `json:"message" doc:"what stands in the way, and what to do"`
+}
+
+// Respell brings the index type and the properties of a request into spellings that ChooseIndex reads.
+func (s *Submission) Respell() error {
+	s.IndexType = indextype.Spell(s.IndexType)
+	s.Engine, _ = value.Word(s.Engine, EngineRay)
+	if len(s.Properties) == 0 {
+		return nil
+	}
+	spelled := make(map[string]string, len(s.Properties))
+	for _, given := range slices.Sorted(maps.Keys(s.Properties)) {
+		key, text, err := indextype.SpellProperty(given, s.Properties[given])
+		if err != nil {
+			return err
+		}
+		if _, twice := spelled[key]; twice {
+			return fmt.Errorf("property %q is given more than once", key)
+		}
+		spelled[key] = text
+	}
+	s.Properties = spelled
+	return nil
+}
+
+// RequestHash identifies the body of a request: all but the caller, the request id and whether it is a dry run. Old
+// hashes are compared with new ones. So a new field must be left out of the JSON when it is not given.
+func RequestHash(s Submission) Hash {
+	s.RequestID, s.DryRun = "", false
+	body, _ := json.Marshal(s) // texts and numbers always encode
+	return sha256.Sum256(body)
 }

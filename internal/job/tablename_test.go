@@ -8,7 +8,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Any folder name makes a locator that is normalized, is the same from a bare path, and gives the name back.
@@ -16,14 +19,14 @@ func TestNamesSurviveLocators(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		part := rapid.StringMatching(`[a%#?$ü:\\ +4]{0,4}[a%#?41]`)
 		root, name := "/"+part.Draw(t, "root"), part.Draw(t, "folder")+"/"+part.Draw(t, "name")
-		locator, err := job.NormalizeLocator(root + "/" + name)
-		top, _ := job.NormalizeLocator(root)
-		again, _ := job.NormalizeLocator(locator)
-		path, _ := job.LocalPath(locator)
-		if err != nil || again != locator || job.Below(top, name) != locator || path != root+"/"+name {
+		locator, err := uri.Normalize(root + "/" + name)
+		top, _ := uri.Normalize(root)
+		again, _ := uri.Normalize(locator)
+		path, _ := uri.LocalPath(locator)
+		if err != nil || again != locator || uri.Below(top, name) != locator || path != root+"/"+name {
 			t.Fatalf("the locator is %q, then %q, and its path %q: %v", locator, again, path, err)
 		}
-		if got := job.TableName([]*job.Catalog{{Name: "lake", Root: top}}, locator); got != "lake/"+name {
+		if got := catalog.TableName([]*catalog.Catalog{{Name: "lake", Root: top}}, locator); got != "lake/"+name {
 			t.Fatalf("its name is %q", got)
 		}
 	})
@@ -32,7 +35,7 @@ func TestNamesSurviveLocators(t *testing.T) {
 // A log of level 1 may hold such commands, which were refused then.
 func TestEscapedRootsNeedLevel2(t *testing.T) {
 	for _, root := range []string{"/data/C#proj", "s3://lake/%41", "/data/50%"} {
-		put := job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: job.Catalog{Name: "lake", Root: root}}
+		put := job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: catalog.Catalog{Name: "lake", Root: root}}
 		_, before := jobtest.FormedAt(1).Apply(put)
 		if _, after := jobtest.FormedAt(2).Apply(put); before == nil || after != nil {
 			t.Errorf("%s: %v at level 1, and %v at level 2", root, before, after)
@@ -41,7 +44,7 @@ func TestEscapedRootsNeedLevel2(t *testing.T) {
 }
 
 func TestRulesGoByEitherName(t *testing.T) {
-	catalogs := []*job.Catalog{{Name: "lake", Root: "s3://b"}}
+	catalogs := []*catalog.Catalog{{Name: "lake", Root: "s3://b"}}
 	for _, c := range []struct {
 		folder, alias, want string
 		patterns            []string
@@ -52,9 +55,9 @@ func TestRulesGoByEitherName(t *testing.T) {
 		{"old.lance", "shop/new.lance", "lake/shop/new", []string{"lake/shop/new", "lake/*"}},
 		{"a[1]", "", "lake/a[1]", []string{"lake/a[1]", "lake/*"}},
 	} {
-		var rules []*job.Rule
+		var rules []*rule.Rule
 		for _, pattern := range c.patterns {
-			rules = append(rules, &job.Rule{Tables: pattern})
+			rules = append(rules, &rule.Rule{Tables: pattern})
 		}
 		alias := ""
 		if c.alias != "" {
@@ -68,7 +71,7 @@ func TestRulesGoByEitherName(t *testing.T) {
 
 // A rule that ends in ! never cleans up.
 func TestNoNameTakesAProtectionAway(t *testing.T) {
-	catalogs := []*job.Catalog{{Name: "l", Root: "s3://b"}}
+	catalogs := []*catalog.Catalog{{Name: "l", Root: "s3://b"}}
 	plain, registered := job.TargetIn(catalogs, "s3://b/eu/x.lance"), job.TargetAs(catalogs, "s3://b/eu/x.lance", "s3://b/shop/x.lance")
 	for _, c := range []struct {
 		rules           string
@@ -86,26 +89,12 @@ func TestNoNameTakesAProtectionAway(t *testing.T) {
 		{"l/eu/* l/**!", plain, nil, true, false},
 		{"l/** l/shop/x", plain, nil, true, false},
 	} {
-		var rules []*job.Rule
+		var rules []*rule.Rule
 		for _, word := range strings.Fields(c.rules) {
-			rules = append(rules, &job.Rule{Tables: strings.TrimSuffix(word, "!"), Never: slices.Repeat([]string{"CLEANUP"}, strings.Count(word, "!"))})
+			rules = append(rules, &rule.Rule{Tables: strings.TrimSuffix(word, "!"), Never: slices.Repeat([]string{"CLEANUP"}, strings.Count(word, "!"))})
 		}
 		if got := job.Unprotected(rules, catalogs, c.table, c.others, c.uncertain); strings.Contains(got, "never cleanup") != c.lost {
 			t.Errorf("%+v: %q", c, got)
-		}
-	}
-}
-
-func TestColumnsWithColons(t *testing.T) {
-	for word, want := range map[string][2]string{
-		"dc:title": {"dc:title", ""}, "dc:type": {"dc:type", ""}, "dc:title:fts": {"dc:title", "fts"}, "a:b:c": {"a:b:c", ""},
-		"title:BTree": {"title", "BTree"}, "title:invertd": {"title", "invertd"}, "v:ivf": {"v", "ivf"}, "v:hnsw": {"v", "hnsw"}, "odd:json:": {"odd:json", ""},
-	} {
-		var r, again job.Rule
-		r.AskFor([]string{word})
-		x := r.Indexes[0]
-		if again.AskFor([]string{x.Word()}); x.Column != want[0] || string(x.Type) != want[1] || again.Indexes[0].Column != x.Column {
-			t.Errorf("%s asks for %+v, and its word for %+v", word, x, again.Indexes)
 		}
 	}
 }

@@ -1,24 +1,29 @@
 package job
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
 
 // recordTermination keeps a proof that a job's worker is gone. It releases the
 // slot where one is held and changes neither outcome, fence nor quota.
-func recordTermination(v View, p Position, c RecordTermination) (Change, *Refusal) {
+func recordTermination(v View, p Position, c RecordTermination) (Change, *refuse.Refusal) {
 	r, refusal := dispatched(v, c.Identity)
 	if refusal != nil {
 		return Change{}, refusal
 	}
 	if r.Dispatch.BackendID != c.Backend {
-		return Change{}, refuse(CodeIdentityMismatch,
+		return Change{}, refuse.With(refuse.CodeIdentityMismatch,
 			fmt.Sprintf("the proof comes from backend %d, and job %d was sent to backend %d", c.Backend, r.ID, r.Dispatch.BackendID),
 			"drop it")
 	}
 	if !c.Proof.Proves() {
-		return Change{}, invalid("%s proves no termination", c.Proof)
+		return Change{}, refuse.Invalid("%s proves no termination", c.Proof)
 	}
 	if !r.Dispatch.wants(c.Proof) {
-		return Change{}, refuse(CodeDuplicate, fmt.Sprintf("job %d has the proof %s already", r.ID, c.Proof),
+		return Change{}, refuse.With(refuse.CodeDuplicate, fmt.Sprintf("job %d has the proof %s already", r.ID, c.Proof),
 			"nothing needs to be done")
 	}
 	return one(transition(r, p, c.Header, EventTermination, c.Proof.String(), func(r *Record) {
@@ -47,7 +52,7 @@ func (d *Dispatch) wants(proof Proof) bool {
 
 // addProof keeps a proof. The first one is final and releases the slot, unless an operator has done so before. Later
 // ones are evidence.
-func (d *Dispatch) addProof(proof Proof, at Millis) {
+func (d *Dispatch) addProof(proof Proof, at times.Millis) {
 	switch {
 	case !d.wants(proof):
 	case d.Proof.Proves():

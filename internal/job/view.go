@@ -1,5 +1,12 @@
 package job
 
+import (
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
 // View is what a transition may read: the state before its command. Records and
 // other values behind pointers belong to the state; a transition copies before
 // it writes.
@@ -7,7 +14,7 @@ type View interface {
 	// Cluster returns the cluster's own record; ClusterID is 0 before formation.
 	Cluster() Cluster
 	// Settings returns the settings in force.
-	Settings() Settings
+	Settings() settings.Settings
 	// Job returns the job with this id, open or not, or nil.
 	Job(ID) *Record
 	// Request returns the job that this creator admitted under this request id.
@@ -26,9 +33,9 @@ type View interface {
 	SlotsHeld(BackendID) int
 	// Catalog returns a catalog by name, or nil. The empty name is
 	// that of the tables in no catalog.
-	Catalog(name string) *Catalog
+	Catalog(name string) *catalog.Catalog
 	// Catalogs returns the catalogs, sorted by name.
-	Catalogs() []*Catalog
+	Catalogs() []*catalog.Catalog
 	// Backend returns a backend by id, or nil.
 	Backend(BackendID) *Backend
 	// Backends returns the backends, by ascending id.
@@ -44,12 +51,12 @@ type View interface {
 	// Token returns an access token by name, or nil.
 	Token(name string) *Token
 	// Rules returns the rules of upkeep, sorted by pattern.
-	Rules() []*Rule
-	// Care returns what upkeep has done for a table, or nil.
-	Care(TableKey) *Care
+	Rules() []*rule.Rule
+	// TableRecord returns what the journal keeps of a table, or nil.
+	TableRecord(TableKey) *TableRecord
 	// Closed lists up to limit jobs that are not open and were closed before a
 	// time, the one closed longest ago first.
-	Closed(before Millis, limit int) []ID
+	Closed(before times.Millis, limit int) []ID
 }
 
 // Position is where in the Raft log a command stands.
@@ -67,7 +74,7 @@ type Change struct {
 	Members  []MemberChange // sorted by node id
 	Token    *TokenChange
 	Rules    []RuleChange
-	Care     []CareChange
+	Tables   []TableChange
 	Answer   Answer
 }
 
@@ -81,7 +88,7 @@ type JobChange struct {
 // CatalogChange replaces one catalog; New is nil when it is removed.
 type CatalogChange struct {
 	Name     string
-	Old, New *Catalog
+	Old, New *catalog.Catalog
 }
 
 // BackendChange replaces one backend; New is nil when it is removed.
@@ -104,27 +111,27 @@ type TokenChange struct {
 
 // RuleChange is one changed rule, kept as the rules' history. New is nil when it is removed.
 type RuleChange struct {
-	Tables string `cbor:"1,keyasint" json:"tables"`
-	Old    *Rule  `cbor:"2,keyasint,omitzero" json:"old,omitempty"`
-	New    *Rule  `cbor:"3,keyasint,omitzero" json:"new,omitempty"`
-	At     Millis `cbor:"4,keyasint" json:"at"`
-	Actor  string `cbor:"5,keyasint" json:"actor"`
+	Tables string       `cbor:"1,keyasint" json:"tables"`
+	Old    *rule.Rule   `cbor:"2,keyasint,omitzero" json:"old,omitempty"`
+	New    *rule.Rule   `cbor:"3,keyasint,omitzero" json:"new,omitempty"`
+	At     times.Millis `cbor:"4,keyasint" json:"at"`
+	Actor  string       `cbor:"5,keyasint" json:"actor"`
 }
 
-// CareChange replaces what is known of a table's upkeep; New is nil when it is forgotten.
-type CareChange struct {
+// TableChange replaces the record of a table; New is nil when it is forgotten.
+type TableChange struct {
 	Table TableKey
-	New   *Care
+	New   *TableRecord
 }
 
 // SettingChange is one changed setting, kept as the settings' history.
 type SettingChange struct {
-	Name  string `cbor:"1,keyasint" json:"name"`
-	Old   string `cbor:"2,keyasint,omitzero" json:"old_value,omitzero"` // empty at formation
-	New   string `cbor:"3,keyasint" json:"new_value"`
-	At    Millis `cbor:"4,keyasint" json:"at"`
-	Actor string `cbor:"5,keyasint" json:"actor"`
-	Reset bool   `cbor:"6,keyasint,omitzero" json:"reset"`
+	Name  string       `cbor:"1,keyasint" json:"name"`
+	Old   string       `cbor:"2,keyasint,omitzero" json:"old_value,omitzero"` // empty at formation
+	New   string       `cbor:"3,keyasint" json:"new_value"`
+	At    times.Millis `cbor:"4,keyasint" json:"at"`
+	Actor string       `cbor:"5,keyasint" json:"actor"`
+	Reset bool         `cbor:"6,keyasint,omitzero" json:"reset"`
 }
 
 // Answer is what the proposer of a command is told on success.
@@ -134,7 +141,7 @@ type Answer struct {
 	// job already released. Nothing was written.
 	Existing bool
 	Backend  *Backend
-	Catalog  *Catalog
+	Catalog  *catalog.Catalog
 	Member   *Member
 	Token    *Token
 	Count    int // jobs touched by TermStart, Quarantine, RemoveResolved; rules by ChangeRules
@@ -143,20 +150,20 @@ type Answer struct {
 // Cluster is the cluster's own replicated record.
 type Cluster struct {
 	later
-	ClusterID     int32     `cbor:"1,keyasint" json:"cluster_id"` // positive; 0 before formation
-	FormedAt      Millis    `cbor:"2,keyasint" json:"formed_at"`
-	Incarnation   int64     `cbor:"3,keyasint" json:"incarnation"`   // 1 at formation, one more with each Quarantine
-	Level         int32     `cbor:"4,keyasint" json:"feature_level"` // the feature level in force
-	NextJob       ID        `cbor:"5,keyasint" json:"next_job_id"`
-	NextBackend   BackendID `cbor:"6,keyasint" json:"next_backend_id"`
-	LastTerm      uint64    `cbor:"7,keyasint" json:"last_term"`                        // the newest term that began
-	Quarantined   bool      `cbor:"8,keyasint,omitzero" json:"quarantined"`             // set by Quarantine until an operator reopens
-	QuarantinedAt Millis    `cbor:"9,keyasint,omitzero" json:"quarantined_at,omitzero"` // of the newest Quarantine, as are the cause and the reopening
+	ClusterID     int32        `cbor:"1,keyasint" json:"cluster_id"` // positive; 0 before formation
+	FormedAt      times.Millis `cbor:"2,keyasint" json:"formed_at"`
+	Incarnation   int64        `cbor:"3,keyasint" json:"incarnation"`   // 1 at formation, one more with each Quarantine
+	Level         int32        `cbor:"4,keyasint" json:"feature_level"` // the feature level in force
+	NextJob       ID           `cbor:"5,keyasint" json:"next_job_id"`
+	NextBackend   BackendID    `cbor:"6,keyasint" json:"next_backend_id"`
+	LastTerm      uint64       `cbor:"7,keyasint" json:"last_term"`                        // the newest term that began
+	Quarantined   bool         `cbor:"8,keyasint,omitzero" json:"quarantined"`             // set by Quarantine until an operator reopens
+	QuarantinedAt times.Millis `cbor:"9,keyasint,omitzero" json:"quarantined_at,omitzero"` // of the newest Quarantine, as are the cause and the reopening
 	// QuarantineCause is what the quarantine follows.
-	QuarantineCause string `cbor:"10,keyasint,omitzero" json:"quarantine_cause,omitzero"`
-	ReopenedAt      Millis `cbor:"11,keyasint,omitzero" json:"reopened_at,omitzero"` // 0 until reopened
-	ReopenedBy      string `cbor:"12,keyasint,omitzero" json:"reopened_by,omitzero"`
-	ReopenNote      string `cbor:"13,keyasint,omitzero" json:"reopen_note,omitzero"`
+	QuarantineCause string       `cbor:"10,keyasint,omitzero" json:"quarantine_cause,omitzero"`
+	ReopenedAt      times.Millis `cbor:"11,keyasint,omitzero" json:"reopened_at,omitzero"` // 0 until reopened
+	ReopenedBy      string       `cbor:"12,keyasint,omitzero" json:"reopened_by,omitzero"`
+	ReopenNote      string       `cbor:"13,keyasint,omitzero" json:"reopen_note,omitzero"`
 	// Told is the Raft index up to which the webhook was told what happened.
 	Told uint64 `cbor:"14,keyasint,omitzero" json:"told,omitzero"`
 }
@@ -169,52 +176,18 @@ type Member struct {
 	Address    string `cbor:"3,keyasint" json:"address"` // host:port, where other masters reach it
 	// RegisteredAt is the Raft index of the command that registered this instance. A
 	// change of address leaves it, and the two below, as they are.
-	RegisteredAt uint64 `cbor:"4,keyasint" json:"registered_at"`
-	AddedAt      Millis `cbor:"5,keyasint" json:"added_at"`
-	AddedBy      string `cbor:"6,keyasint" json:"added_by"`
+	RegisteredAt uint64       `cbor:"4,keyasint" json:"registered_at"`
+	AddedAt      times.Millis `cbor:"5,keyasint" json:"added_at"`
+	AddedBy      string       `cbor:"6,keyasint" json:"added_by"`
 }
 
 // Token is an access token. Its text is known to its holder alone.
 type Token struct {
-	Name      string `cbor:"1,keyasint" json:"name"`
-	Role      Role   `cbor:"2,keyasint" json:"role"`
-	Hash      Hash   `cbor:"3,keyasint" json:"-"` // SHA-256 of the token's text
-	CreatedAt Millis `cbor:"4,keyasint" json:"created_at"`
-	CreatedBy string `cbor:"5,keyasint" json:"created_by"`
-}
-
-// Option is one storage option of a catalog: a literal value, or a reference
-// (file:PATH or env:NAME) that each master resolves when it sends.
-type Option struct {
-	Key   string `cbor:"1,keyasint" json:"key"`
-	Value string `cbor:"2,keyasint,omitzero" json:"value,omitzero" max:"4096"` // literal; empty when Ref is set
-	Ref   string `cbor:"3,keyasint,omitzero" json:"ref,omitzero" max:"4096"`   // reference; empty when Value is set
-}
-
-// Refresher says how a catalog's metadata is refreshed.
-type Refresher struct {
-	Kind        RefresherKind `cbor:"1,keyasint,omitzero" json:"kind,omitzero"`
-	URL         string        `cbor:"2,keyasint,omitzero" json:"url,omitzero" max:"4096"`          // http: where to POST
-	Frontends   []string      `cbor:"3,keyasint,omitzero" json:"frontends,omitzero"`               // doris: host:port, tried in order
-	User        string        `cbor:"4,keyasint,omitzero" json:"user,omitzero"`                    // doris
-	PasswordRef string        `cbor:"5,keyasint,omitzero" json:"password_ref,omitzero" max:"4096"` // doris, http (bearer token): file:PATH or env:NAME
-	CARef       string        `cbor:"6,keyasint,omitzero" json:"ca_ref,omitzero" max:"4096"`       // file:PATH of a CA bundle; empty: the system's
-	TLS         bool          `cbor:"7,keyasint,omitzero" json:"tls"`                              // doris: TLS towards the frontends
-	Timeout     Duration      `cbor:"8,keyasint,omitzero" json:"timeout,omitzero"`                 // of one attempt; 0 means the default, 30 s
-}
-
-// Catalog is a named place where datasets live.
-type Catalog struct {
-	Name string `cbor:"1,keyasint" json:"name"`
-	// Root is where its tables are: a normalized locator, above the names that CATALOG/NAME stands for. It may be empty.
-	Root      string    `cbor:"9,keyasint,omitzero" json:"root,omitzero"`
-	Store     string    `cbor:"2,keyasint,omitzero" json:"store,omitzero"`   // explicit store identity; empty: derived, see StoreFor
-	Options   []Option  `cbor:"3,keyasint,omitzero" json:"options,omitzero"` // sorted by key, no duplicates
-	Refresher Refresher `cbor:"4,keyasint,omitzero" json:"refresher,omitzero"`
-	Revision  int64     `cbor:"5,keyasint" json:"revision"` // 1 at creation, one more with each change
-	CreatedAt Millis    `cbor:"6,keyasint" json:"created_at"`
-	UpdatedAt Millis    `cbor:"7,keyasint" json:"updated_at"`
-	UpdatedBy string    `cbor:"8,keyasint" json:"updated_by"`
+	Name      string       `cbor:"1,keyasint" json:"name"`
+	Role      Role         `cbor:"2,keyasint" json:"role"`
+	Hash      Hash         `cbor:"3,keyasint" json:"-"` // SHA-256 of the token's text
+	CreatedAt times.Millis `cbor:"4,keyasint" json:"created_at"`
+	CreatedBy string       `cbor:"5,keyasint" json:"created_by"`
 }
 
 // Address is where a backend listens.
@@ -236,8 +209,8 @@ type Backend struct {
 	Address   Address      `cbor:"2,keyasint" json:"address"`
 	State     BackendState `cbor:"3,keyasint" json:"state"`
 	Labels    []Label      `cbor:"4,keyasint,omitzero" json:"labels,omitzero"` // sorted by key, no duplicates
-	CreatedAt Millis       `cbor:"5,keyasint" json:"created_at"`
-	UpdatedAt Millis       `cbor:"6,keyasint" json:"updated_at"`
+	CreatedAt times.Millis `cbor:"5,keyasint" json:"created_at"`
+	UpdatedAt times.Millis `cbor:"6,keyasint" json:"updated_at"`
 	UpdatedBy string       `cbor:"7,keyasint" json:"updated_by"`
 	// Worker is one of our own. It registers itself, and is forgotten when it is silent for long. It can prove how a job
 	// ended; see attempt.go.

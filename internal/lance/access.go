@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 )
 
@@ -36,7 +36,7 @@ func (r *Reader) ForWorker(ctx context.Context, locator string, given map[string
 	}
 	region, told := "", false
 	// The region also selects the DynamoDB table. In another one than its writers', a worker would commit past their lock.
-	if at.Provider == storage.S3 && given[job.OptionDynamoDB] == "" {
+	if at.Provider == storage.S3 && given[catalog.OptionDynamoDB] == "" {
 		known := r.regions.of(at.Bucket, resolved)
 		if known.worthAsking() {
 			_ = r.listOne(ctx, locator+"/"+versionsDir, given) // its answer confirms a region, or does not
@@ -64,7 +64,7 @@ func inlineKey(at storage.Location, options map[string]string) {
 		return
 	}
 	key, err := googleKeyOf(own)
-	if err != nil || len(key.text) > job.MaxOptionValue || key.PrivateKey == "" && !key.Anonymous {
+	if err != nil || len(key.text) > catalog.MaxOptionValue || key.PrivateKey == "" && !key.Anonymous {
 		return
 	}
 	for name := range options {

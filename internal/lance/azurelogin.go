@@ -13,8 +13,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // The ways to sign in to Azure, as the option azure_credential_type names them.
@@ -80,7 +80,7 @@ func (r *Reader) azureClient(u *url.URL, o storage.Options, settings *container.
 // sasQuery takes a shared access signature as Lance does: percent-encoded or not, with a plus that is no space.
 func sasQuery(sas string) string {
 	query := url.Values{}
-	for pair := range strings.SplitSeq(strings.TrimLeft(job.UnescapePath(sas), "?"), "&") {
+	for pair := range strings.SplitSeq(strings.TrimLeft(uri.UnescapePath(sas), "?"), "&") {
 		if key, value, ok := strings.Cut(strings.TrimSpace(pair), "="); ok {
 			query.Add(key, value)
 		}

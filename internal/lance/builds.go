@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // segment is an index segment in an outline.
@@ -21,7 +22,7 @@ func (o *outliner) segment(f fields) segment {
 	id, _ := uuid(f.last(1), "") // the index section is checked where it is read
 	return segment{
 		uuid: id, name: f.text(3), builtFrom: signed(f.number(4)), empty: len(f.last(5).bytes) == emptyBitmap,
-		fullText: job.IndexTypeOfDetails(details.details()) == job.IndexInverted,
+		fullText: indextype.OfDetails(details.details()) == indextype.Inverted,
 	}
 }
 
@@ -49,7 +50,7 @@ func (o *outline) built() []segment {
 	for _, s := range o.added {
 		remains := slices.ContainsFunc(o.segments, func(old segment) bool { return old.name == s.name && !slices.Contains(o.added, old) })
 		merged := slices.ContainsFunc(o.removed, func(old segment) bool { return old.name == s.name && old.builtFrom == s.builtFrom })
-		if !s.empty && !remains && !merged && !strings.HasPrefix(s.name, job.ReservedPrefix) {
+		if !s.empty && !remains && !merged && !strings.HasPrefix(s.name, indextype.ReservedPrefix) {
 			found[s.name] = s
 		}
 	}
@@ -96,7 +97,7 @@ func (b *buildFinder) builds() (certain, doubtful []job.AppBuild) {
 			continue
 		}
 		for _, s := range o.built() {
-			build := job.AppBuild{Key: job.NormalizeIndexName(s.name), At: o.millis()}
+			build := job.AppBuild{Key: indextype.NormalizeName(s.name), At: o.millis()}
 			if !s.fullText && o.mayBeOurs() {
 				doubtful = append(doubtful, build)
 			} else {

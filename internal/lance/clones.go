@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Clone is a table that uses files of other tables. Those do not know of it, so Lance's cleanup would delete the files.
@@ -104,7 +104,7 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	}
 	for _, b := range latest.bases {
 		if latest.managedBlobs {
-			c.blobsOf = append(c.blobsOf, job.UnescapePath(path.Base(b.path)), path.Base(b.path))
+			c.blobsOf = append(c.blobsOf, uri.UnescapePath(path.Base(b.path)), path.Base(b.path))
 		}
 	}
 	var list []manifest
@@ -134,7 +134,7 @@ func (s *inventory) lent(ctx context.Context, locator string, clones []Clone, ke
 	cloned := map[int64]bool{}
 	var blobsUntil int64 // the blobs of any version up to this one may be in use
 	for _, c := range clones {
-		source := c.Locator != locator && slices.Contains(c.blobsOf, job.UnescapePath(path.Base(locator)))
+		source := c.Locator != locator && slices.Contains(c.blobsOf, uri.UnescapePath(path.Base(locator)))
 		for u := range c.units {
 			if s.there[u] {
 				needed[u], cloned[c.origin], source = c.Locator, true, true

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // ContractVersion is the one version of schema contracts.
@@ -45,8 +45,8 @@ func (c Contract) JSON() string {
 }
 
 // Column is what the choice of an index on this column depends on. rows are the table's.
-func (f ContractField) Column(path string, rows int64) job.Column {
-	c := job.Column{Name: path, Type: f.Type, Dimension: f.Dimension, Rows: rows}
+func (f ContractField) Column(path string, rows int64) indextype.Column {
+	c := indextype.Column{Name: path, Type: f.Type, Dimension: f.Dimension, Rows: rows}
 	if f.Element != "" {
 		c.Type += " of " + f.Element
 	}

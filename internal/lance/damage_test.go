@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // Every proper prefix of a manifest lacks its footer or what the footer names.
@@ -66,7 +66,7 @@ func checkOutcome(t testing.TB, d *Dataset, err error, version int64) {
 		}
 		return
 	}
-	if d.Rows < job.RowsUnknown {
+	if d.Rows < indextype.RowsUnknown {
 		t.Fatalf("%d rows", d.Rows)
 	}
 	if d.Version != version || d.ReaderFlags>>fragmentTree != 0 {
@@ -86,7 +86,7 @@ func checkOutcome(t testing.TB, d *Dataset, err error, version int64) {
 		}
 	}
 	for _, x := range d.Indexes {
-		if len(x.FieldIDs) > maxIndexFields || x.DatasetVersion < 0 || (x.Type == job.IndexIVFPQ) != (x.Metric != "") {
+		if len(x.FieldIDs) > maxIndexFields || x.DatasetVersion < 0 || (x.Type == indextype.IVFPQ) != (x.Metric != "") {
 			t.Fatalf("index %+v", x)
 		}
 	}
@@ -205,7 +205,7 @@ func TestLeniency(t *testing.T) {
 		},
 		Indexes: []Index{{
 			UUID: "30313233-3435-3637-3839-616263646566", Name: "x", FieldIDs: []int32{3, 4, 5, -1},
-			Type: job.IndexIVFPQ, TypeURL: "type.googleapis.com/lance.table.VECTORINDEXDETAILS", Metric: Dot, NumBits: 2, NumSubVectors: 16,
+			Type: indextype.IVFPQ, TypeURL: "type.googleapis.com/lance.table.VECTORINDEXDETAILS", Metric: Dot, NumBits: 2, NumSubVectors: 16,
 		}},
 	}
 	if !reflect.DeepEqual(d, want) {
@@ -220,23 +220,23 @@ func TestIndexTypes(t *testing.T) {
 		value     msg
 		want      Index
 	}{
-		{"btree", "/lance.table.BTreeIndexDetails", nil, Index{Type: job.IndexBTree}},
-		{"another package", "x.y/lance.index.pb.bitmapindexdetails", nil, Index{Type: job.IndexBitmap}},
+		{"btree", "/lance.table.BTreeIndexDetails", nil, Index{Type: indextype.BTree}},
+		{"another package", "x.y/lance.index.pb.bitmapindexdetails", nil, Index{Type: indextype.Bitmap}},
 		{"a longer name", "/lance.table.SuperBTreeIndexDetails", nil, Index{}},
-		{"full text", "/lance.table.InvertedIndexDetails", nil, Index{Type: job.IndexInverted}},
-		{"parts of words", "/lance.table.NGramIndexDetails", nil, Index{Type: job.IndexNGram}},
+		{"full text", "/lance.table.InvertedIndexDetails", nil, Index{Type: indextype.Inverted}},
+		{"parts of words", "/lance.table.NGramIndexDetails", nil, Index{Type: indextype.NGram}},
 		{"another type", "/lance.table.MinHashIndexDetails", nil, Index{}},
-		{"no package", "BTreeIndexDetails", nil, Index{Type: job.IndexBTree}},
-		{"pq, l2", "/VectorIndexDetails", pq(), Index{Type: job.IndexIVFPQ, Metric: L2, NumBits: 8, NumSubVectors: 4}},
-		{"pq, cosine", "/VectorIndexDetails", pq().num(1, 1), Index{Type: job.IndexIVFPQ, Metric: Cosine, NumBits: 8, NumSubVectors: 4}},
-		{"pq, hamming", "/VectorIndexDetails", pq().num(1, 3), Index{Type: job.IndexIVFPQ, Metric: Hamming, NumBits: 8, NumSubVectors: 4}},
-		{"pq, a metric to come", "/VectorIndexDetails", pq().num(1, 9), Index{Type: job.IndexIVFPQ, Metric: "metric(9)", NumBits: 8, NumSubVectors: 4}},
-		{"pq without numbers", "/VectorIndexDetails", msg{}.raw(4, nil), Index{Type: job.IndexIVFPQ, Metric: L2}},
+		{"no package", "BTreeIndexDetails", nil, Index{Type: indextype.BTree}},
+		{"pq, l2", "/VectorIndexDetails", pq(), Index{Type: indextype.IVFPQ, Metric: L2, NumBits: 8, NumSubVectors: 4}},
+		{"pq, cosine", "/VectorIndexDetails", pq().num(1, 1), Index{Type: indextype.IVFPQ, Metric: Cosine, NumBits: 8, NumSubVectors: 4}},
+		{"pq, hamming", "/VectorIndexDetails", pq().num(1, 3), Index{Type: indextype.IVFPQ, Metric: Hamming, NumBits: 8, NumSubVectors: 4}},
+		{"pq, a metric to come", "/VectorIndexDetails", pq().num(1, 9), Index{Type: indextype.IVFPQ, Metric: "metric(9)", NumBits: 8, NumSubVectors: 4}},
+		{"pq without numbers", "/VectorIndexDetails", msg{}.raw(4, nil), Index{Type: indextype.IVFPQ, Metric: L2}},
 		{"nothing recorded", "/VectorIndexDetails", nil, Index{}},
-		{"a graph over pq", "/VectorIndexDetails", pq().raw(3, nil), Index{Type: job.IndexIVFHNSWPQ, Metric: L2, NumBits: 8, NumSubVectors: 4}},
-		{"scalar quantization", "/VectorIndexDetails", msg{}.raw(5, msg{}.num(1, 8)), Index{Type: job.IndexIVFSQ, Metric: L2, NumBits: 8}},
-		{"rabit quantization", "/VectorIndexDetails", msg{}.raw(6, msg{}.num(1, 5).num(2, 1)), Index{Type: job.IndexIVFRQ, Metric: L2, NumBits: 5}},
-		{"a graph over whole vectors", "/VectorIndexDetails", msg{}.raw(3, nil).raw(8, nil), Index{Type: job.IndexIVFHNSWFlat, Metric: L2}},
+		{"a graph over pq", "/VectorIndexDetails", pq().raw(3, nil), Index{Type: indextype.IVFHNSWPQ, Metric: L2, NumBits: 8, NumSubVectors: 4}},
+		{"scalar quantization", "/VectorIndexDetails", msg{}.raw(5, msg{}.num(1, 8)), Index{Type: indextype.IVFSQ, Metric: L2, NumBits: 8}},
+		{"rabit quantization", "/VectorIndexDetails", msg{}.raw(6, msg{}.num(1, 5).num(2, 1)), Index{Type: indextype.IVFRQ, Metric: L2, NumBits: 5}},
+		{"a graph over whole vectors", "/VectorIndexDetails", msg{}.raw(3, nil).raw(8, nil), Index{Type: indextype.IVFHNSWFlat, Metric: L2}},
 		{"a graph over what is to come", "/VectorIndexDetails", msg{}.raw(3, nil).raw(7, nil), Index{}},
 	} {
 		t.Run(c.what, func(t *testing.T) {
@@ -268,8 +268,8 @@ func TestRows(t *testing.T) {
 		{"an empty table", nil, 0},
 		{"deletions", []msg{fragment(10), fragment(10).raw(3, msg{}.num(4, 3))}, 17},
 		{"all deleted", []msg{fragment(10).raw(3, msg{}.num(4, 10))}, 0},
-		{"an old fragment", []msg{fragment(10), fragment(0)}, job.RowsUnknown},
-		{"old deletions", []msg{fragment(10).raw(3, nil), fragment(10)}, job.RowsUnknown},
+		{"an old fragment", []msg{fragment(10), fragment(0)}, indextype.RowsUnknown},
+		{"old deletions", []msg{fragment(10).raw(3, nil), fragment(10)}, indextype.RowsUnknown},
 	} {
 		m := one()
 		for _, f := range c.fragments {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 func TestColumn(t *testing.T) {
@@ -130,15 +130,15 @@ func TestFindIndex(t *testing.T) {
 }
 
 func TestFindIndexInSegments(t *testing.T) {
-	segment := Index{Name: "A", Type: job.IndexBTree, FieldIDs: []int32{1}, DatasetVersion: 1}
+	segment := Index{Name: "A", Type: indextype.BTree, FieldIDs: []int32{1}, DatasetVersion: 1}
 	later := segment
 	later.DatasetVersion = 2
 	d := &Dataset{Indexes: []Index{segment, {Name: "b"}, later}}
-	if x, found, err := d.FindIndex("a"); err != nil || !found || x.Type != job.IndexBTree || x.DatasetVersion != 1 {
+	if x, found, err := d.FindIndex("a"); err != nil || !found || x.Type != indextype.BTree || x.DatasetVersion != 1 {
 		t.Errorf("segments of one definition: got %+v, %v, %v", x, found, err)
 	}
 	for name, change := range map[string]func(*Index){
-		"type":        func(x *Index) { x.Type = job.IndexBitmap },
+		"type":        func(x *Index) { x.Type = indextype.Bitmap },
 		"columns":     func(x *Index) { x.FieldIDs = []int32{2} },
 		"metric":      func(x *Index) { x.Metric = Dot },
 		"bits":        func(x *Index) { x.NumBits = 4 },

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // Definition is what a build needs to make an index again. The partitions are left out, since they follow from the rows.
 type Definition struct {
-	Type job.IndexType
+	Type indextype.Type
 	Set  []string // sorted pairs such as metric=cosine; nil: there are none, or they are not known
 }
 
@@ -48,7 +48,7 @@ func parameters(x Index, details []byte) (set []string) {
 		number("ef_construction", graph.number(2))
 		number("num_bits", uint64(x.NumBits))
 		number("num_sub_vectors", uint64(x.NumSubVectors))
-	case x.Type == job.IndexInverted && f.text(1) != "":
+	case x.Type == indextype.Inverted && f.text(1) != "":
 		const unlimited = 65536
 		set = append(set, "base_tokenizer="+clip(f.text(1)), "language="+clip(strings.Trim(f.text(2), `"`)))
 		number("max_token_length", cmp.Or(f.number(4), unlimited))
@@ -56,9 +56,9 @@ func parameters(x Index, details []byte) (set []string) {
 			set = append(set, fmt.Sprintf("%s=%t", name, f.number(field) != 0))
 		}
 		set = append(set, tokenizerOptions(&o, f)...)
-	case x.Type == job.IndexJSON && f.text(1) != "":
+	case x.Type == indextype.JSON && f.text(1) != "":
 		set = append(set, "path="+clip(f.text(1)))
-	case x.Type == job.IndexMinHash:
+	case x.Type == indextype.MinHash:
 		number("num_hashes", f.number(1))
 		number("num_bands", f.number(2))
 		number("shingle_size", f.number(3))
@@ -116,7 +116,7 @@ func (r *Reader) VectorDefinition(ctx context.Context, locator string, options m
 		if len(storage) > 0 {
 			_ = json.Unmarshal([]byte(storage[0]), &codes) // only product quantization has these
 		}
-		def.Type, _ = job.ParseIndexType(index.Type)
+		def.Type, _ = indextype.Parse(index.Type)
 		def.Set = parameters(Index{Metric: index.Metric, NumBits: codes.Bits, NumSubVectors: codes.SubVectors}, nil)
 		return def, nil
 	})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // copied returns the folder of a copy of a fixture.
@@ -52,7 +52,7 @@ func TestTheDefinitionInAnIndexFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Definition{job.IndexIVFPQ, []string{"metric=l2", "num_bits=8", "num_sub_vectors=2"}}
+	want := Definition{indextype.IVFPQ, []string{"metric=l2", "num_bits=8", "num_sub_vectors=2"}}
 	for cut := range 300 {
 		if err := os.WriteFile(path, whole[cut:], 0o600); err != nil {
 			t.Fatal(err)

@@ -4,19 +4,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // The details are those that pylance 15 writes.
 func TestParametersOfTokenizersAndPlugins(t *testing.T) {
 	for _, tt := range []struct {
-		kind          job.IndexType
+		kind          indextype.Type
 		details, want string
 	}{
-		{job.IndexInverted, "\n\x05ngram\x12\t\"English\" ((\x01@\x01H\x01P\x05X\x01", "max_ngram_length=5 max_token_length=40 min_ngram_length=1 prefix_only=true"},
-		{job.IndexInverted, "\n\x04code\x12\t\"English\" ((\x01@\x01H\x03P\x03j\x06\x08\x01\x10\x00\x18\x01x\x03", "split_identifiers=true split_on_numerics=false"},
-		{job.IndexJSON, "\n\x01a\x12 \n\x1e/lance.table.BTreeIndexDetails\x18\x02 \x00", "path=a"},
-		{job.IndexMinHash, "\x08@\x10\x08\x18\x02\"\x05\n\x03icu", "base_tokenizer=icu num_bands=8 num_hashes=64 shingle_size=2"},
+		{indextype.Inverted, "\n\x05ngram\x12\t\"English\" ((\x01@\x01H\x01P\x05X\x01", "max_ngram_length=5 max_token_length=40 min_ngram_length=1 prefix_only=true"},
+		{indextype.Inverted, "\n\x04code\x12\t\"English\" ((\x01@\x01H\x03P\x03j\x06\x08\x01\x10\x00\x18\x01x\x03", "split_identifiers=true split_on_numerics=false"},
+		{indextype.JSON, "\n\x01a\x12 \n\x1e/lance.table.BTreeIndexDetails\x18\x02 \x00", "path=a"},
+		{indextype.MinHash, "\x08@\x10\x08\x18\x02\"\x05\n\x03icu", "base_tokenizer=icu num_bands=8 num_hashes=64 shingle_size=2"},
 	} {
 		if got := strings.Join(parameters(Index{Type: tt.kind}, []byte(tt.details)), " "); !strings.Contains(got, tt.want) {
 			t.Errorf("%s has %s, want %s", tt.kind, got, tt.want)

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // atOnce is how many datasets and folders are read at once.
@@ -98,7 +98,7 @@ const auditedFiles = 10_000
 
 // audit looks for missing files. The table was read, so a failure only leaves that open.
 func (r *Reader) audit(ctx context.Context, p place, options map[string]string, all bool) Loss {
-	scheme, most := job.LocatorScheme(p.locator), auditedFiles
+	scheme, most := uri.Scheme(p.locator), auditedFiles
 	if all || scheme == "file" {
 		most = math.MaxInt
 	}

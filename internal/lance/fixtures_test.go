@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 func top(id int32, name, logicalType string) Field {
@@ -22,10 +22,10 @@ var fixtureTable = map[string]*Dataset{
 		Fields:    []Field{top(0, "id", "int64"), top(1, "entityId", "int64")},
 		Indexes: []Index{{
 			UUID: "27531839-3f7d-4dad-843a-dbb70ab13cfe", Name: "Twin_Idx", FieldIDs: []int32{0}, DatasetVersion: 1,
-			Type: job.IndexBTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579162).UTC(),
+			Type: indextype.BTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579162).UTC(),
 		}, {
 			UUID: "4f325332-97c5-490d-abfd-2b8afb752d57", Name: "twin_idx", FieldIDs: []int32{1}, DatasetVersion: 2,
-			Type: job.IndexBTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579165).UTC(),
+			Type: indextype.BTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579165).UTC(),
 		}},
 	},
 	"indexed.lance": {
@@ -35,13 +35,13 @@ var fixtureTable = map[string]*Dataset{
 		Fields:    []Field{top(0, "id", "int64"), top(1, "flag", "bool"), top(2, "vec", "fixed_size_list:float:8")},
 		Indexes: []Index{{
 			UUID: "1a4ff8ef-726c-4409-b887-4ac105fe23d2", Name: "id_btree", FieldIDs: []int32{0}, DatasetVersion: 1,
-			Type: job.IndexBTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579126).UTC(),
+			Type: indextype.BTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579126).UTC(),
 		}, {
 			UUID: "0660872b-d433-48d2-b10d-80526cb91778", Name: "flag_bitmap", FieldIDs: []int32{1}, DatasetVersion: 2,
-			Type: job.IndexBitmap, TypeURL: "/lance.table.BitmapIndexDetails", CreatedAt: time.UnixMilli(1796158579132).UTC(),
+			Type: indextype.Bitmap, TypeURL: "/lance.table.BitmapIndexDetails", CreatedAt: time.UnixMilli(1796158579132).UTC(),
 		}, {
 			UUID: "337c26cc-09ba-4c26-a1db-4901cdcfda94", Name: "Vec_IvfPq", FieldIDs: []int32{2}, DatasetVersion: 3,
-			Type: job.IndexIVFPQ, TypeURL: "/lance.index.pb.VectorIndexDetails", Metric: L2, NumBits: 8, NumSubVectors: 2,
+			Type: indextype.IVFPQ, TypeURL: "/lance.index.pb.VectorIndexDetails", Metric: L2, NumBits: 8, NumSubVectors: 2,
 			CreatedAt: time.UnixMilli(1796158579150).UTC(),
 		}},
 	},
@@ -63,10 +63,10 @@ var fixtureTable = map[string]*Dataset{
 		},
 		Indexes: []Index{{
 			UUID: "6fc17488-493b-4385-89f6-e2b207d165fc", Name: "text_idx", FieldIDs: []int32{1}, DatasetVersion: 1,
-			Type: job.IndexInverted, TypeURL: "/lance.table.InvertedIndexDetails", CreatedAt: time.UnixMilli(1797497084521).UTC(),
+			Type: indextype.Inverted, TypeURL: "/lance.table.InvertedIndexDetails", CreatedAt: time.UnixMilli(1797497084521).UTC(),
 		}, {
 			UUID: "46756766-5932-443a-a189-5f8af8d4b24b", Name: "meta.Source_idx", FieldIDs: []int32{3}, DatasetVersion: 2,
-			Type: job.IndexBTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1797497084541).UTC(),
+			Type: indextype.BTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1797497084541).UTC(),
 		}},
 	},
 	"typed.lance": {
@@ -91,7 +91,7 @@ var fixtureTable = map[string]*Dataset{
 		Fields: []Field{top(0, "id", "int64"), top(1, "vec", "fixed_size_list:float:8")},
 		Indexes: []Index{{
 			UUID: "23b5748f-15f5-4f46-bead-5416342696bf", Name: "id_btree", FieldIDs: []int32{0}, DatasetVersion: 1,
-			Type: job.IndexBTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579172).UTC(),
+			Type: indextype.BTree, TypeURL: "/lance.table.BTreeIndexDetails", CreatedAt: time.UnixMilli(1796158579172).UTC(),
 		}},
 	},
 }

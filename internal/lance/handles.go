@@ -5,15 +5,15 @@ import (
 	"context"
 	"slices"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Handles are the versions at which an application that never refreshes may have a table open: the last one that it wrote,
 // and all later ones. It may have opened one of those, and its next write is checked for conflicts against them.
 type Handles struct {
-	Version   int64      `json:"version" doc:"the last one that an application has written; cleanup keeps it and all later ones"`
-	WrittenAt job.Millis `json:"written_at"`
-	Bytes     int64      `json:"held_bytes" doc:"in files that only those versions need"`
+	Version   int64        `json:"version" doc:"the last one that an application has written; cleanup keeps it and all later ones"`
+	WrittenAt times.Millis `json:"written_at"`
+	Bytes     int64        `json:"held_bytes" doc:"in files that only those versions need"`
 }
 
 // LastWritten finds the newest version that no job can have made. If that is gone, any that is left may be the application's

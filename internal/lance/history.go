@@ -6,14 +6,16 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // History is what the versions of a table say of the applications that write it.
 type History struct {
 	Writers     []job.Writer
-	Created     job.Millis // 0: version 1 was not seen
-	Overwritten job.Millis // when its content was last replaced, which drops all indexes
-	AutoCleanup bool       // the table has Lance clean up within commits
+	Created     times.Millis // 0: version 1 was not seen
+	Overwritten times.Millis // when its content was last replaced, which drops all indexes
+	AutoCleanup bool         // the table has Lance clean up within commits
 	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
 	Builds, DoubtfulBuilds []job.AppBuild
 	Version                int64     // the newest one that was considered
@@ -74,7 +76,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 
 // mayBeOurs reports whether a worker could have made the commit. Lance lets a compaction carry no mark of its author.
 func (o *outline) mayBeOurs() bool {
-	return o.writer >= job.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments, opDataReplacement}, o.operation)
+	return o.writer >= readers.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments, opDataReplacement}, o.operation)
 }
 
 // AppBuilds returns the application's builds that count now, of these and the remembered ones. Doubtful ones count if they
@@ -89,7 +91,7 @@ func (h History) recentBuilds(lists ...[]job.AppBuild) []job.AppBuild {
 }
 
 // LastWrite is when an application was last seen to commit, or 0.
-func (h History) LastWrite() (at job.Millis) {
+func (h History) LastWrite() (at times.Millis) {
 	for _, w := range h.Writers {
 		at = max(at, w.At)
 	}
@@ -98,7 +100,7 @@ func (h History) LastWrite() (at job.Millis) {
 
 // Recent returns the writers that count now, of these and the remembered ones.
 func (h History) Recent(remembered []job.Writer, now time.Time) []job.Writer {
-	return job.RecentWriters(h.with(remembered), job.Millis(now.UnixMilli()))
+	return job.RecentWriters(h.with(remembered), times.Millis(now.UnixMilli()))
 }
 
 // with adds writers, and leaves out those of an earlier table of the same name.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // maxIndexFields bounds the columns of one index; Lance builds on one today.
@@ -16,7 +16,7 @@ const maxIndexFields = 64
 
 // OtherIndex is the type of an index that is none of job's types, or that does not say enough to be sure, as a vector
 // index without details.
-const OtherIndex job.IndexType = ""
+const OtherIndex indextype.Type = ""
 
 // Metric is the distance of a vector index.
 type Metric string
@@ -38,7 +38,7 @@ type Index struct {
 	Name           string // the stored spelling
 	FieldIDs       []int32
 	DatasetVersion int64 // the version it was built from
-	Type           job.IndexType
+	Type           indextype.Type
 	TypeURL        string // of the details, as stored; "" when there are none
 
 	// Of vector indexes; 0 when the manifest does not say, or if there are no
@@ -200,7 +200,7 @@ func classify(x *Index, details []byte) error {
 	if x.Vector() {
 		return vectorDetails(x, details)
 	}
-	x.Type = job.IndexTypeOfDetails(x.details())
+	x.Type = indextype.OfDetails(x.details())
 	return nil
 }
 
@@ -210,7 +210,7 @@ func (x Index) details() string { return x.TypeURL[strings.LastIndexAny(x.TypeUR
 func (x Index) Vector() bool { return strings.EqualFold(x.details(), "VectorIndexDetails") }
 
 // MayBe reports whether the index is of a type, for all that the manifest says. Old writers did not note it.
-func (x Index) MayBe(t job.IndexType) bool {
+func (x Index) MayBe(t indextype.Type) bool {
 	return x.Type == t || x.Type == OtherIndex && (x.TypeURL == "" || x.Vector() && t.Takes("metric"))
 }
 
@@ -236,7 +236,7 @@ func vectorDetails(x *Index, b []byte) error {
 		}
 		return nil
 	})
-	kind, known := job.ParseIndexType("IVF_" + graph + compression)
+	kind, known := indextype.Parse("IVF_" + graph + compression)
 	if err != nil || !known {
 		return err
 	}

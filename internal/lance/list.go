@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Table is a dataset's folder, and what it is known by.
@@ -33,7 +33,7 @@ const (
 // Place is where the table's name puts it: ROOT/NAME.lance.
 func (t Table) Place() string {
 	if t.Alias == "" && !strings.HasSuffix(t.Locator, Suffix) {
-		return job.EscapePath(job.UnescapePath(t.Locator) + Suffix)
+		return uri.EscapePath(uri.UnescapePath(t.Locator) + Suffix)
 	}
 	return cmp.Or(t.Alias, t.Locator)
 }
@@ -61,7 +61,7 @@ func (r *Reader) List(ctx context.Context, root, below string, options map[strin
 		effort.saw(n)
 		expected, failure = expected || slices.Contains(n.children, below), cmp.Or(failure, n.err)
 		for alias, locator := range n.locators {
-			if job.Within(alias, below) && !job.Within(locator, below) {
+			if uri.Within(alias, below) && !uri.Within(locator, below) {
 				places, expected = append(places, at(locator)), true
 			}
 		}
@@ -106,7 +106,7 @@ func descendant(top folder, root, locator string) folder {
 	if locator == root {
 		return top
 	}
-	return top.in(job.UnescapePath(strings.TrimPrefix(locator, root+"/")))
+	return top.in(uri.UnescapePath(strings.TrimPrefix(locator, root+"/")))
 }
 
 // distinct sorts tables by name, and sets those aside whose name [Reader.Resolve] gives to another.
@@ -198,8 +198,8 @@ func (all namespaces) probe(ctx context.Context, top folder, root, locator strin
 
 // guess looks for the table of a name in a folder without the suffix.
 func (all namespaces) guess(ctx context.Context, top folder, root, name string, effort Effort) (t Table, exists bool) {
-	locator := job.EscapePath(job.UnescapePath(strings.TrimSuffix(name, Suffix)))
-	if _, err := job.NormalizeLocator(locator); err == nil && !strings.HasSuffix(locator, Suffix) && effort.turn() == nil {
+	locator := uri.EscapePath(uri.UnescapePath(strings.TrimSuffix(name, Suffix)))
+	if _, err := uri.Normalize(locator); err == nil && !strings.HasSuffix(locator, Suffix) && effort.turn() == nil {
 		t, exists, _ = all.probe(ctx, top, root, locator) // what cannot be listed is no answer
 	}
 	return t, exists

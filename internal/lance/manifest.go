@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 const (
@@ -218,7 +218,7 @@ func (d *decoder) checkManifest(named int64) error {
 	}
 	d.dataset.Version = named
 	if d.uncounted {
-		d.dataset.Rows = job.RowsUnknown
+		d.dataset.Rows = indextype.RowsUnknown
 	}
 	if d.hasTime {
 		at, err := wallTime(d.seconds, int64(d.nanos))

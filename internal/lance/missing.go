@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Loss is what the newest version of a table refers to, and is not there or too short.
@@ -39,7 +39,7 @@ func (l Loss) String() string {
 // Missing looks for the files of a table's newest version, also in the table that it is a clone of.
 func (r *Reader) Missing(ctx context.Context, locator string, options map[string]string) (Loss, error) {
 	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (Loss, error) {
-		return r.missing(ctx, in, job.LocatorScheme(locator), options, math.MaxInt)
+		return r.missing(ctx, in, uri.Scheme(locator), options, math.MaxInt)
 	})
 }
 
@@ -93,8 +93,8 @@ func (r *Reader) missing(ctx context.Context, in folder, scheme string, options 
 func (r *Reader) sources(ctx context.Context, o *outline, scheme string, options map[string]string, most int) map[uint64]listedFiles {
 	found := map[uint64]listedFiles{}
 	for id, b := range o.bases {
-		locator, err := job.NormalizeLocator(b.path)
-		if err != nil || !b.dataset || !sameKind(job.LocatorScheme(locator), scheme) {
+		locator, err := uri.Normalize(b.path)
+		if err != nil || !b.dataset || !sameKind(uri.Scheme(locator), scheme) {
 			continue
 		}
 		if in, err := r.source(ctx, locator, options); err == nil {

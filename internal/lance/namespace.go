@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 const (
@@ -120,7 +120,7 @@ func (r *Reader) namespace(ctx context.Context, in folder, locator string) *name
 
 // around reads the namespaces of the folders from a root down to the one that holds a locator.
 func (r *Reader) around(ctx context.Context, top folder, root, locator string, turn func() error) (all namespaces, err error) {
-	for _, name := range strings.Split(job.UnescapePath(strings.TrimPrefix(locator, root)), "/")[1:] {
+	for _, name := range strings.Split(uri.UnescapePath(strings.TrimPrefix(locator, root)), "/")[1:] {
 		if err := turn(); err != nil {
 			return nil, err
 		}
@@ -130,7 +130,7 @@ func (r *Reader) around(ctx context.Context, top folder, root, locator string, t
 			}
 			all = append(namespaces{n}, all...)
 		}
-		top, root = top.in(name), job.Below(root, name)
+		top, root = top.in(name), uri.Below(root, name)
 	}
 	return all, nil
 }
@@ -189,7 +189,7 @@ func (n *namespace) read(ctx context.Context, in folder, o *outliner, manifest f
 		for _, row := range rows {
 			id := strings.ReplaceAll(row[0], "$", "/")
 			if flags&escapedIDs != 0 {
-				id = job.UnescapePath(id)
+				id = uri.UnescapePath(id)
 			}
 			n.register(id, row[1], row[2])
 		}
@@ -201,10 +201,10 @@ func (n *namespace) register(name, kind, location string) {
 	location = path.Clean(location)
 	switch {
 	case kind == "namespace":
-		n.children = append(n.children, job.Below(n.root, name))
+		n.children = append(n.children, uri.Below(n.root, name))
 	case kind == "table" && fs.ValidPath(location) && location != ".":
-		locator := job.Below(n.root, location)
-		alias, err := job.NormalizeLocator(job.Below(n.root, name+Suffix))
+		locator := uri.Below(n.root, location)
+		alias, err := uri.Normalize(uri.Below(n.root, name+Suffix))
 		if err != nil { // it goes by its folder's name then
 			alias = locator
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
@@ -37,7 +37,7 @@ func TestRegistries(t *testing.T) {
 			got := map[string]string{}
 			for _, table := range found {
 				name := strings.TrimSuffix(strings.TrimPrefix(table.Alias, root+"/shop/"), Suffix)
-				got["shop$"+job.UnescapePath(name)] = job.UnescapePath(strings.TrimPrefix(table.Locator, root+"/"))
+				got["shop$"+uri.UnescapePath(name)] = uri.UnescapePath(strings.TrimPrefix(table.Locator, root+"/"))
 			}
 			if err != nil || !maps.Equal(got, rows) {
 				t.Errorf("%s has %v, and for pylance %v: %v", root, got, rows, err)

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Suffix ends the name of a folder that is a dataset. Others may be, too.
@@ -38,7 +39,7 @@ func (r *Reader) Near(ctx context.Context, root, locator string, options map[str
 		for _, n := range around {
 			for alias := range n.locators {
 				if path.Dir(alias) == path.Dir(locator) && alias != locator {
-					all = append(all, job.UnescapePath(path.Base(alias)))
+					all = append(all, uri.UnescapePath(path.Base(alias)))
 				}
 			}
 		}
@@ -48,9 +49,9 @@ func (r *Reader) Near(ctx context.Context, root, locator string, options map[str
 			names = append(names, name)
 		}
 	}
-	missing := strings.TrimSuffix(job.UnescapePath(path.Base(locator)), Suffix)
+	missing := strings.TrimSuffix(uri.UnescapePath(path.Base(locator)), Suffix)
 	slices.SortFunc(names, func(a, b string) int {
-		return cmp.Or(cmp.Compare(job.EditDistance(missing, a), job.EditDistance(missing, b)), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(safetext.EditDistance(missing, a), safetext.EditDistance(missing, b)), cmp.Compare(a, b))
 	})
 	names = slices.Compact(names)
 	names = names[:min(len(names), most)]

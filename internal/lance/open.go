@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // maxListings bounds how often versions are listed when the chosen one keeps
@@ -18,7 +18,7 @@ const maxListings = 5
 
 // localPath names only the scheme of a foreign locator. One that was not normalized may carry credentials.
 func localPath(locator string) (string, error) {
-	rest, ok := job.LocalPath(locator)
+	rest, ok := uri.LocalPath(locator)
 	switch {
 	case ok && strings.HasPrefix(rest, "/"):
 		return rest, nil

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 func TestParseManifestName(t *testing.T) {
@@ -178,7 +178,7 @@ func TestOpenThroughLinks(t *testing.T) {
 	if err := os.Symlink(target, link); err != nil {
 		t.Fatal(err)
 	}
-	if d, err := read(t.Context(), "file://"+job.EscapePath(link)); err != nil || d.Version != 1 {
+	if d, err := read(t.Context(), "file://"+uri.EscapePath(link)); err != nil || d.Version != 1 {
 		t.Errorf("got %+v, %v", d, err)
 	}
 }

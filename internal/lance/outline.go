@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // outline is what a manifest says of its commit and its files. Unlike a Dataset, it can be read whatever features the table
@@ -18,7 +20,7 @@ import (
 type outline struct {
 	version      int64
 	at           time.Time
-	writer       job.LanceVersion
+	writer       readers.LanceVersion
 	operation    int32  // the number of its field in the transaction; 0: the manifest does not hold that
 	transaction  string // the path of its file
 	bases        map[uint64]base
@@ -114,7 +116,7 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 		return err
 	}
 	if binary.LittleEndian.Uint16(file.data[len(file.data)-len(magic)-2:]) < minorVersion {
-		o.writer = job.AncientLance // unless the manifest names it
+		o.writer = readers.AncientLance // unless the manifest names it
 	}
 	numbers := fields{}
 	err = message.walk(func(field int32) bool { return field > 2 && field <= 18 || field == 2 && withRefs }, func(field int32, v value) error {
@@ -153,7 +155,7 @@ func (o *outliner) noteOperation(field int32) bool {
 	return field == opCreateIndex
 }
 
-func (o *outline) millis() job.Millis { return job.Millis(max(o.at.UnixMilli(), 1)) }
+func (o *outline) millis() times.Millis { return times.Millis(max(o.at.UnixMilli(), 1)) }
 
 // field takes in a field of the manifest, if it is one of the messages and texts that matter here.
 func (o *outliner) field(field int32, v value) bool {
@@ -230,7 +232,7 @@ func (o *outliner) index(field int32, v value, withRefs bool) error {
 	for _, file := range f[10] {
 		o.add(indicesDir+id+"/"+o.fields(file).text(1), f.text(3), f, 9)
 	}
-	if f[10] == nil && len(f.last(5).bytes) != emptyBitmap && !strings.HasPrefix(f.text(3), job.ReservedPrefix) {
+	if f[10] == nil && len(f.last(5).bytes) != emptyBitmap && !strings.HasPrefix(f.text(3), indextype.ReservedPrefix) {
 		o.add(indicesDir+id, f.text(3), f, 9)
 	}
 	return cmp.Or(err, o.err)

@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/oauth2"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // storeTime bounds the reading of one dataset from an object store.
@@ -138,7 +138,7 @@ func (r *Reader) source(ctx context.Context, locator string, options map[string]
 	if err != nil {
 		return nil, err
 	}
-	root := strings.TrimPrefix(job.UnescapePath(at.Path)+"/", "/")
+	root := strings.TrimPrefix(uri.UnescapePath(at.Path)+"/", "/")
 	return &bucket{objectStore: metered{store}, locator: strings.TrimSuffix(locator, at.Path), root: root}, nil
 }
 

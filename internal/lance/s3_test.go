@@ -19,8 +19,9 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 const testSecret = "hunter2hunter2"
@@ -123,7 +124,7 @@ func TestS3EscapedKeys(t *testing.T) {
 	s := newStore(t)
 	for _, key := range []string{"a%b/t", "t%41", "C#/t", "why?", "1a_shop$orders", "a b+c/größe"} {
 		s.put(key+"/_versions/1.manifest", file(one(), nil))
-		if _, _, err := s.open("s3://lake/" + job.EscapePath(key)); err != nil {
+		if _, _, err := s.open("s3://lake/" + uri.EscapePath(key)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -248,7 +249,7 @@ func TestS3RegionOfTheBucket(t *testing.T) {
 			t.Errorf("%s: a new leader sends %v", name, sent)
 		}
 		locked := s.options()
-		locked[job.OptionDynamoDB] = "commits"
+		locked[catalog.OptionDynamoDB] = "commits"
 		if sent := r.ForWorker(t.Context(), locator, locked, false); sent["region"] != locked["region"] {
 			t.Errorf("%s: the region of DynamoDB was changed to %s", name, sent["region"])
 		}

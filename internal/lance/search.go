@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // Effort bounds what a search for tables costs.
@@ -41,7 +41,7 @@ func Thorough() Effort {
 	return Effort{Trust: func(locator string) bool { return remote(locator) && listed.Add(1) > 1000 }}
 }
 
-func remote(locator string) bool { return job.LocatorScheme(locator) != "file" }
+func remote(locator string) bool { return uri.Scheme(locator) != "file" }
 
 // place is a folder to look into, or the rest of one.
 type place struct {
@@ -55,7 +55,7 @@ type place struct {
 }
 
 func (p place) child(name string) place {
-	return place{folder: p.in(name), locator: job.Below(p.locator, name), around: p.around}
+	return place{folder: p.in(name), locator: uri.Below(p.locator, name), around: p.around}
 }
 
 // search walks folders, many at once.
@@ -165,13 +165,13 @@ func (s *search) list(ctx context.Context, p place) (page, error) {
 }
 
 func (s *search) follows(p place) bool {
-	path, _ := job.LocalPath(p.locator)
+	path, _ := uri.LocalPath(p.locator)
 	return s.follow != nil && s.follow(path)
 }
 
 // report passes a table on, with the reason if no job could name it.
 func (s *search) report(ctx context.Context, p place, t Table) bool {
-	if _, err := job.NormalizeLocator(t.Locator); err != nil && t.Aside == "" {
+	if _, err := uri.Normalize(t.Locator); err != nil && t.Aside == "" {
 		t.Aside = err.Error()
 	}
 	return s.read(ctx, p, t)
@@ -197,7 +197,7 @@ func (s *search) descend(ctx context.Context, p place, listed page) (more []plac
 	}
 	for _, name := range listed.links {
 		child := p.child(name)
-		path, _ := job.LocalPath(child.locator)
+		path, _ := uri.LocalPath(child.locator)
 		if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && strings.HasSuffix(name, Suffix) {
 			child.link = true
 			more = append(more, child)

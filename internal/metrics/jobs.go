@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Jobs counts what happens to jobs. The leader that journaled a transition counts it, once in the cluster. If the
@@ -57,7 +59,7 @@ func NewJobs(r prometheus.Registerer) *Jobs {
 	for _, kind := range events {
 		j.transitions.WithLabelValues(string(kind))
 	}
-	for _, mutation := range []job.Mutation{job.MutationCreate, job.MutationReplace, job.MutationDrop} {
+	for _, mutation := range []mutation.Kind{mutation.Create, mutation.Replace, mutation.Drop} {
 		for _, code := range codes {
 			state := job.Classify(mutation, false, code, false).State.String()
 			j.outcomes.WithLabelValues(state, code.String())
@@ -99,6 +101,6 @@ func (j *Jobs) moved(from job.State, rec *job.Record) {
 }
 
 // seconds is the time between two moments that different masters may have noted.
-func seconds(from, to job.Millis) float64 {
+func seconds(from, to times.Millis) float64 {
 	return (time.Duration(max(to-from, 0)) * time.Millisecond).Seconds()
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
@@ -35,7 +36,7 @@ func (s slots) Describe(ch chan<- *prometheus.Desc) {
 // Collect reads the limits. It says nothing of a worker that has not announced its own.
 func (s slots) Collect(ch chan<- prometheus.Metric) {
 	var all []*job.Backend
-	var settings job.Settings
+	var settings settings.Settings
 	s.from.Read(func(l *job.Live) { all, settings = l.Backends(), l.Settings() })
 	byLabel, most := map[string]dispatch.Limits{}, 0
 	for i, b := range all {

@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -75,7 +77,7 @@ func (s state) Describe(ch chan<- *prometheus.Desc) {
 // seen is copied from the state while applying waits. The sums are made afterwards.
 type seen struct {
 	cluster    job.Cluster
-	settings   job.Settings
+	settings   settings.Settings
 	jobs       []*job.Record // open, or owing a late refresh
 	refreshing []*job.Record
 	backends   []*job.Backend
@@ -149,7 +151,7 @@ func (s state) countJobs(gauge sink, counts []store.StateCount) {
 }
 
 // waitingSince returns since when an open job is what it is.
-func waitingSince(rec *job.Record) job.Millis {
+func waitingSince(rec *job.Record) times.Millis {
 	switch {
 	case rec.State == job.StatePending:
 		return rec.CreatedAt
@@ -163,8 +165,8 @@ func waitingSince(rec *job.Record) job.Millis {
 }
 
 func (s state) openJobs(gauge sink, v seen) {
-	now := job.Millis(s.now().UnixMilli())
-	age := func(since job.Millis) float64 { return float64(max(now-since, 0)) / 1000 }
+	now := times.Millis(s.now().UnixMilli())
+	age := func(since times.Millis) float64 { return float64(max(now-since, 0)) / 1000 }
 	oldest := make(map[job.State]float64)
 	past := 0
 	for _, rec := range v.jobs {

@@ -11,7 +11,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/metrics"
 	"github.com/lancemaster/lancemaster/internal/state/store"
@@ -23,7 +27,7 @@ type world struct {
 	t      *testing.T
 	jobs   *metrics.Jobs
 	counts *prometheus.Registry // of jobs
-	at     job.Millis
+	at     times.Millis
 	fails  error // of StateCounts
 }
 
@@ -31,7 +35,7 @@ func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{State: jobtest.Formed(), t: t, counts: prometheus.NewPedanticRegistry(), at: 1000}
 	w.jobs = metrics.NewJobs(w.counts)
-	w.do(job.PutCatalog{Header: w.head(), Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	w.do(job.PutCatalog{Header: w.head(), Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	w.set("admission.enabled", "true")
 	return w
 }
@@ -62,7 +66,7 @@ func (w *world) do(c job.Command) job.Answer {
 
 func (w *world) set(name, value string) {
 	w.t.Helper()
-	w.do(job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{{Name: name, Value: value}}})
+	w.do(job.ChangeSettings{Header: w.head(), Values: []settings.Value{{Name: name, Value: value}}})
 }
 
 func (w *world) admit(table string, index int) *job.Record {
@@ -74,7 +78,7 @@ func (w *world) admit(table string, index int) *job.Record {
 			Catalog: "c", Store: "s3", Database: "d", Table: table, Provider: job.Provider, Locator: "s3://b/" + table,
 			IndexName: name, IndexKey: name,
 		},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 3_600_000},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: 3_600_000},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}).Job
 }

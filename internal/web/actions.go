@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // act does what a form asks for, and goes to where the effect can be seen.
@@ -16,7 +17,7 @@ func act(v *visit) (_ string, to any, err error) {
 	ofJob := "/jobs/" + url.PathEscape(v.form("job"))
 	switch what := v.r.PathValue("what"); what {
 	case "create", "replace", "drop", "optimize", "compact", "cleanup", "check":
-		m, _ := job.ParseMutation(strings.ToUpper(what))
+		m, _ := mutation.Parse(strings.ToUpper(what))
 		s := job.Submission{
 			Table: v.form("table"), Column: v.exact("column"), IndexName: v.exact("index"), IndexType: v.form("type"), Mutation: m, RequestID: v.form("request_id"),
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -67,7 +68,7 @@ func (c *chart) add(label string, points []point) {
 	}
 }
 
-func seconds(m job.Millis) float64 { return float64(m) / 1000 }
+func seconds(m times.Millis) float64 { return float64(m) / 1000 }
 
 // timeCharts are a table's recall, unindexed rows and size, over the same time and with the same marks.
 func timeCharts(t upkeep.TableHealth) []chart {

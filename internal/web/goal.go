@@ -9,7 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // goalFields are what a form says of vector indexes.
@@ -20,7 +20,7 @@ func postedGoal(form func(string) string) goalFields {
 }
 
 // goalOf shows the first value that any index of a rule has.
-func goalOf(r job.Rule) (f goalFields) {
+func goalOf(r rule.Rule) (f goalFields) {
 	for _, x := range r.Indexes {
 		f.Recall = cmp.Or(f.Recall, recallText(x.Recall))
 		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, text.Size(x.MaxSize)), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
@@ -49,14 +49,14 @@ func (f goalFields) changes(shown goalFields) (g api.IndexGoal, err error) {
 
 // aim puts the fields into a rule. Its indexes may differ where the form shows one value, so those that it had before
 // get only what was changed.
-func (v *visit) aim(r *job.Rule, before job.Rule, f goalFields) error {
+func (v *visit) aim(r *rule.Rule, before rule.Rule, f goalFields) error {
 	changed, err := f.changes(goalOf(before))
 	if err != nil {
 		return err
 	}
 	all, _ := f.changes(goalFields{}) // they were read above
 	for i, x := range r.Indexes {
-		if x.MayBeVector() && !slices.ContainsFunc(before.Indexes, func(old job.RuleIndex) bool { return old.Column == x.Column }) {
+		if x.MayBeVector() && !slices.ContainsFunc(before.Indexes, func(old rule.Index) bool { return old.Column == x.Column }) {
 			all.Set(&r.Indexes[i])
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func jobPath(id job.ID) string { return fmt.Sprintf("/jobs/%d", id) }
@@ -35,7 +36,7 @@ func (d oneJob) Waits() bool { return !d.Job.State.Terminal() || d.Job.FenceHeld
 func (d oneJob) Proof() string {
 	r := d.Job.Result
 	switch {
-	case r == nil, d.Job.Spec.Mutation.Kind().ReadOnly:
+	case r == nil, d.Job.Spec.Mutation.Def().ReadOnly:
 		return ""
 	case r.Commit.Version > 0:
 		return fmt.Sprintf("version %d of the table was written by this job's own transaction, %s", r.Commit.Version, r.Commit.Transaction)
@@ -67,7 +68,7 @@ func (d oneJob) Meaning() string {
 		return "it is not known whether the table was changed"
 	case j.State != job.StateNotCommitted:
 		return ""
-	case j.Spec.Mutation.Upkeep() && !j.Spec.Mutation.Kind().ReadOnly && j.Dispatch.Dispatched() && !j.WentWell():
+	case j.Spec.Mutation.Upkeep() && !j.Spec.Mutation.Def().ReadOnly && j.Dispatch.Dispatched() && !j.WentWell():
 		return "it was not finished; the steps that it committed stay"
 	}
 	return "the table is as it was"
@@ -80,7 +81,7 @@ func (d oneJob) Curve(m job.Measurement) *curve {
 
 // step is a line of a job's story: an event, or attempts in a row that ended alike.
 type step struct {
-	At         job.Millis
+	At         times.Millis
 	What, More string
 	Bad        bool
 }

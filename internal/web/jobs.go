@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // jobList is what a list of jobs shows.
@@ -31,7 +32,7 @@ func folded(jobs []api.Job) (rows []jobRow) {
 	type task struct {
 		table    job.TableKey
 		index    string
-		mutation job.Mutation
+		mutation mutation.Kind
 	}
 	newest := map[task]int{}
 	for _, j := range jobs {
@@ -122,8 +123,8 @@ func task(j api.Job) string {
 	return strings.TrimSpace(verb(j.Spec.Mutation) + " " + j.Target.IndexName)
 }
 
-func verb(m job.Mutation) string {
-	if m == job.MutationReplace {
+func verb(m mutation.Kind) string {
+	if m == mutation.Replace {
 		return "rebuild"
 	}
 	return lower(m)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func TestFailures(t *testing.T) {
@@ -39,7 +40,7 @@ func TestFailures(t *testing.T) {
 
 func TestEqualAttemptsAreFolded(t *testing.T) {
 	b := open(t, job.RoleAdmin)
-	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []job.SettingValue{{Name: "job.max_attempts", Value: "9"}}})
+	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []settings.Value{{Name: "job.max_attempts", Value: "9"}}})
 	b.send("/do/create", url.Values{"table": {"lake/typed"}, "column": {"id"}}, 200)
 	for _, why := range []string{"out of memory", "out of memory", "out of memory", "the worker was stopped"} {
 		b.attempt(job.Complete{Code: job.CodeResourceRejected, MayRetry: true, Message: why})

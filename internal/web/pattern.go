@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -20,9 +21,9 @@ func (v *visit) pattern(typed string) (string, error) {
 	if trimmed := strings.TrimSpace(typed); trimmed != typed && v.tableName(typed) != typed {
 		typed = trimmed
 	}
-	r := job.Rule{Tables: strings.TrimRight(typed, "/")}
+	r := rule.Rule{Tables: strings.TrimRight(typed, "/")}
 	first, _, _ := strings.Cut(r.Tables, "/")
-	if first != "" && !job.IsAddress(r.Tables) && !slices.Contains(catalogs, first) {
+	if first != "" && !uri.IsAddress(r.Tables) && !slices.Contains(catalogs, first) {
 		switch found := v.complete(r, catalogs); {
 		case len(found) == 1:
 			r.Tables = found[0]
@@ -32,10 +33,10 @@ func (v *visit) pattern(typed string) (string, error) {
 	}
 	if !r.Pattern() {
 		if name := v.tableName(r.Tables); name != "" {
-			return job.OnlyTable(name), nil
+			return rule.OnlyTable(name), nil
 		}
 	}
-	r, refusal := job.CheckRule(r)
+	r, refusal := rule.Check(r)
 	if refusal != nil {
 		return "", badValue(refusal)
 	}
@@ -53,13 +54,13 @@ func (v *visit) tableName(given string) string {
 
 // complete returns what a name without a catalog may stand for: the tables whose path ends with it, or else that name in
 // each catalog. A first folder that leads to no table is rather a misspelt catalog, so then there is nothing.
-func (v *visit) complete(r job.Rule, catalogs []string) (found []string) {
+func (v *visit) complete(r rule.Rule, catalogs []string) (found []string) {
 	end := "/" + strings.TrimSuffix(strings.TrimPrefix(r.Tables, "~/"), lance.Suffix)
 	for _, c := range []upkeep.Condition{"", upkeep.NoRule} {
 		l, _ := v.tables(upkeep.Query{Search: end[strings.LastIndexByte(end, '/'):], Condition: c, Limit: fewTables}) // an error comes again, later
 		for _, t := range l.Tables {
-			if strings.HasSuffix(t.Name, end) || strings.HasSuffix(job.UnescapePath(t.Locator), end+lance.Suffix) {
-				found = append(found, job.OnlyTable(t.Name))
+			if strings.HasSuffix(t.Name, end) || strings.HasSuffix(uri.UnescapePath(t.Locator), end+lance.Suffix) {
+				found = append(found, rule.OnlyTable(t.Name))
 			}
 		}
 	}

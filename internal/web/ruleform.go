@@ -12,7 +12,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -31,14 +35,14 @@ type input struct {
 	Value, Error               string
 }
 
-var ruleFields = []field[job.Rule]{
-	durationField(input{Name: "lag", Label: "Lag", Default: "1h", Hint: "how long new rows may stay unindexed"}, func(r *job.Rule) *job.Duration { return &r.Lag }),
-	{input{Name: "rows", Label: "Unindexed rows", Default: "5%", Hint: "how many are allowed, as 100k or 5%"}, (*job.Rule).RowsText, (*job.Rule).SetRows},
-	durationField(input{Name: "keep_versions", Label: "Keep versions", Default: "7d", Hint: "cleanup deletes older ones for good"}, func(r *job.Rule) *job.Duration { return &r.KeepVersions }),
+var ruleFields = []field[rule.Rule]{
+	durationField(input{Name: "lag", Label: "Lag", Default: "1h", Hint: "how long new rows may stay unindexed"}, func(r *rule.Rule) *times.Duration { return &r.Lag }),
+	{input{Name: "rows", Label: "Unindexed rows", Default: "5%", Hint: "how many are allowed, as 100k or 5%"}, (*rule.Rule).RowsText, (*rule.Rule).SetRows},
+	durationField(input{Name: "keep_versions", Label: "Keep versions", Default: "7d", Hint: "cleanup deletes older ones for good"}, func(r *rule.Rule) *times.Duration { return &r.KeepVersions }),
 	{
 		input{Name: "hours", Label: "Hours", Default: "always", Hint: "when work may begin, as 22:00-06:00; in UTC unless you add a zone"},
-		func(r *job.Rule) string { return r.Hours },
-		func(r *job.Rule, s string) (err error) { r.Hours, err = value.Hours(s); return err },
+		func(r *rule.Rule) string { return r.Hours },
+		func(r *rule.Rule, s string) (err error) { r.Hours, err = value.Hours(s); return err },
 	},
 	{input{Name: "oldest_reader", Label: "Oldest reader", Default: "a current one", Hint: "the oldest library in use, as lancedb-0.30.0 or lance-3.0"}, showReader, readReader},
 	{
@@ -47,24 +51,24 @@ var ruleFields = []field[job.Rule]{
 	},
 }
 
-var indexFields = []field[job.RuleIndex]{
-	textField(input{Name: "column", Label: "Column"}, func(x *job.RuleIndex) *string { return &x.Column }),
-	textField(input{Name: "type", Label: "Type", Default: "automatic", Options: typeNames()}, func(x *job.RuleIndex) *string { return (*string)(&x.Type) }),
-	textField(input{Name: "name", Label: "Name", Default: "COLUMN_idx"}, func(x *job.RuleIndex) *string { return &x.Name }),
+var indexFields = []field[rule.Index]{
+	textField(input{Name: "column", Label: "Column"}, func(x *rule.Index) *string { return &x.Column }),
+	textField(input{Name: "type", Label: "Type", Default: "automatic", Options: typeNames()}, func(x *rule.Index) *string { return (*string)(&x.Type) }),
+	textField(input{Name: "name", Label: "Name", Default: "COLUMN_idx"}, func(x *rule.Index) *string { return &x.Name }),
 	{
 		input{Name: "recall", Label: "Recall target", Default: "0.95 for vectors"},
-		func(x *job.RuleIndex) string { return recallText(x.Recall) },
-		func(x *job.RuleIndex, s string) (err error) { x.Recall, err = text.ParseRecall(s); return err },
+		func(x *rule.Index) string { return recallText(x.Recall) },
+		func(x *rule.Index, s string) (err error) { x.Recall, err = text.ParseRecall(s); return err },
 	},
 	{
 		input{Name: "max_size", Label: "Largest size", Default: "no limit"},
-		func(x *job.RuleIndex) string { return text.Size(x.MaxSize) },
-		func(x *job.RuleIndex, s string) (err error) { x.MaxSize, err = text.ParseSize(s); return err },
+		func(x *rule.Index) string { return text.Size(x.MaxSize) },
+		func(x *rule.Index, s string) (err error) { x.MaxSize, err = text.ParseSize(s); return err },
 	},
 	{
 		input{Name: "set", Label: "Parameters", Default: "as metric=cosine", Lines: true},
-		func(x *job.RuleIndex) string { return strings.Join(x.Set, "\n") },
-		func(x *job.RuleIndex, s string) error { x.Set = pairs(s); return nil },
+		func(x *rule.Index) string { return strings.Join(x.Set, "\n") },
+		func(x *rule.Index, s string) error { x.Set = pairs(s); return nil },
 	},
 }
 
@@ -72,14 +76,14 @@ func textField[T any](in input, of func(*T) *string) field[T] {
 	return field[T]{in, func(t *T) string { return *of(t) }, func(t *T, s string) error { *of(t) = s; return nil }}
 }
 
-func durationField(in input, of func(*job.Rule) *job.Duration) field[job.Rule] {
-	show := func(r *job.Rule) string {
+func durationField(in input, of func(*rule.Rule) *times.Duration) field[rule.Rule] {
+	show := func(r *rule.Rule) string {
 		if *of(r) == 0 {
 			return ""
 		}
 		return of(r).InDays()
 	}
-	return field[job.Rule]{in, show, func(r *job.Rule, s string) error {
+	return field[rule.Rule]{in, show, func(r *rule.Rule, s string) error {
 		if *of(r) = 0; s == "" {
 			return nil
 		}
@@ -90,14 +94,14 @@ func durationField(in input, of func(*job.Rule) *job.Duration) field[job.Rule] {
 	}}
 }
 
-func showReader(r *job.Rule) string {
+func showReader(r *rule.Rule) string {
 	if r.OldestReader == 0 {
 		return ""
 	}
 	return "lance-" + r.OldestReader.Number()
 }
 
-func readReader(r *job.Rule, s string) error {
+func readReader(r *rule.Rule, s string) error {
 	if r.OldestReader = 0; s == "" {
 		return nil
 	}
@@ -106,14 +110,14 @@ func readReader(r *job.Rule, s string) error {
 
 const freshHandles = "are refreshed"
 
-func showHandles(r *job.Rule) string {
+func showHandles(r *rule.Rule) string {
 	if r.FreshHandles {
 		return freshHandles
 	}
 	return ""
 }
 
-func readHandles(r *job.Rule, s string) error {
+func readHandles(r *rule.Rule, s string) error {
 	r.FreshHandles = s == freshHandles
 	if s != "" && !r.FreshHandles {
 		return errors.New("choose one of the list")
@@ -129,7 +133,7 @@ func recallText(recall float64) string {
 }
 
 func typeNames() (names []string) {
-	for _, t := range job.IndexTypes() {
+	for _, t := range indextype.All() {
 		names = append(names, string(t.Name))
 	}
 	return names
@@ -167,8 +171,8 @@ type indexForm struct {
 }
 
 // Forbiddable is the work that a rule can forbid.
-func (*ruleForm) Forbiddable() []job.Mutation {
-	return []job.Mutation{job.MutationOptimize, job.MutationReplace, job.MutationCompact, job.MutationCleanup, job.MutationCheck}
+func (*ruleForm) Forbiddable() []mutation.Kind {
+	return []mutation.Kind{mutation.Optimize, mutation.Replace, mutation.Compact, mutation.Cleanup, mutation.Check}
 }
 
 func indexPrefix(number int) string { return fmt.Sprintf("index%d_", number) }
@@ -181,7 +185,7 @@ func inputsOf[T any](fields []field[T], of *T, prefix string) (list []input) {
 	return list
 }
 
-func formOf(r job.Rule) ruleForm {
+func formOf(r rule.Rule) ruleForm {
 	f := ruleForm{Inputs: inputsOf(ruleFields, &r, ""), Never: r.Never}
 	for i := range r.Indexes {
 		f.Indexes = append(f.Indexes, indexForm{inputsOf(indexFields, &r.Indexes[i], indexPrefix(i+1)), i + 1})
@@ -194,7 +198,7 @@ func formOf(r job.Rule) ruleForm {
 
 func (f *ruleForm) addIndex() {
 	n := len(f.Indexes) + 1
-	f.Indexes = append(f.Indexes, indexForm{inputsOf(indexFields, &job.RuleIndex{}, indexPrefix(n)), n})
+	f.Indexes = append(f.Indexes, indexForm{inputsOf(indexFields, &rule.Index{}, indexPrefix(n)), n})
 }
 
 // readFields changes what was sent and differs from what is shown. So a field that the form lacks stays as it is.
@@ -215,7 +219,7 @@ func readFields[T any](v *visit, fields []field[T], into *T, prefix string) (lis
 }
 
 // readRule puts the form that was sent into a rule, and returns it as it is to be shown again.
-func (v *visit) readRule(r *job.Rule) (f ruleForm, err error) {
+func (v *visit) readRule(r *rule.Rule) (f ruleForm, err error) {
 	if err := v.readShortForm(r); err != nil {
 		return formOf(*r), err
 	}
@@ -233,7 +237,7 @@ func (v *visit) readRule(r *job.Rule) (f ruleForm, err error) {
 	if err = cmp.Or(err, r.Respell()); err != nil {
 		return f, badValue(err)
 	}
-	checked, refusal := job.CheckRule(*r)
+	checked, refusal := rule.Check(*r)
 	if refusal != nil {
 		return f, badValue(refusal)
 	}
@@ -242,7 +246,7 @@ func (v *visit) readRule(r *job.Rule) (f ruleForm, err error) {
 }
 
 // readIndexes leaves out the indexes that are to be removed, and those of which nothing is said.
-func (v *visit) readIndexes(r *job.Rule, f *ruleForm) (failed error) {
+func (v *visit) readIndexes(r *rule.Rule, f *ruleForm) (failed error) {
 	old := r.Indexes
 	r.Indexes, f.Indexes = nil, nil
 	for n := 1; v.r.PostForm.Has(indexPrefix(n) + "column"); n++ {
@@ -272,19 +276,19 @@ func (v *visit) readIndexes(r *job.Rule, f *ruleForm) (failed error) {
 
 // shownIndex is the index that a part of the form began with. Those after a removed one have moved up, so its column and
 // name count before its number.
-func (v *visit) shownIndex(old []job.RuleIndex, number int) job.RuleIndex {
+func (v *visit) shownIndex(old []rule.Index, number int) rule.Index {
 	column, name := v.exact(indexPrefix(number)+"column"), v.exact(indexPrefix(number)+"name")
-	if i := slices.IndexFunc(old, func(x job.RuleIndex) bool { return x.Column == column && x.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(old, func(x rule.Index) bool { return x.Column == column && x.Name == name }); i >= 0 {
 		return old[i]
 	}
 	if number <= len(old) {
 		return old[number-1]
 	}
-	return job.RuleIndex{}
+	return rule.Index{}
 }
 
 // readShortForm reads the form that has the indexes as a list of columns, with one goal for those of vectors.
-func (v *visit) readShortForm(r *job.Rule) error {
+func (v *visit) readShortForm(r *rule.Rule) error {
 	before := *r
 	if v.r.PostForm.Has("indexes") {
 		r.AskFor(strings.Split(v.form("indexes"), ","))
@@ -296,7 +300,7 @@ func (v *visit) readShortForm(r *job.Rule) error {
 }
 
 func badValue(err error) *api.Problem {
-	if r, refused := job.AsRefusal(err); refused {
+	if r, refused := refuse.As(err); refused {
 		return &api.Problem{Status: http.StatusBadRequest, Detail: r.Message, Next: r.Next}
 	}
 	return &api.Problem{Status: http.StatusBadRequest, Detail: err.Error()}

@@ -15,7 +15,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -27,7 +28,7 @@ const previewTime, previewPatience = time.Minute, time.Minute + patience
 const previewRows = 5
 
 type rules struct {
-	Rules    []job.Rule
+	Rules    []rule.Rule
 	Gaps     []string
 	Changes  []api.RuleEntry
 	Catalogs []string
@@ -52,7 +53,7 @@ func rulesPage(v *visit) (string, any, error) {
 }
 
 // indexText says all that a rule says of an index, but for its column.
-func indexText(x job.RuleIndex) string {
+func indexText(x rule.Index) string {
 	says := slices.Concat([]string{string(x.Type)}, x.Set)
 	if x.Name != "" {
 		says = append(says, "named "+x.Name)
@@ -67,8 +68,8 @@ func indexText(x job.RuleIndex) string {
 }
 
 // ruleOf finds the rule with a pattern, or nil.
-func ruleOf(all api.Rules, pattern string) *job.Rule {
-	if i := slices.IndexFunc(all.Rules, func(r job.Rule) bool { return r.Tables == pattern }); i >= 0 {
+func ruleOf(all api.Rules, pattern string) *rule.Rule {
+	if i := slices.IndexFunc(all.Rules, func(r rule.Rule) bool { return r.Tables == pattern }); i >= 0 {
 		return &all.Rules[i]
 	}
 	return nil
@@ -78,9 +79,9 @@ func ruleOf(all api.Rules, pattern string) *job.Rule {
 type editor struct {
 	ruleForm
 	Tables  string
-	Like    string     // the pattern of the rule of which a new one is a copy
-	Seen    job.Millis // when the rule was last changed, as this form shows it; 0: it is new
-	Back    string     // the page to go to afterwards
+	Like    string       // the pattern of the rule of which a new one is a copy
+	Seen    times.Millis // when the rule was last changed, as this form shows it; 0: it is new
+	Back    string       // the page to go to afterwards
 	Problem *api.Problem
 	Preview *preview
 
@@ -104,7 +105,7 @@ func (e *editor) status() int {
 
 // edit returns the editor for some tables, and the rule that it begins with: the stored one, a copy of the one that like
 // names, or a new one with the protections of those that it overrides.
-func (v *visit) edit(tables, like, back string) (e editor, r job.Rule, err error) {
+func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err error) {
 	all, err := get[api.Rules](v, "/rules", nil)
 	if err != nil {
 		return e, r, err
@@ -131,14 +132,14 @@ func (v *visit) edit(tables, like, back string) (e editor, r job.Rule, err error
 	return e, r, err
 }
 
-func (e *editor) findHeir(all api.Rules, own *job.Rule) {
-	var others []*job.Rule
+func (e *editor) findHeir(all api.Rules, own *rule.Rule) {
+	var others []*rule.Rule
 	for i := range all.Rules {
 		if all.Rules[i].Tables != own.Tables {
 			others = append(others, &all.Rules[i])
 		}
 	}
-	if heir := job.RuleFor(others, own.Tables); heir != nil {
+	if heir := rule.For(others, own.Tables); heir != nil {
 		e.Heir, e.Losses = heir.Tables, heir.Lacks(own)
 	}
 }
@@ -158,7 +159,7 @@ func keep(v *visit) (string, any, error) {
 		return "", nil, err
 	}
 	seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // else the form is for a new rule
-	e.Seen = job.Millis(seen)
+	e.Seen = times.Millis(seen)
 	switch e.ruleForm, err = v.readRule(&r); {
 	case err != nil:
 	case v.form("do") == "add":
@@ -166,7 +167,7 @@ func keep(v *visit) (string, any, error) {
 	case v.r.PostForm.Has("previewed") && (v.form("do") != "save" || v.form("previewed") != digest(r)):
 		e.Preview, err = v.preview(r)
 	default:
-		if _, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []job.Rule{r}, Expected: &e.Seen}); err == nil {
+		if _, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []rule.Rule{r}, Expected: &e.Seen}); err == nil {
 			return "", seeOther(e.Back), nil
 		}
 	}
@@ -176,7 +177,7 @@ func keep(v *visit) (string, any, error) {
 	return "rule.html", &e, nil
 }
 
-func digest(r job.Rule) string {
+func digest(r rule.Rule) string {
 	data, _ := json.Marshal(r) // it has only texts and numbers
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:16])
@@ -193,10 +194,10 @@ type preview struct {
 	AtLeast     bool         // some were not counted
 }
 
-func (v *visit) preview(r job.Rule) (*preview, error) {
+func (v *visit) preview(r rule.Rule) (*preview, error) {
 	ctx, cancel := context.WithTimeout(v.ctx, previewTime)
 	defer cancel()
-	plan, err := ask[upkeep.Plan](&visit{v.site, ctx, v.r}, http.MethodPost, "/rules/plan", nil, api.PlanBody{Rules: []job.Rule{r}})
+	plan, err := ask[upkeep.Plan](&visit{v.site, ctx, v.r}, http.MethodPost, "/rules/plan", nil, api.PlanBody{Rules: []rule.Rule{r}})
 	p := &preview{Plan: plan, Digest: digest(r), Changed: v.form("do") == "save", TimedOut: err != nil && ctx.Err() != nil, Jobs: plan.More}
 	if err != nil && !p.TimedOut {
 		return nil, err

@@ -11,6 +11,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 var (
@@ -38,14 +42,14 @@ func (b *browser) press(button string, status int, changes []string, texts ...st
 	b.send("/do/keep", form, status, texts...)
 }
 
-func (b *browser) put(r job.Rule) {
+func (b *browser) put(r rule.Rule) {
 	b.t.Helper()
-	b.master.Must(b.t, job.ChangeRules{Header: b.header(), Put: []job.Rule{r}})
+	b.master.Must(b.t, job.ChangeRules{Header: b.header(), Put: []rule.Rule{r}})
 }
 
-func (b *browser) wantRule(want job.Rule) {
+func (b *browser) wantRule(want rule.Rule) {
 	b.t.Helper()
-	var got *job.Rule
+	var got *rule.Rule
 	b.master.Config.State.Read(func(l *job.Live) {
 		for _, r := range l.Rules() {
 			if r.Tables == want.Tables {
@@ -53,20 +57,20 @@ func (b *browser) wantRule(want job.Rule) {
 			}
 		}
 	})
-	if !job.SameRule(got, &want) {
+	if !rule.Same(got, &want) {
 		b.t.Errorf("the rule is\n%+v, not\n%+v", got, want)
 	}
 }
 
-const day = job.Duration(24 * time.Hour)
+const day = times.Duration(24 * time.Hour)
 
-func fullRule() job.Rule {
-	return job.Rule{
-		Tables: "lake/t*", Lag: job.Duration(90 * time.Second), Rows: 1234, KeepVersions: 30 * day, Hours: "22:00-06:00 Europe/Berlin",
-		Never: []string{"COMPACT", "CHECK"}, OldestReader: job.Lance(3, 0), FreshHandles: true,
-		Indexes: []job.RuleIndex{
-			{Column: "vec", Name: "by <vec>", Type: job.IndexIVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, MaxSize: 1_234_567},
-			{Column: "dc:title, \"short\"", Type: job.IndexInverted, Set: []string{"stem=false"}},
+func fullRule() rule.Rule {
+	return rule.Rule{
+		Tables: "lake/t*", Lag: times.Duration(90 * time.Second), Rows: 1234, KeepVersions: 30 * day, Hours: "22:00-06:00 Europe/Berlin",
+		Never: []string{"COMPACT", "CHECK"}, OldestReader: readers.Lance(3, 0), FreshHandles: true,
+		Indexes: []rule.Index{
+			{Column: "vec", Name: "by <vec>", Type: indextype.IVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, MaxSize: 1_234_567},
+			{Column: "dc:title, \"short\"", Type: indextype.Inverted, Set: []string{"stem=false"}},
 		},
 	}
 }
@@ -75,7 +79,7 @@ func fullRule() job.Rule {
 func TestTheFormHasEveryField(t *testing.T) {
 	withShare := fullRule()
 	withShare.Rows, withShare.RowsShare = 0, 0.025
-	for _, pair := range [][2]any{{fullRule(), withShare}, {fullRule().Indexes[0], job.RuleIndex{}}} {
+	for _, pair := range [][2]any{{fullRule(), withShare}, {fullRule().Indexes[0], rule.Index{}}} {
 		one, other := reflect.ValueOf(pair[0]), reflect.ValueOf(pair[1])
 		for i := range one.NumField() {
 			if name := one.Type().Field(i).Name; one.Field(i).IsZero() && other.Field(i).IsZero() && name != "UpdatedAt" && name != "UpdatedBy" {
@@ -83,7 +87,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 			}
 		}
 	}
-	for _, r := range []job.Rule{fullRule(), withShare} {
+	for _, r := range []rule.Rule{fullRule(), withShare} {
 		b := open(t, job.RoleAdmin)
 		b.put(r)
 		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never compact, check", "recall 0.925", "named by &lt;vec&gt;")
@@ -114,8 +118,8 @@ func TestEditingARule(t *testing.T) {
 	b.wantRule(want)
 	stale := b.page
 	b.press("save", 200, nil, "<h1>Rules</h1>")
-	want.Lag, want.Rows, want.Hours, want.KeepVersions, want.Never = job.Duration(30*time.Minute), 100_000, "22:00-06:00", 7*day, []string{"COMPACT", "CLEANUP"}
-	want.Indexes[1] = job.RuleIndex{Column: "half", Set: []string{"Metric=cosine", "num_partitions=1000"}, Recall: 0.95, MaxSize: 4e9}
+	want.Lag, want.Rows, want.Hours, want.KeepVersions, want.Never = times.Duration(30*time.Minute), 100_000, "22:00-06:00", 7*day, []string{"COMPACT", "CLEANUP"}
+	want.Indexes[1] = rule.Index{Column: "half", Set: []string{"Metric=cosine", "num_partitions=1000"}, Recall: 0.95, MaxSize: 4e9}
 	b.wantRule(want)
 
 	// A form that is older than the rule does not undo a change.
@@ -133,7 +137,7 @@ func TestEditingARule(t *testing.T) {
 
 func TestNewRulesKeepProtections(t *testing.T) {
 	b := open(t, job.RoleAdmin)
-	b.put(job.Rule{Tables: "lake/**", Never: []string{"CLEANUP"}, Lag: day})
+	b.put(rule.Rule{Tables: "lake/**", Never: []string{"CLEANUP"}, Lag: day})
 	b.see("/rules/edit?tables=lake/typed.lance", 200, "New rule for lake/typed<", `value="CLEANUP" checked`)
 	b.lacks(`value="24h"`)
 	b.see("/rules/edit?tables=lake/typed&like=lake/**", 200, `value="CLEANUP" checked`, `value="24h"`)
@@ -178,7 +182,7 @@ func TestSpacesArePartOfNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := openAt(t, job.RoleAdmin, root)
-	other := job.Rule{Tables: "lake/t1", Never: []string{"CLEANUP"}}
+	other := rule.Rule{Tables: "lake/t1", Never: []string{"CLEANUP"}}
 	b.put(other)
 	b.see("/rules/edit?tables=+lake/t1+", 200, "<h1>Rule for lake/t1<")
 	b.see("/tables/lake/t1%20", 200, `<option value="id">`) // a browser collapses the spaces of an option without a value
@@ -188,15 +192,15 @@ func TestSpacesArePartOfNames(t *testing.T) {
 	b.see("/rules/edit?tables=lake/t1+", 200, "<h1>New rule for lake/t1 <")
 	b.press("preview", 200, []string{"lag", "24h"})
 	b.press("save", 200, nil, "<h1>Rules</h1>")
-	b.wantRule(job.Rule{Tables: "lake/t1 ", Lag: day})
+	b.wantRule(rule.Rule{Tables: "lake/t1 ", Lag: day})
 	b.send("/do/forget", url.Values{"tables": {"lake/t1 "}}, 200)
 	b.wantRule(other)
 }
 
 func TestRemovingAnIndexLeavesTheOthers(t *testing.T) {
 	b := open(t, job.RoleAdmin)
-	want := job.Rule{Tables: "lake/t*", Indexes: []job.RuleIndex{
-		{Column: "id"}, {Column: " title", Type: job.IndexInverted, Set: []string{"custom_stop_words=a,b=c"}},
+	want := rule.Rule{Tables: "lake/t*", Indexes: []rule.Index{
+		{Column: "id"}, {Column: " title", Type: indextype.Inverted, Set: []string{"custom_stop_words=a,b=c"}},
 	}}
 	b.put(want)
 	b.see("/rules/edit?tables=lake/t*", 200)

@@ -9,6 +9,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -25,7 +27,7 @@ type table struct {
 	Charts  []chart
 	Fields  []api.Field
 	Jobs    jobList
-	Under   *job.Rule // the rule that counts, or nil
+	Under   *rule.Rule // the rule that counts, or nil
 	NoGoal  goalFields
 }
 
@@ -54,7 +56,7 @@ func (t *table) BeingChecked() bool {
 }
 
 // OwnRule is the pattern of a rule for this table alone.
-func (t *table) OwnRule() string { return job.OnlyTable(t.Name) }
+func (t *table) OwnRule() string { return rule.OnlyTable(t.Name) }
 
 // Gains sums up the days of maintenance.
 func (t *table) Gains() (sum upkeep.Gains) {
@@ -131,9 +133,9 @@ func (t *table) index(v *visit, h health.IndexHealth, jobs []api.Job) index {
 			x.Covered = 100 * (rows - min(c.UncoveredRows, rows)) / rows
 		}
 	}
-	x.Asked = t.Under != nil && slices.ContainsFunc(t.Under.Indexes, func(r job.RuleIndex) bool { return r.IndexName() == h.Name })
+	x.Asked = t.Under != nil && slices.ContainsFunc(t.Under.Indexes, func(r rule.Index) bool { return r.IndexName() == h.Name })
 	for i, j := range jobs {
-		if j.Spec.Mutation == job.MutationCheck && !j.State.Terminal() && (j.Target.IndexName == "" || j.Target.IndexName == h.Name) {
+		if j.Spec.Mutation == mutation.Check && !j.State.Terminal() && (j.Target.IndexName == "" || j.Target.IndexName == h.Name) {
 			x.Checking = &jobs[i]
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -61,7 +63,7 @@ func TestFindingTables(t *testing.T) {
 	}
 	b := openAt(t, job.RoleAdmin, root)
 	b.see("/tables", 200, "No table has a rule", "lake/other119", "1 to 50 of 121")
-	b.put(job.Rule{Tables: "lake/t*"})
+	b.put(rule.Rule{Tables: "lake/t*"})
 	b.awaitRead("t_broken")
 
 	b.see("/", 200, "Needs attention", `href="/tables/lake/t_broken"`)
@@ -142,8 +144,8 @@ func cpuTime() time.Duration {
 func BenchmarkPages(t *testing.B) {
 	const tables = 100_000
 	b := openAt(t, job.RoleAdmin, lake(t, tables))
-	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []job.SettingValue{{Name: "upkeep.requests_per_second", Value: "10000"}}})
-	b.put(job.Rule{Tables: "lake/**"})
+	b.master.Must(t, job.ChangeSettings{Header: b.header(), Values: []settings.Value{{Name: "upkeep.requests_per_second", Value: "10000"}}})
+	b.put(rule.Rule{Tables: "lake/**"})
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}})
 	if !await.Poll(2*time.Second, 10*time.Minute, func() bool { // seldom, as a list holds up the reading
 		b.master.Pass(time.Second)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // patience is how long a page waits while the masters change their leader.
@@ -234,7 +234,7 @@ func problemOf(err error) *api.Problem {
 // fail says what went wrong. Who is not known can log in.
 func (s *site) fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(err)
-	if p.Code == job.CodeUnauthenticated {
+	if p.Code == refuse.CodeUnauthenticated {
 		s.render(w, r, http.StatusUnauthorized, "login.html", page{Problem: p})
 		return
 	}
@@ -275,7 +275,7 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	c := inside.Caller{API: s.api, Request: r, Token: strings.TrimSpace(r.PostFormValue("token"))}
 	if c.Token == "" {
-		s.fail(w, r, &api.Problem{Code: job.CodeUnauthenticated, Detail: "no token was given", Next: "an admin makes one with: lancemaster token create"})
+		s.fail(w, r, &api.Problem{Code: refuse.CodeUnauthenticated, Detail: "no token was given", Next: "an admin makes one with: lancemaster token create"})
 		return
 	}
 	if _, err := inside.Call[api.Catalogs](ctx, c, http.MethodGet, "/catalogs", nil, nil); err != nil {

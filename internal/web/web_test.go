@@ -21,6 +21,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/web"
@@ -52,8 +55,8 @@ func openAt(t testing.TB, anonymous job.Role, root string) *browser {
 		m.Config.State.Read(func(l *job.Live) { all = l.Tokens() })
 		return all
 	}})
-	head := job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: "ops"}
-	m.Must(t, job.PutCatalog{Header: head, Catalog: job.Catalog{Name: "lake", Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	head := job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: "ops"}
+	m.Must(t, job.PutCatalog{Header: head, Catalog: catalog.Catalog{Name: "lake", Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	m.Must(t, job.AddBackend{Header: head, Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
 	if err := m.Config.Upkeep.Start(t.Context(), 1); err != nil {
 		t.Fatal(err)
@@ -144,7 +147,7 @@ func (b *browser) awaitRead(name string) {
 }
 
 func (b *browser) header() job.Header {
-	return job.Header{At: job.MillisOf(b.master.Now()), Actor: job.ActorSystem}
+	return job.Header{At: times.MillisOf(b.master.Now()), Actor: job.ActorSystem}
 }
 
 // attempt has the worker take the job of the last page, and report on it.
@@ -218,8 +221,8 @@ func TestGoalsInForms(t *testing.T) {
 func TestManyJobs(t *testing.T) {
 	const jobs = 55
 	b := open(t, job.RoleAdmin)
-	head := job.Header{At: job.Millis(b.master.Now().UnixMilli()), Actor: "ops"}
-	b.master.Must(t, job.ChangeSettings{Header: head, Values: []job.SettingValue{{Name: "admission.max_unresolved_per_table", Value: "60"}}})
+	head := job.Header{At: times.Millis(b.master.Now().UnixMilli()), Actor: "ops"}
+	b.master.Must(t, job.ChangeSettings{Header: head, Values: []settings.Value{{Name: "admission.max_unresolved_per_table", Value: "60"}}})
 	for n := range jobs {
 		b.send("/do/create", url.Values{"table": {"lake/typed"}, "column": {"id"}, "index": {fmt.Sprint("x", n)}}, 200)
 	}
@@ -255,7 +258,7 @@ func TestLogin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.master.Must(t, job.PutToken{Header: job.Header{At: job.Millis(b.master.Now().UnixMilli()), Actor: "ops"}, Token: "ann", Role: job.RoleRead, Hash: hash})
+	b.master.Must(t, job.PutToken{Header: job.Header{At: times.Millis(b.master.Now().UnixMilli()), Actor: "ops"}, Token: "ann", Role: job.RoleRead, Hash: hash})
 	b.client.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
 		if set := r.Response.Header.Get("Set-Cookie"); strings.Contains(set, token) && (!strings.Contains(set, "HttpOnly") || !strings.Contains(set, "SameSite=Lax")) {
 			t.Errorf("the cookie is %s", strings.ReplaceAll(set, token, "TOKEN"))

@@ -14,35 +14,39 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
 // words are what the templates call.
 func (s *site) words() template.FuncMap {
 	return template.FuncMap{
-		"age":      func(m job.Millis) string { return text.Span(s.now().Sub(m.Time()).Abs()) },
-		"future":   func(m job.Millis) bool { return m.Time().After(s.now()) },
+		"age":      func(m times.Millis) string { return text.Span(s.now().Sub(m.Time()).Abs()) },
+		"future":   func(m times.Millis) bool { return m.Time().After(s.now()) },
 		"moment":   moment,
-		"iso":      func(m job.Millis) string { return m.Time().UTC().Format(time.RFC3339) },
-		"span":     func(d job.Duration) string { return text.Span(time.Duration(d)) },
+		"iso":      func(m times.Millis) string { return m.Time().UTC().Format(time.RFC3339) },
+		"span":     func(d times.Duration) string { return text.Span(time.Duration(d)) },
 		"number":   number,
 		"bytes":    size,
 		"count":    count,
 		"wrap":     wrap,
 		"lower":    lower,
 		"capital":  capital,
-		"quoted":   job.Quoted,
+		"quoted":   safetext.Quoted,
 		"join":     strings.Join,
 		"has":      slices.Contains[[]string],
 		"link":     link,
 		"colorOf":  func(series int) int { return series % 4 },
-		"duration": func(d time.Duration) job.Duration { return job.Duration(d) },
+		"duration": func(d time.Duration) times.Duration { return times.Duration(d) },
 
 		"tableName": text.TableName,
 		"tablePath": tablePath,
 		"condition": conditionBadge,
 		"gains":     text.Gains,
-		"rule":      func(r *job.Rule) string { return text.Rule(*r) },
+		"rule":      func(r *rule.Rule) string { return text.Rule(*r) },
 		"indexText": indexText,
 		"held":      text.Held,
 		"expiry":    text.Expiry,
@@ -61,8 +65,8 @@ func (s *site) words() template.FuncMap {
 		"retryable": func(j api.Job) bool { return j.CheckRetry() == nil },
 		"requestID": client.NewRequestID, // makes it safe to send a form twice
 
-		"indexTypes":   job.IndexTypes,
-		"metrics":      job.Metrics,
+		"indexTypes":   indextype.All,
+		"metrics":      indextype.Metrics,
 		"measured":     text.Measured,
 		"search":       text.Search,
 		"millis":       text.Millis,
@@ -73,7 +77,7 @@ func (s *site) words() template.FuncMap {
 	}
 }
 
-func moment(m job.Millis) string { return m.Time().UTC().Format("2006-01-02 15:04:05 UTC") }
+func moment(m times.Millis) string { return m.Time().UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // number writes an integer of any size with commas between its thousands. -1 is not known.
 func number(integer any) string {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 //go:embed engine/*.py engine/indexes/*.py engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
@@ -98,7 +99,7 @@ func (c *child) start(w *Worker, dir string, ray bool, hidden []string) (err err
 		return err
 	}
 	findings := filepath.Join(dir, "engine", "safety", "compatibility.json")
-	if err := os.WriteFile(findings, []byte(job.CompatibilityJSON), 0o600); err != nil {
+	if err := os.WriteFile(findings, []byte(readers.CompatibilityJSON), 0o600); err != nil {
 		return err
 	}
 	if c.group, err = w.limits.group(); err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // Pylance is the release of pylance that Install installs.
@@ -31,7 +31,7 @@ func (*OtherPylanceError) Unwrap() error { return ErrNoPylance }
 
 // checkVersion accepts only the major version whose jobs were measured against LanceDB's releases.
 func checkVersion(python, version string) error {
-	if major(version) != major(job.Measured().Pylance) {
+	if major(version) != major(readers.Measured().Pylance) {
 		return &OtherPylanceError{python, version}
 	}
 	return nil

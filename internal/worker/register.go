@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // silence is how long a worker waits for a heartbeat before it registers again. Masters forget workers that they cannot reach.
@@ -40,7 +40,7 @@ func (w *Worker) KeepRegistered(ctx context.Context, register func(context.Conte
 
 func denied(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && (p.Code == job.CodeUnauthenticated || p.Code == job.CodePermission)
+	return ok && (p.Code == refuse.CodeUnauthenticated || p.Code == refuse.CodePermission)
 }
 
 // called waits for a heartbeat, for as long as the worker is patient.

@@ -10,12 +10,14 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
 // amounts names the figure that the report's field amount repeats, for masters that read no figures.
-var amounts = map[job.Mutation]string{
-	job.MutationOptimize: "rows_indexed", job.MutationCompact: "fragments_rewritten", job.MutationCleanup: "bytes_freed",
+var amounts = map[mutation.Kind]string{
+	mutation.Optimize: "rows_indexed", mutation.Compact: "fragments_rewritten", mutation.Cleanup: "bytes_freed",
 }
 
 // report makes the report of a job that ended.
@@ -57,11 +59,11 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 // clean takes secrets out of a text that other programs wrote.
 func clean(text string, options map[string]string) string {
 	for key, value := range options {
-		if job.SecretKey(key) && value != "" {
+		if safetext.SecretKey(key) && value != "" {
 			text = strings.NewReplacer(value, "***", url.QueryEscape(value), "***").Replace(text)
 		}
 	}
-	return job.SanitizeMessage(text)
+	return safetext.SanitizeMessage(text)
 }
 
 // deliver reports a result. It must not get lost while masters restart, so it is tried for long. Once the worker stops,

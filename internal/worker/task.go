@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -231,4 +232,4 @@ func (t *task) died(why error) event {
 // short reports whether the job takes a short slot and a warm process.
 func (t *task) short() bool { return t.dispatch.GetSettle() || !t.kind().Builds }
 
-func (t *task) kind() job.Kind { return job.MutationOnWire(int64(t.dispatch.MutationType)).Kind() }
+func (t *task) kind() mutation.Def { return mutation.OnWire(int64(t.dispatch.MutationType)).Def() }

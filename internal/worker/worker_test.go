@@ -27,6 +27,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
@@ -140,7 +141,7 @@ func TestJobs(t *testing.T) {
 	uri := table(t)
 	w, m := start(t, io.Discard)
 	info := workertest.Beat(t, w, m.Info).BackendInfo
-	if len(info.IndexTypes) < 14 || len(info.Mutations) != len(job.Kinds()) || info.GetSlots() < 1 || info.GetShortSlots() < 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
+	if len(info.IndexTypes) < 14 || len(info.Mutations) != len(mutation.All()) || info.GetSlots() < 1 || info.GetShortSlots() < 1 || !strings.HasPrefix(info.GetEngine(), "pylance ") {
 		t.Errorf("the worker says of itself %v", info)
 	}
 

@@ -27,6 +27,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -95,7 +98,7 @@ func NewAt(t testing.TB, level int32) *Master {
 	datasets := tables.New(state, dispatch.NewReferences())
 	guard := spare.New(state, datasets, m.Now)
 	submissions := admission.New(state, m, datasets, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
-	care, err := upkeep.New(upkeep.Config{
+	stored, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
 		Propose: m.Propose, Forecaster: guard.Forecaster,
 	})
@@ -103,7 +106,7 @@ func NewAt(t testing.TB, level int32) *Master {
 		t.Fatal(err)
 	}
 	m.Config = api.Config{
-		Upkeep: care, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Anonymous: job.RoleAdmin, Registry: func() (all []*job.Token) {
+		Upkeep: stored, Webhook: func() webhook.Fault { return webhook.Fault{} }, State: state, Journal: m, Leadership: m, Cluster: m, Auth: auth.New(auth.Config{Anonymous: job.RoleAdmin, Registry: func() (all []*job.Token) {
 			state.Read(func(l *job.Live) { all = l.Tokens() })
 			return all
 		}}),
@@ -122,7 +125,7 @@ func NewAt(t testing.TB, level int32) *Master {
 		}).Explain,
 		Heartbeats: m.Beats.Status,
 		Node: func() api.Node {
-			return api.Node{NodeID: "master-1", Version: "v1", Ready: true, LeaderID: "master-1", RaftState: "Leader", RaftTerm: 1, StartedAt: job.Millis(Start.UnixMilli()),
+			return api.Node{NodeID: "master-1", Version: "v1", Ready: true, LeaderID: "master-1", RaftState: "Leader", RaftTerm: 1, StartedAt: times.Millis(Start.UnixMilli()),
 				AppliedIndex: state.Applied().Index, ClusterID: 1, Incarnation: 1, Level: m.level(), MaxLevel: journal.MaxLevel, Voters: 1, Address: "127.0.0.1:8030"}
 		},
 		Snapshot: func(context.Context) (io.ReadCloser, int64, error) {
@@ -135,9 +138,9 @@ func NewAt(t testing.TB, level int32) *Master {
 		Metrics: http.NotFoundHandler(), Stopping: make(chan struct{}), Now: m.Now, Logger: slog.New(slog.DiscardHandler),
 	}
 	system := m.header(job.ActorSystem)
-	m.Must(t, job.Form{Header: system, ClusterID: 1, Level: level, Settings: job.LevelDefaults(0, level), Members: jobtest.Members("master-1")})
+	m.Must(t, job.Form{Header: system, ClusterID: 1, Level: level, Settings: settings.LevelDefaults(0, level), Members: jobtest.Members("master-1")})
 	m.Must(t, job.TermStart{Header: system, Term: 1})
-	m.Must(t, job.ChangeSettings{Header: system, Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}})
+	m.Must(t, job.ChangeSettings{Header: system, Values: []settings.Value{{Name: "admission.enabled", Value: "true"}, {Name: "local_datasets.allowed", Value: "true"}}})
 	return m
 }
 
@@ -164,7 +167,7 @@ func (m *Master) Pass(d time.Duration) {
 }
 
 func (m *Master) header(actor string) job.Header {
-	return job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: actor}
+	return job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: actor}
 }
 
 func (m *Master) level() (level int32) {
@@ -185,7 +188,7 @@ func (m *Master) Must(t testing.TB, c job.Command) job.Answer {
 // Propose applies a command at once.
 func (m *Master) Propose(_ context.Context, c job.Command) (job.Answer, error) {
 	data, err := journal.EncodeAt(m.level(), c)
-	if refusal, ok := errors.AsType[*job.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*refuse.Refusal](err); ok {
 		return job.Answer{}, refusal
 	}
 	if err != nil {
@@ -219,7 +222,7 @@ func (m *Master) Overview(context.Context) (members.Overview, error) { return m.
 // The membership is only what Status says: nothing joins or leads.
 
 func noMember(id string) error {
-	return &job.Refusal{Code: job.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Next: "see: lancemaster cluster status"}
+	return &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Next: "see: lancemaster cluster status"}
 }
 
 func (m *Master) find(id string) int {

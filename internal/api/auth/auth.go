@@ -12,6 +12,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Principal is who calls.
@@ -19,8 +21,8 @@ type Principal struct {
 	Name string   `json:"name"` // empty where nothing vouches for it
 	Role job.Role `json:"role"`
 	// TokenHash is never forwarded: the leader checks tokens itself.
-	TokenHash job.Hash   `json:"-"`
-	ExpiresAt job.Millis `json:"expires_at,omitzero"` // of a certificate
+	TokenHash job.Hash     `json:"-"`
+	ExpiresAt times.Millis `json:"expires_at,omitzero"` // of a certificate
 	// Alias is what a caller without credentials calls itself.
 	Alias string `json:"alias,omitzero"`
 }
@@ -109,7 +111,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 		return a.byCertificate(r)
 	case a.cfg.Anonymous == 0:
 		// Not counted: probes ask without credentials, again and again.
-		return Principal{}, &job.Refusal{Code: job.CodeUnauthenticated, Message: "this master must know who calls", Next: "give an access token with --token-file, or a client certificate; an admin makes tokens with: lancemaster token create"}
+		return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: "this master must know who calls", Next: "give an access token with --token-file, or a client certificate; an admin makes tokens with: lancemaster token create"}
 	case !ownHost(r):
 		// A page of another site can have its own name lead here. The browser then takes this master for that site.
 		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), "call it localhost, or give an access token")
@@ -133,7 +135,7 @@ func ownHost(r *http.Request) bool {
 
 func (a *Authenticator) refuse(reason, message, next string) (Principal, error) {
 	a.refused.WithLabelValues(reason).Inc()
-	return Principal{}, &job.Refusal{Code: job.CodeUnauthenticated, Message: message, Next: next}
+	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Next: next}
 }
 
 // Tokens returns the tokens that are valid here: the cluster's, then those of this node's file.
@@ -173,5 +175,5 @@ func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	if err := job.CheckCaller(peer.Name); err != nil {
 		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), "have it issued for another name")
 	}
-	return Principal{Name: peer.Name, Role: role, ExpiresAt: job.Millis(peer.NotAfter.UnixMilli())}, nil
+	return Principal{Name: peer.Name, Role: role, ExpiresAt: times.Millis(peer.NotAfter.UnixMilli())}, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func bearer(token string) *http.Request {
@@ -34,17 +35,17 @@ func TestTokens(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, text := range map[string]string{"revoked": gone, "cut short": good[:20], "another secret": "hunter2", "mistyped": good[:len(good)-1] + "B", "none": ""} {
-		if _, err := a.Authenticate(bearer(text)); !job.IsCode(err, job.CodeUnauthenticated) || text != "" && strings.Contains(err.Error(), text) {
+		if _, err := a.Authenticate(bearer(text)); !refuse.Is(err, refuse.CodeUnauthenticated) || text != "" && strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	basic := bearer("")
 	basic.SetBasicAuth("ann", good)
-	if _, err := a.Authenticate(basic); !job.IsCode(err, job.CodeUnauthenticated) {
+	if _, err := a.Authenticate(basic); !refuse.Is(err, refuse.CodeUnauthenticated) {
 		t.Errorf("another scheme: %v", err)
 	}
 	registered = nil
-	if _, err := a.Authenticate(bearer(good)); !job.IsCode(err, job.CodeUnauthenticated) {
+	if _, err := a.Authenticate(bearer(good)); !refuse.Is(err, refuse.CodeUnauthenticated) {
 		t.Errorf("after it was revoked: %v", err)
 	}
 	if n, err := testutil.GatherAndCount(registry, "lancemaster_auth_failures_total"); err != nil || n != 3 {
@@ -64,7 +65,7 @@ func TestWithoutCredentials(t *testing.T) {
 		if got, err := auth.New(auth.Config{Anonymous: job.RoleAdmin}).Authenticate(r); (err == nil) != mayAct || mayAct && got.Role != job.RoleAdmin {
 			t.Errorf("%q: %+v, %v", host, got, err)
 		}
-		if _, err := auth.New(auth.Config{}).Authenticate(r); !job.IsCode(err, job.CodeUnauthenticated) {
+		if _, err := auth.New(auth.Config{}).Authenticate(r); !refuse.Is(err, refuse.CodeUnauthenticated) {
 			t.Errorf("%q, where everybody must say who they are: %v", host, err)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -56,7 +58,7 @@ func (c *Client) Job(ctx context.Context, id job.ID) (api.Job, error) {
 func (c *Client) WaitJob(ctx context.Context, id job.ID, after job.Revision, wait time.Duration) (api.Job, error) {
 	return call[api.Job](ctx, c, request{
 		method: http.MethodGet, path: fmt.Sprintf("%s/jobs/%d", api.Prefix, id), what: "waiting for the job", waits: wait,
-		query: url.Values{"after_revision": {strconv.FormatInt(int64(after), 10)}, "wait": {job.Duration(wait).String()}},
+		query: url.Values{"after_revision": {strconv.FormatInt(int64(after), 10)}, "wait": {times.Duration(wait).String()}},
 	})
 }
 
@@ -150,7 +152,7 @@ func (c *Client) CatalogTables(ctx context.Context, name string, limit int) (api
 }
 
 // PutCatalog creates a catalog, or changes the revision that it carries.
-func (c *Client) PutCatalog(ctx context.Context, v job.Catalog) (api.Catalog, error) {
+func (c *Client) PutCatalog(ctx context.Context, v catalog.Catalog) (api.Catalog, error) {
 	return call[api.Catalog](ctx, c, request{
 		method: http.MethodPut, path: api.Prefix + "/catalogs/" + url.PathEscape(v.Name), what: "the change of the catalog", body: api.CatalogOf(v),
 		query: url.Values{"expected_revision": {strconv.FormatInt(v.Revision, 10)}},

@@ -21,7 +21,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // Config says whom to call and as whom. Only Addresses is required.
@@ -243,9 +243,9 @@ func (c *Client) do(ctx context.Context, r request, take func(*http.Response) er
 			failed = last // what a master said tells more than that the time is up
 		}
 		last = failed
-		if failed.Code == job.CodeOutcomeUnknown && r.repeatable {
+		if failed.Code == refuse.CodeOutcomeUnknown && r.repeatable {
 			lost = failed
-		} else if failed.Code != job.CodeNotLeader && failed.Code != job.CodeUnavailable {
+		} else if failed.Code != refuse.CodeNotLeader && failed.Code != refuse.CodeUnavailable {
 			if lost != nil {
 				failed.Lost, failed.Next = true, "an earlier attempt got no answer and may still be carried out; "+lost.Next
 			}
@@ -299,7 +299,7 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 	if r.body != nil {
 		text, err := json.Marshal(r.body)
 		if err != nil {
-			return problem(job.CodeInvalid, r.what+" cannot be sent: "+err.Error(), "correct it")
+			return problem(refuse.CodeInvalid, r.what+" cannot be sent: "+err.Error(), "correct it")
 		}
 		body = bytes.NewReader(text)
 	}
@@ -319,7 +319,7 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 	}
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
-		return problem(job.CodeUnavailable, fmt.Sprintf("cannot connect to %s: %v", address, dial.Err),
+		return problem(refuse.CodeUnavailable, fmt.Sprintf("cannot connect to %s: %v", address, dial.Err),
 			"start a master there, such as lancemaster up, or name another one with --addr")
 	}
 	if lost, ok := errors.AsType[*url.Error](err); ok {
@@ -329,9 +329,9 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 		err = errors.New("it took too long")
 	}
 	if r.method == http.MethodGet {
-		return problem(job.CodeUnavailable, fmt.Sprintf("%s did not answer: %v", address, err), nextAfter(err))
+		return problem(refuse.CodeUnavailable, fmt.Sprintf("%s did not answer: %v", address, err), nextAfter(err))
 	}
-	return problem(job.CodeOutcomeUnknown, fmt.Sprintf("%s may or may not have been done: %s did not answer: %v", r.what, address, err),
+	return problem(refuse.CodeOutcomeUnknown, fmt.Sprintf("%s may or may not have been done: %s did not answer: %v", r.what, address, err),
 		"look at the present state before you ask again")
 }
 
@@ -364,7 +364,7 @@ func (c *Client) send(ctx context.Context, address string, r request, body io.Re
 	return c.http.Do(req)
 }
 
-func problem(code job.Code, detail, next string) *api.Problem {
+func problem(code refuse.Code, detail, next string) *api.Problem {
 	return &api.Problem{Code: code, Detail: detail, Next: next}
 }
 
@@ -387,13 +387,13 @@ func problemOf(address string, answer *http.Response) *api.Problem {
 	case json.Unmarshal(text, p) == nil && p.Detail != "":
 		return p
 	case bytes.Contains(text, []byte("HTTP request to an HTTPS server")):
-		return problem(job.CodeInvalid, address+" speaks TLS", "name the CA of its certificate with --tls-ca")
+		return problem(refuse.CodeInvalid, address+" speaks TLS", "name the CA of its certificate with --tls-ca")
 	}
 	says := fmt.Sprintf("%s answers with HTTP status %d and no problem document", address, answer.StatusCode)
 	if answer.StatusCode >= http.StatusInternalServerError && answer.Request.Method != http.MethodGet { // a proxy's
-		return problem(job.CodeOutcomeUnknown, "it may or may not have been done: "+says, "look at the present state before you ask again")
+		return problem(refuse.CodeOutcomeUnknown, "it may or may not have been done: "+says, "look at the present state before you ask again")
 	}
-	return problem(job.CodeInvalid, says, "check that it is the http address of a master (default port 8030)")
+	return problem(refuse.CodeInvalid, says, "check that it is the http address of a master (default port 8030)")
 }
 
 func (c *Client) forget(address string) {
@@ -448,11 +448,11 @@ func (c *Client) ask(ctx context.Context) (place, *api.Problem) {
 	for range c.cfg.Addresses {
 		s := <-all
 		switch {
-		case s.leads, c.cfg.Stale && (s.failed == nil || s.failed.Code == job.CodeNotLeader):
+		case s.leads, c.cfg.Stale && (s.failed == nil || s.failed.Code == refuse.CodeNotLeader):
 			return place{s.address, s.leads}, nil
 		case s.failed == nil:
 			follower = s.address
-		case s.failed.Code == job.CodeUnauthenticated: // it may not have heard of a new token yet; the leader has
+		case s.failed.Code == refuse.CodeUnauthenticated: // it may not have heard of a new token yet; the leader has
 			stranger = s.address
 		case worst == nil || s.failed.Status != 0:
 			worst = s.failed // what a master says tells more than silence

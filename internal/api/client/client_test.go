@@ -17,9 +17,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
-func codeOf(err error) job.Code {
+func codeOf(err error) refuse.Code {
 	p, _ := errors.AsType[*api.Problem](err)
 	if p == nil {
 		return 0
@@ -34,11 +37,11 @@ func TestStoppedMasters(t *testing.T) {
 	for name, tt := range map[string]struct {
 		masters []http.Handler
 		within  time.Duration
-		code    job.Code
+		code    refuse.Code
 	}{
 		"one stands still": {[]http.Handler{silent, nil, master}, 100 * time.Millisecond, 0},
-		"none is there":    {[]http.Handler{nil}, 100 * time.Millisecond, job.CodeUnavailable},
-		"all stand still":  {[]http.Handler{silent, silent}, 2 * time.Second, job.CodeUnavailable},
+		"none is there":    {[]http.Handler{nil}, 100 * time.Millisecond, refuse.CodeUnavailable},
+		"all stand still":  {[]http.Handler{silent, silent}, 2 * time.Second, refuse.CodeUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -88,7 +91,7 @@ func TestLostAnswers(t *testing.T) {
 	master := apitest.New(t).Serve(t)
 	address, changes := losing(t, master, 1)
 	_, err := apitest.Client(t, client.Config{Addresses: []string{address}}).CreateToken(t.Context(), api.NewToken{Name: "ci", Role: job.RoleRead})
-	if codeOf(err) != job.CodeOutcomeUnknown || changes.Load() != 1 || !strings.Contains(err.Error(), "may or may not have been done") {
+	if codeOf(err) != refuse.CodeOutcomeUnknown || changes.Load() != 1 || !strings.Contains(err.Error(), "may or may not have been done") {
 		t.Errorf("%d changes were sent: %v", changes.Load(), err)
 	}
 	c := apitest.Client(t, client.Config{Addresses: []string{master}})
@@ -96,7 +99,7 @@ func TestLostAnswers(t *testing.T) {
 		t.Errorf("%+v, %v", tokens, err)
 	}
 
-	if _, err := c.PutCatalog(t.Context(), job.Catalog{Name: "lake", Refresher: job.Refresher{Kind: job.RefresherNone}}); err != nil {
+	if _, err := c.PutCatalog(t.Context(), catalog.Catalog{Name: "lake", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}); err != nil {
 		t.Fatal(err)
 	}
 	table, err := filepath.Abs("../../../testdata/lance/typed.lance")
@@ -105,7 +108,7 @@ func TestLostAnswers(t *testing.T) {
 	}
 	address, changes = losing(t, master, 2)
 	got, err := apitest.Client(t, client.Config{Addresses: []string{address}}).Submit(t.Context(), job.Submission{
-		RequestID: client.NewRequestID(), Catalog: "lake", Table: table, IndexName: "i", Mutation: job.MutationCreate,
+		RequestID: client.NewRequestID(), Catalog: "lake", Table: table, IndexName: "i", Mutation: mutation.Create,
 		IndexType: "btree", Column: "id",
 	})
 	if err != nil || got.Outcome != job.SubmissionExisting || got.Job.ID != 1 || changes.Load() != 3 {

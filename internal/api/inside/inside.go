@@ -13,7 +13,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // pause is between two tries.
@@ -57,19 +57,19 @@ func (c Caller) do(ctx context.Context, method string, target url.URL, body any,
 	}
 	for began := time.Now(); ; again() {
 		a := &answer{header: http.Header{}, good: into}
-		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: job.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Next: "look whether it was done, and try again"}
+		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: refuse.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Next: "look whether it was done, and try again"}
 		whole := serve(c.API, a, c.request(ctx, method, target, sent))
 		switch {
 		case whole && a.status < http.StatusMultipleChoices:
 			return nil
 		case whole && a.status < http.StatusBadRequest: // to a clean path, where there is something else
-			return &api.Problem{Status: http.StatusNotFound, Code: job.CodeNotFound, Detail: "there is nothing of this name"}
+			return &api.Problem{Status: http.StatusNotFound, Code: refuse.CodeNotFound, Detail: "there is nothing of this name"}
 		case whole:
 			if err := json.Unmarshal(a.bad.Bytes(), p); err != nil {
 				return err
 			}
 		}
-		repeatable := p.Code == job.CodeNotLeader || p.Code == job.CodeUnavailable || p.Code == job.CodeOutcomeUnknown && !c.Once
+		repeatable := p.Code == refuse.CodeNotLeader || p.Code == refuse.CodeUnavailable || p.Code == refuse.CodeOutcomeUnknown && !c.Once
 		if !repeatable || c.Patience > 0 && time.Since(began) >= c.Patience {
 			return p
 		}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 )
 
 // fields are what a route takes beside the fields that name its target. Every other field is refused: the protocols
@@ -96,7 +96,7 @@ func (c *call) checkField(takes fields, name, value string) error {
 	case name == "id":
 		return agree(name, c.r.PathValue("id"), value)
 	case name == "index_name" && c.r.PathValue("name") != "":
-		return agree(name, job.NormalizeIndexName(c.r.PathValue("name")), job.NormalizeIndexName(value))
+		return agree(name, indextype.NormalizeName(c.r.PathValue("name")), indextype.NormalizeName(value))
 	case name == "version" && takes.version:
 		t, err := c.inspect()
 		if err == nil && value != strconv.FormatInt(t.Version, 10) {

@@ -14,7 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 const (
@@ -103,12 +103,12 @@ func (f *front) handle(method, path string, serve func(c *call, body []byte) (an
 		c := f.newCall(ctx, r)
 		var answer any
 		if err != nil {
-			err = &api.Problem{Status: http.StatusBadRequest, Code: job.CodeInvalid, Detail: "the request did not arrive whole: " + err.Error()}
+			err = &api.Problem{Status: http.StatusBadRequest, Code: refuse.CodeInvalid, Detail: "the request did not arrive whole: " + err.Error()}
 		} else if err = c.checkFields(takes, body); err == nil {
 			answer, err = serve(c, body)
 		}
 		if err != nil {
-			refuse(w, r, err)
+			writeError(w, r, err)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -138,39 +138,39 @@ const (
 )
 
 // meanings are what their clients are told of our codes. The word is for the header; some words have exceptions of their own.
-var meanings = map[job.Code]struct {
+var meanings = map[refuse.Code]struct {
 	code, status int
 	word         string
 }{
-	job.CodeDatasetMissing:    {codeNoTable, http.StatusNotFound, "table_not_found"},
-	job.CodeIndexMissing:      {codeNoIndex, http.StatusNotFound, "index_not_found"},
-	job.CodeDatasetUnreadable: {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
-	job.CodeNotFound:          {codeNoTransaction, http.StatusNotFound, "not_found"},
-	job.CodeIndexExists:       {codeIndexExists, http.StatusConflict, "already_exists"},
-	job.CodeColumn:            {codeNoColumn, http.StatusBadRequest, "invalid_input"},
-	job.CodeInvalid:           {codeInvalid, http.StatusBadRequest, "invalid_input"},
-	job.CodePermission:        {codePermission, http.StatusForbidden, "permission_denied"},
-	job.CodeUnauthenticated:   {codeCredentials, http.StatusUnauthorized, "unauthenticated"},
-	job.CodeUnavailable:       {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
-	job.CodeNotLeader:         {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
-	job.CodeInternal:          {codeInternal, http.StatusInternalServerError, "internal"},
-	job.CodeOutcomeUnknown:    {codeInternal, http.StatusInternalServerError, "internal"},
-	job.CodeQuotaTable:        {codeThrottled, http.StatusTooManyRequests, "throttled"},
-	job.CodeQuotaCatalog:      {codeThrottled, http.StatusTooManyRequests, "throttled"},
-	job.CodeQuotaGlobal:       {codeThrottled, http.StatusTooManyRequests, "throttled"},
+	refuse.CodeDatasetMissing:    {codeNoTable, http.StatusNotFound, "table_not_found"},
+	refuse.CodeIndexMissing:      {codeNoIndex, http.StatusNotFound, "index_not_found"},
+	refuse.CodeDatasetUnreadable: {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
+	refuse.CodeNotFound:          {codeNoTransaction, http.StatusNotFound, "not_found"},
+	refuse.CodeIndexExists:       {codeIndexExists, http.StatusConflict, "already_exists"},
+	refuse.CodeColumn:            {codeNoColumn, http.StatusBadRequest, "invalid_input"},
+	refuse.CodeInvalid:           {codeInvalid, http.StatusBadRequest, "invalid_input"},
+	refuse.CodePermission:        {codePermission, http.StatusForbidden, "permission_denied"},
+	refuse.CodeUnauthenticated:   {codeCredentials, http.StatusUnauthorized, "unauthenticated"},
+	refuse.CodeUnavailable:       {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
+	refuse.CodeNotLeader:         {codeUnavailable, http.StatusServiceUnavailable, "unavailable"},
+	refuse.CodeInternal:          {codeInternal, http.StatusInternalServerError, "internal"},
+	refuse.CodeOutcomeUnknown:    {codeInternal, http.StatusInternalServerError, "internal"},
+	refuse.CodeQuotaTable:        {codeThrottled, http.StatusTooManyRequests, "throttled"},
+	refuse.CodeQuotaCatalog:      {codeThrottled, http.StatusTooManyRequests, "throttled"},
+	refuse.CodeQuotaGlobal:       {codeThrottled, http.StatusTooManyRequests, "throttled"},
 }
 
-// refuse answers with an error as their clients read it.
-func refuse(w http.ResponseWriter, r *http.Request, err error) {
+// writeError answers with an error as their clients read it.
+func writeError(w http.ResponseWriter, r *http.Request, err error) {
 	p, ok := errors.AsType[*api.Problem](err)
 	if !ok {
-		p = &api.Problem{Code: job.CodeUnavailable, Detail: "no master answered in time", Next: "try again shortly"}
+		p = &api.Problem{Code: refuse.CodeUnavailable, Detail: "no master answered in time", Next: "try again shortly"}
 	}
 	m, known := meanings[p.Code]
 	if !known {
 		m.code, m.status, m.word = codeConflict, http.StatusConflict, "conflict"
 	}
-	if p.Code == job.CodeIndexExists { // it speaks of flags of ours
+	if p.Code == refuse.CodeIndexExists { // it speaks of flags of ours
 		p.Next = "to rebuild it, call create_index with replace=True"
 	}
 	if p.Status == http.StatusNotAcceptable {
@@ -196,5 +196,5 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 func ofLanceDB(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/") }
 
 func invalid(format string, args ...any) error {
-	return &api.Problem{Status: http.StatusBadRequest, Code: job.CodeInvalid, Detail: fmt.Sprintf(format, args...)}
+	return &api.Problem{Status: http.StatusBadRequest, Code: refuse.CodeInvalid, Detail: fmt.Sprintf(format, args...)}
 }

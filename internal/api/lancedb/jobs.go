@@ -19,6 +19,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -43,21 +46,21 @@ func (c *call) createIndex(body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := job.Submission{Table: table, IndexType: kind, Mutation: job.MutationReplace, RequestID: c.requestID(), Properties: map[string]string{}}
+	s := job.Submission{Table: table, IndexType: kind, Mutation: mutation.Replace, RequestID: c.requestID(), Properties: map[string]string{}}
 	if err := choose(&s, given); err != nil {
 		return nil, err
 	}
 	s.IndexName = cmp.Or(s.IndexName, strings.ReplaceAll(s.Column, "`", "")+"_idx") // their clients wait for this name
 	keep := c.r.URL.Query().Get("exist_ok") == "true"
 	if keep {
-		s.Mutation = job.MutationCreate
+		s.Mutation = mutation.Create
 	}
 	made, err := c.submit(s)
 	if p, ok := errors.AsType[*api.Problem](err); ok && keep {
 		switch {
-		case p.Code == job.CodeIndexExists:
+		case p.Code == refuse.CodeIndexExists:
 			return struct{}{}, nil
-		case p.Code == job.CodeFenceHeld && c.builds(p.Holder): // somebody else is creating it; wait with them
+		case p.Code == refuse.CodeFenceHeld && c.builds(p.Holder): // somebody else is creating it; wait with them
 			return created(p.Holder), nil
 		}
 	}
@@ -85,7 +88,7 @@ func (c *call) submit(s job.Submission) (api.Submitted, error) {
 	for end := time.Now().Add(refreshTime); ; {
 		made, err := ask[api.Submitted](c, http.MethodPost, "/jobs", nil, s)
 		p, refused := errors.AsType[*api.Problem](err)
-		if !refused || p.Code != job.CodeFenceHeld || time.Now().After(end) {
+		if !refused || p.Code != refuse.CodeFenceHeld || time.Now().After(end) {
 			return made, err
 		}
 		if j, failed := c.look(p.Holder); failed != nil || !j.State.Terminal() || j.State == job.StateUnknown {
@@ -115,7 +118,7 @@ func (c *call) requestID() string {
 
 func builtTypes() string {
 	var names []string
-	for _, d := range job.IndexTypes() {
+	for _, d := range indextype.All() {
 		names = append(names, typeName(d.Name))
 	}
 	return strings.Join(names, ", ")
@@ -128,7 +131,7 @@ func (c *call) dropIndex(_ []byte) (any, error) {
 		return nil, err
 	}
 	made, err := c.submit(job.Submission{
-		Table: table, Mutation: job.MutationDrop, IndexName: c.r.PathValue("name"), RequestID: c.requestID(),
+		Table: table, Mutation: mutation.Drop, IndexName: c.r.PathValue("name"), RequestID: c.requestID(),
 	})
 	if err != nil {
 		return nil, err
@@ -190,7 +193,7 @@ func (c *call) job(body []byte) (api.Job, error) {
 func (c *call) jobByID(text string) (api.Job, error) {
 	id, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || id <= 0 {
-		return api.Job{}, &api.Problem{Code: job.CodeNotFound, Detail: fmt.Sprintf("there is no job %.64q", text)}
+		return api.Job{}, &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no job %.64q", text)}
 	}
 	return c.look(job.ID(id))
 }
@@ -208,7 +211,7 @@ func (c *call) describeJob(body []byte) (any, error) {
 		return nil, err
 	}
 	out := map[string]any{
-		"job_id": idOf(j), "job_type": j.Spec.Mutation.Kind().LanceDB, "job_state": stateOf(j), "creation_ms": int64(j.CreatedAt), "failure": nil,
+		"job_id": idOf(j), "job_type": j.Spec.Mutation.Def().LanceDB, "job_state": stateOf(j), "creation_ms": int64(j.CreatedAt), "failure": nil,
 		"spec": map[string]any{"column": j.Spec.Column, "index_type": typeName(j.Spec.IndexType), "name": j.Target.IndexName},
 	}
 	if stateOf(j) == failed {
@@ -296,7 +299,7 @@ func (c *call) listJobs(body []byte) (any, error) {
 			return nil, err
 		}
 		for _, j := range page.Jobs {
-			kind, state := j.Spec.Mutation.Kind().LanceDB, shown[stateOf(j)]
+			kind, state := j.Spec.Mutation.Def().LanceDB, shown[stateOf(j)]
 			if (asked.State == "" || asked.State == state) && (len(asked.Types) == 0 || slices.Contains(asked.Types, kind)) {
 				list = append(list, map[string]any{"job_id": idOf(j), "table": j.Target.Table, "job_type": kind, "state": state, "created_at_millis": int64(j.CreatedAt)})
 			}
@@ -361,8 +364,8 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 		defer cancel()
 		c := f.newCall(ctx, r)
 		t, err := c.inspect()
-		if p, refused := errors.AsType[*api.Problem](err); refused && (p.Code == job.CodeUnauthenticated || p.Code == job.CodePermission) {
-			refuse(w, r, p)
+		if p, refused := errors.AsType[*api.Problem](err); refused && (p.Code == refuse.CodeUnauthenticated || p.Code == refuse.CodePermission) {
+			writeError(w, r, p)
 			return
 		}
 		if slices.Contains(ofData, what) {
@@ -375,7 +378,7 @@ func (f *front) elsewhere(w http.ResponseWriter, r *http.Request) {
 	}
 	_, _ = io.CopyN(io.Discard, r.Body, maxData)              // it is refused, however much of it arrives
 	_ = control.SetWriteDeadline(time.Now().Add(time.Minute)) // the time for it began with the request
-	refuse(w, r, &api.Problem{Status: http.StatusNotAcceptable, Detail: told})
+	writeError(w, r, &api.Problem{Status: http.StatusNotAcceptable, Detail: told})
 }
 
 // howToOpen is the call that opens a table at its storage, to end a message with. LanceDB finds it by its name only if

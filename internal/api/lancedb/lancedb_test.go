@@ -21,6 +21,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/lancedb"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // caller calls as the clients do: with a key, a database and a request id.
@@ -48,8 +51,8 @@ func serveTo(t *testing.T, anonymous job.Role) *caller {
 	if err != nil {
 		t.Fatal(err)
 	}
-	head := job.Header{At: job.Millis(m.Now().UnixMilli()), Actor: "ops"}
-	m.Must(t, job.PutCatalog{Header: head, Catalog: job.Catalog{Name: "lake", Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}, Options: []job.Option{
+	head := job.Header{At: times.Millis(m.Now().UnixMilli()), Actor: "ops"}
+	m.Must(t, job.PutCatalog{Header: head, Catalog: catalog.Catalog{Name: "lake", Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}, Options: []catalog.Option{
 		{Key: "aws_secret_access_key", Ref: "env:SECRET"}, {Key: "endpoint", Value: "https://store"}, {Key: "region", Value: "eu"},
 	}}})
 	m.Must(t, job.AddBackend{Header: head, Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
@@ -141,8 +144,8 @@ func TestNamespaces(t *testing.T) {
 	}
 	for name, root := range map[string]string{"more": more, "lake-new": filepath.Join(t.TempDir(), "not yet")} {
 		c.master.Must(t, job.PutCatalog{
-			Header:  job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: "ops"},
-			Catalog: job.Catalog{Name: name, Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}},
+			Header:  job.Header{At: times.Millis(c.master.Now().UnixMilli()), Actor: "ops"},
+			Catalog: catalog.Catalog{Name: name, Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}},
 		})
 	}
 	all := c.allTables(1000)
@@ -206,7 +209,7 @@ func TestIndexes(t *testing.T) {
 	}
 	c.want("/v1/table/typed/create_index/", `{"column":"title","index_type":"FTS","lance_tokenizer":null,"base_tokenizer":"simple","language":"German","with_position":true,"max_token_length":40,"lower_case":true,"stem":true,"remove_stop_words":true,"custom_stop_words":null,"ascii_folding":true,"min_ngram_length":3,"max_ngram_length":3,"prefix_only":false,"block_size":128,"split_identifiers":false,"split_on_numerics":false,"preserve_original":false,"index_operators":false,"name":"a b/ü"}`, 200, `"2"`)
 	rec, err := c.master.Config.State.Job(2)
-	if err != nil || rec.Target.IndexName != "a b/ü" || !strings.Contains(rec.Spec.PropertiesJSON, `"language":"German"`) || rec.Spec.Mutation != job.MutationReplace {
+	if err != nil || rec.Target.IndexName != "a b/ü" || !strings.Contains(rec.Spec.PropertiesJSON, `"language":"German"`) || rec.Spec.Mutation != mutation.Replace {
 		t.Errorf("the job is %+v, %v", rec, err)
 	}
 	c.want("/v1/table/indexed/create_index/", `{"column":"id","index_type":"BTREE","name":"id_btree","replace":false}`, 400, "has index", "with replace=True", `"code":7`)
@@ -225,7 +228,7 @@ func TestIndexes(t *testing.T) {
 
 	// Whoever wants an index that somebody else is creating waits with them. There is nothing to wait for in other jobs.
 	c.want("/v1/table/typed/create_index/?exist_ok=true", `{"column":"vec","replace":false}`, 200, `"job_id":"1"`)
-	if _, err := c.master.Config.Submit(t.Context(), job.Submission{Actor: "ops", Table: "lake/behind", Mutation: job.MutationCompact}); err != nil {
+	if _, err := c.master.Config.Submit(t.Context(), job.Submission{Actor: "ops", Table: "lake/behind", Mutation: mutation.Compact}); err != nil {
 		t.Fatal(err)
 	}
 	c.want("/v1/table/behind/create_index/?exist_ok=true", `{"column":"id","name":"new","replace":false}`, 400, "the whole table is locked by job 4")
@@ -234,10 +237,10 @@ func TestIndexes(t *testing.T) {
 // A client that has heard of a job's end can change the index again, though the catalog is still being refreshed.
 func TestRightAfterAJob(t *testing.T) {
 	c := serve(t)
-	m, head := c.master, job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: job.ActorSystem}
-	var lake job.Catalog
+	m, head := c.master, job.Header{At: times.Millis(c.master.Now().UnixMilli()), Actor: job.ActorSystem}
+	var lake catalog.Catalog
 	m.Config.State.Read(func(l *job.Live) { lake = *l.Catalog("lake") })
-	lake.Refresher = job.Refresher{Kind: job.RefresherHTTP, URL: "http://refresh"}
+	lake.Refresher = catalog.Refresher{Kind: catalog.RefresherHTTP, URL: "http://refresh"}
 	m.Must(t, job.PutCatalog{Header: head, Catalog: lake, Expected: lake.Revision})
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
 	rec := m.Must(t, job.MarkRunning{
@@ -267,7 +270,7 @@ func TestJobs(t *testing.T) {
 	c.want("/v1/jobs/cancel", `{"job_id":"2"}`, 200, `{}`)
 	c.want("/v1/jobs/cancel", `{"job_id":"99"}`, 404, "no job 99")
 	c.want("/v1/jobs/describe", `{"job_id":"2"}`, 200, `"job_state":"CANCELLED"`)
-	head := job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: "ops"}
+	head := job.Header{At: times.Millis(c.master.Now().UnixMilli()), Actor: "ops"}
 	c.master.Must(t, job.RejectBeforeDispatch{Header: head, Job: 3, Message: "too large"})
 	c.want("/v1/jobs/describe", `{"job_id":"3"}`, 200, `"job_state":"FAILED"`, `"message":"too large"`)
 	c.want("/v1/transaction/1/describe", `{}`, 200, `"status":"Queued"`)
@@ -324,7 +327,7 @@ func (c *caller) login(role job.Role) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.master.Must(c.t, job.PutToken{Header: job.Header{At: job.Millis(c.master.Now().UnixMilli()), Actor: "ops"}, Token: role.String(), Role: role, Hash: hash})
+	c.master.Must(c.t, job.PutToken{Header: job.Header{At: times.Millis(c.master.Now().UnixMilli()), Actor: "ops"}, Token: role.String(), Role: role, Hash: hash})
 }
 
 // A page of another site cannot have a browser change anything.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -79,7 +79,7 @@ func (c *call) atRoot() bool {
 func (c *call) table() (string, error) {
 	catalog, name, err := c.place()
 	if _, none := errors.AsType[noNamespaceError](err); none && c.database == "" && !strings.Contains(c.nameOf(c.r.PathValue("id")), "/") {
-		return "", &api.Problem{Code: job.CodeDatasetMissing, Detail: "the root namespace has no tables", Next: "name the table's catalog, as in lake$items"}
+		return "", &api.Problem{Code: refuse.CodeDatasetMissing, Detail: "the root namespace has no tables", Next: "name the table's catalog, as in lake$items"}
 	}
 	if strings.HasSuffix(name, lance.Suffix) { // or it would be taken for the suffix of the folder
 		name += lance.Suffix
@@ -100,7 +100,7 @@ func (c *call) list(l listing) (api.TableNames, error) {
 	page, err := ask[api.TableNames](c, http.MethodGet, "/catalogs/"+url.PathEscape(l.catalog)+"/tables", url.Values{
 		"folder": {l.folder}, "deep": {strconv.FormatBool(l.deep)}, "limit": {strconv.Itoa(l.limit)}, "page_token": {l.token},
 	}, nil)
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == job.CodeDatasetMissing {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeDatasetMissing {
 		return api.TableNames{}, nil
 	}
 	return page, err

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // renamed are the parameters of theirs that we know by another name.
@@ -58,7 +60,7 @@ func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
 			err = errors.Join(err, json.Unmarshal(raw, &s.IndexName))
 		case name == "replace":
 			if text == "false" {
-				s.Mutation = job.MutationCreate
+				s.Mutation = mutation.Create
 			}
 		case name == "index_type", name == "identity", name == "context", slices.Contains(targetFields, name): // see checkFields
 		case name == "max_token_length" && string(raw) == "null":
@@ -82,13 +84,13 @@ func choose(s *job.Submission, given map[string]json.RawMessage) (err error) {
 // openTokenizer takes their default tokenizer for none. They always send it, and under it a search finds nothing in
 // Chinese text. Wherever it works, the worker chooses it too.
 func openTokenizer(s *job.Submission) {
-	if kind, _ := job.ParseIndexType(s.IndexType); kind == job.IndexInverted && s.Properties["base_tokenizer"] == "simple" {
-		s.Properties["base_tokenizer"] = job.AutoTokenizer
+	if kind, _ := indextype.Parse(s.IndexType); kind == indextype.Inverted && s.Properties["base_tokenizer"] == "simple" {
+		s.Properties["base_tokenizer"] = indextype.AutoTokenizer
 	}
 }
 
 func isParameter(name string) bool {
-	return slices.ContainsFunc(job.IndexTypes(), func(d job.IndexTypeDef) bool { return d.Name.Takes(name) })
+	return slices.ContainsFunc(indextype.All(), func(d indextype.Def) bool { return d.Name.Takes(name) })
 }
 
 func notChosen(name string) error { return invalid("%.64s cannot be chosen here; leave it out", name) }

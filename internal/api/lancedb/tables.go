@@ -8,7 +8,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -66,9 +69,9 @@ func (c *call) describe(_ []byte) (any, error) {
 
 // storage returns how a client opens a table, without credentials. It must commit the way that workers do.
 func (c *call) storage(t api.Table) (location string, options map[string]string, err error) {
-	catalog, _, _ := c.place() // it was found a moment ago
+	cat, _, _ := c.place() // it was found a moment ago
 	options, all := map[string]string{}, map[string]string{}
-	k, err := ask[api.Catalog](c, http.MethodGet, "/catalogs/"+url.PathEscape(catalog), nil, nil)
+	k, err := ask[api.Catalog](c, http.MethodGet, "/catalogs/"+url.PathEscape(cat), nil, nil)
 	if err != nil {
 		return "", nil, err
 	}
@@ -84,10 +87,10 @@ func (c *call) storage(t api.Table) (location string, options map[string]string,
 			options[name] = o.Value
 		}
 	}
-	if path, local := job.LocalPath(t.Locator); local {
+	if path, local := uri.LocalPath(t.Locator); local {
 		return path, options, nil
 	}
-	return job.CommitURI(t.Locator, all), options, nil
+	return catalog.CommitURI(t.Locator, all), options, nil
 }
 
 func (c *call) exists(_ []byte) (any, error) {
@@ -110,7 +113,7 @@ func (c *call) indexes() ([]index, error) {
 	list := indexesOf(health)
 	for i, x := range list {
 		if slices.ContainsFunc(held.Jobs, func(j api.Job) bool {
-			return j.Spec.Mutation.Builds() && !j.State.Terminal() && j.Target.IndexKey == job.NormalizeIndexName(x.Name)
+			return j.Spec.Mutation.Builds() && !j.State.Terminal() && j.Target.IndexKey == indextype.NormalizeName(x.Name)
 		}) {
 			list[i].Indexed, list[i].Unindexed, list[i].Status = 0, max(health.Health.Rows, 1), "building"
 		}
@@ -149,13 +152,13 @@ func indexesOf(t upkeep.TableHealth) []index {
 }
 
 // typeName is what LanceDB calls a type of index.
-func typeName(t job.IndexType) string {
+func typeName(t indextype.Type) string {
 	switch t {
 	case lance.OtherIndex:
 		return "Unknown"
-	case job.IndexInverted:
+	case indextype.Inverted:
 		return "FTS"
-	case job.IndexBloomFilter:
+	case indextype.BloomFilter:
 		return "BLOOM_FILTER"
 	default:
 		return string(t)
@@ -164,10 +167,10 @@ func typeName(t job.IndexType) string {
 
 // typeNamed returns our name of a type of index. Lance spells some without their underscores, as LabelList.
 func typeNamed(name string) (string, bool) {
-	if _, known := job.ParseIndexType(name); known {
+	if _, known := indextype.Parse(name); known {
 		return name, true
 	}
-	for _, d := range job.IndexTypes() {
+	for _, d := range indextype.All() {
 		if strings.EqualFold(strings.ReplaceAll(string(d.Name), "_", ""), name) {
 			return string(d.Name), true
 		}
@@ -186,10 +189,10 @@ func (c *call) indexStats(_ []byte) (any, error) {
 		return nil, err
 	}
 	i := slices.IndexFunc(all, func(x index) bool {
-		return job.NormalizeIndexName(x.Name) == job.NormalizeIndexName(c.r.PathValue("name"))
+		return indextype.NormalizeName(x.Name) == indextype.NormalizeName(c.r.PathValue("name"))
 	})
 	if i < 0 {
-		return nil, &api.Problem{Code: job.CodeIndexMissing, Detail: "the table has no index " + strconv.Quote(c.r.PathValue("name"))}
+		return nil, &api.Problem{Code: refuse.CodeIndexMissing, Detail: "the table has no index " + strconv.Quote(c.r.PathValue("name"))}
 	}
 	return all[i], nil
 }

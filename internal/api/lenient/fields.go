@@ -9,7 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -70,8 +71,8 @@ func fieldTypes(t reflect.Type) map[string]reflect.Type {
 }
 
 func (r *reader) fields(n *yaml.Node, t reflect.Type, name string) (any, error) {
-	if word, ok := indexWord(n); ok && t == reflect.TypeFor[job.RuleIndex]() {
-		var rule job.Rule
+	if word, ok := indexWord(n); ok && t == reflect.TypeFor[rule.Index]() {
+		var rule rule.Rule
 		if rule.AskFor([]string{word}); len(rule.Indexes) == 1 {
 			return rule.Indexes[0], nil
 		}
@@ -123,12 +124,12 @@ func wrongForm(n *yaml.Node, name, form string) error {
 
 func unknownField(key *yaml.Node, names []string) error {
 	advice := "; there are " + strings.Join(names, ", ")
-	switch near := job.Nearest(key.Value[:min(len(key.Value), 80)], names); {
+	switch near := safetext.Nearest(key.Value[:min(len(key.Value), 80)], names); {
 	case examples[key.Value] != "": // in the wrong place
 		advice = "; write it as " + examples[key.Value]
 	case strings.Contains(key.Value, ":"):
 		advice = "; a space is missing after the colon"
-	case len(key.Value) < 80 && job.EditDistance(key.Value, near) <= 2:
+	case len(key.Value) < 80 && safetext.EditDistance(key.Value, near) <= 2:
 		advice = "; did you mean " + near + "?"
 	}
 	return fault(key, "unknown field %.80q%s", key.Value, advice)

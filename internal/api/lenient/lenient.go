@@ -13,7 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lancemaster/lancemaster/internal/api/yamlfile"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -122,7 +123,7 @@ func (r *reader) read(n *yaml.Node, t reflect.Type, name string) (any, error) {
 func scalar(n *yaml.Node, t reflect.Type, name string) (any, error) {
 	target := reflect.New(t)
 	if u, ok := target.Interface().(encoding.TextUnmarshaler); ok {
-		if t == reflect.TypeFor[job.Duration]() && n.Style == 0 && n.Value == "0" { // it would silently be the default
+		if t == reflect.TypeFor[times.Duration]() && n.Style == 0 && n.Value == "0" { // it would silently be the default
 			return nil, errors.New("it cannot be 0; leave it out for the default")
 		}
 		return n.Value, u.UnmarshalText([]byte(n.Value))
@@ -146,7 +147,7 @@ func scalar(n *yaml.Node, t reflect.Type, name string) (any, error) {
 func (r *reader) list(n *yaml.Node, of reflect.Type, name string) (any, error) {
 	items := n.Content
 	switch {
-	case n.Kind == yaml.ScalarNode && of == reflect.TypeFor[job.RuleIndex]():
+	case n.Kind == yaml.ScalarNode && of == reflect.TypeFor[rule.Index]():
 		items = nil
 		for word := range strings.SplitSeq(n.Value, ",") {
 			items = append(items, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: word, Line: n.Line})

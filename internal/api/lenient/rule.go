@@ -9,7 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -26,13 +27,13 @@ func (r *reader) field(p pair, name string, t reflect.Type) (stored string, v an
 		v, err = r.parameters(n)
 		return name, v, err
 	case single && name == "rows":
-		var rule job.Rule
+		var rule rule.Rule
 		if err = rule.SetRows(n.Value); rule.RowsShare != 0 {
 			return "rows_share", rule.RowsShare, nil
 		}
 		v = rule.Rows
 	case single && name == "hours":
-		rule := job.Rule{Hours: n.Value}
+		rule := rule.Rule{Hours: n.Value}
 		err = rule.Respell()
 		v = rule.Hours
 	case single && name == "max_size":
@@ -61,8 +62,8 @@ func indexWord(n *yaml.Node) (string, bool) {
 		return n.Value, n.Kind == yaml.ScalarNode
 	}
 	column, kind := n.Content[0].Value, n.Content[1].Value
-	_, isField := value.Word(column, slices.Collect(maps.Keys(fieldTypes(reflect.TypeFor[job.RuleIndex]())))...)
-	_, isType := job.ParseIndexType(job.SpellIndexType(kind))
+	_, isField := value.Word(column, slices.Collect(maps.Keys(fieldTypes(reflect.TypeFor[rule.Index]())))...)
+	_, isType := indextype.Parse(indextype.Spell(kind))
 	return column + ":" + kind, isType && !isField
 }
 
@@ -94,7 +95,7 @@ func (r *reader) parameters(n *yaml.Node) (set []string, err error) {
 				more = append(more, key+"="+*given[key])
 			}
 		}
-		rule := job.Rule{Indexes: []job.RuleIndex{{Set: more}}}
+		rule := rule.Rule{Indexes: []rule.Index{{Set: more}}}
 		if err := rule.Respell(); err != nil {
 			return nil, &ValueError{item.Line, "set", err}
 		}

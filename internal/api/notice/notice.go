@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // maxDepth bounds the nesting. The deepest real delivery, S3 in SNS in SQS in a batch, has 8 levels.
@@ -102,7 +102,7 @@ func (d *Delivery) written(bucket, key string) {
 	if end < 0 || bucket == "" {
 		return
 	}
-	if locator, err := job.NormalizeLocator("s3://" + bucket + job.EscapePath(path[:end])); err == nil {
+	if locator, err := uri.Normalize("s3://" + bucket + uri.EscapePath(path[:end])); err == nil {
 		d.Locators = append(d.Locators, locator)
 	}
 }

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -20,7 +21,7 @@ func ParseRecall(s string) (float64, error) {
 	if recall == 0 {
 		return 0, fmt.Errorf("the recall is a share above 0 and at most 1, not %.40q; write it as 0.95", s)
 	}
-	if refusal := (job.Goal{Recall: recall}).CheckBounds(); refusal != nil {
+	if refusal := (indextype.Goal{Recall: recall}).CheckBounds(); refusal != nil {
 		return 0, fmt.Errorf("%s; %s", refusal.Message, refusal.Next)
 	}
 	return recall, nil
@@ -49,7 +50,7 @@ func bounds(recall float64, maxSize int64) (says []string) {
 }
 
 // Estimate says what a build will take.
-func Estimate(e job.Estimate, chosen bool) string {
+func Estimate(e estimate.Estimate, chosen bool) string {
 	text := fmt.Sprintf("Rough estimate: %s of processor time, %s of memory, an index of %s",
 		Span(time.Duration(e.Seconds)*time.Second), Bytes(roughly(e.Memory)), Bytes(roughly(e.Bytes)))
 	if chosen {

@@ -4,7 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func TestSizes(t *testing.T) {
@@ -24,7 +25,7 @@ func TestSizes(t *testing.T) {
 
 func TestARetentionIsNotRounded(t *testing.T) {
 	for keep, want := range map[time.Duration]string{0: "7d", 48 * time.Hour: "2d", 71 * time.Hour: "71h", 36*time.Hour + 30*time.Minute: "36h30m"} {
-		if got := Retention(job.Rule{KeepVersions: job.Duration(keep)}); got != want {
+		if got := Retention(rule.Rule{KeepVersions: times.Duration(keep)}); got != want {
 			t.Errorf("%s: got %s, want %s", keep, got, want)
 		}
 	}

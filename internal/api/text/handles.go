@@ -3,7 +3,8 @@ package text
 import (
 	"fmt"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -15,9 +16,9 @@ Cleanup keeps the last version that it wrote. Once its handles refresh, add --fr
 
 // Held says what cleanup keeps for a table's open handles, and how to release it.
 func Held(t upkeep.TableHealth) string {
-	command := "lancemaster table cleanup " + job.Quoted(job.OnlyTable(t.Name))
+	command := "lancemaster table cleanup " + safetext.Quoted(rule.OnlyTable(t.Name))
 	if t.Rule != "" {
-		command = "lancemaster keep " + job.Quoted(t.Rule)
+		command = "lancemaster keep " + safetext.Quoted(t.Rule)
 	}
 	return fmt.Sprintf("%s are kept for a handle at version %d, the last in which an application changed rows, or at a later one;"+
 		" past the retention, its next write releases them, or, if it refreshes its handles: %s --fresh-handles", Bytes(t.Handles.Bytes), t.Handles.Version, command)

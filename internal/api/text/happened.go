@@ -8,11 +8,13 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Took is how long workers have worked on a job so far, in all its attempts. The time in the queue does not count.
 func Took(j api.Job, now time.Time) (took time.Duration) {
-	add := func(from, to job.Millis) { took += max(to.Time().Sub(from.Time()), 0) }
+	add := func(from, to times.Millis) { took += max(to.Time().Sub(from.Time()), 0) }
 	for _, a := range j.Attempts {
 		add(a.StartedAt, a.EndedAt)
 	}
@@ -21,7 +23,7 @@ func Took(j api.Job, now time.Time) (took time.Duration) {
 	case j.Result != nil:
 		add(d.StartedAt, j.Result.At)
 	default:
-		add(d.StartedAt, job.MillisOf(now))
+		add(d.StartedAt, times.MillisOf(now))
 	}
 	return took
 }
@@ -159,7 +161,7 @@ func done(j api.Job) string {
 	if r := j.Result; r.Message != "" && (j.Spec.Mutation.Upkeep() || verified(j)) {
 		return oneLine(r.Message)
 	}
-	verb := map[job.Mutation]string{job.MutationCreate: "built", job.MutationReplace: "rebuilt", job.MutationDrop: "dropped"}[j.Spec.Mutation]
+	verb := map[mutation.Kind]string{mutation.Create: "built", mutation.Replace: "rebuilt", mutation.Drop: "dropped"}[j.Spec.Mutation]
 	did := strings.TrimSpace(cmp.Or(verb, "done") + " " + j.Target.IndexName)
 	if r := j.Result; r.Outcome == "" && r.Message != "" {
 		did += " (" + oneLine(r.Message) + ")"

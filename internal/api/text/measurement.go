@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -20,12 +21,12 @@ func Measurements(j api.Job) []job.Measurement {
 }
 
 // IndexType is the type of a job's index, or nothing while it is not known what the worker chooses.
-func IndexType(j api.Job) job.IndexType {
+func IndexType(j api.Job) indextype.Type {
 	switch measured := Measurements(j); {
 	case !j.Spec.Goal.Choose:
 		return j.Spec.IndexType
 	case len(measured) > 0:
-		return job.IndexType(measured[0].Type)
+		return indextype.Type(measured[0].Type)
 	case guessWasBuilt(j):
 		return j.Spec.IndexType
 	}
@@ -79,7 +80,7 @@ func Measured(m job.Measurement, j api.Job) (lines []Line) {
 	}
 	problem := shortfall(m, j)
 	add(problem != "", "problem", "%s", problem)
-	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], job.DefaultRecall)); found {
+	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], indextype.DefaultRecall)); found {
 		add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
 	}
 	return lines
@@ -94,7 +95,7 @@ func shortfall(m job.Measurement, j api.Job) string {
 	case *m.Recall < target:
 		return fmt.Sprintf("recall is below the index's target of %g, but within the error of the measurement", target)
 	case target == 0 && *m.Recall < planner.PoorRecall:
-		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, job.DefaultRecall)
+		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, indextype.DefaultRecall)
 	}
 	return ""
 }

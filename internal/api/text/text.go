@@ -10,6 +10,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
@@ -43,12 +46,12 @@ func Change(j api.Job) string {
 // named says what is built where the master or the request has defined it.
 func named(j api.Job) (text string) {
 	inherited, properties := j.Spec.Inherited(), j.Spec.Properties()
-	if slices.Contains(inherited, job.TypeProperty) {
+	if slices.Contains(inherited, indextype.TypeProperty) {
 		text += ": the same type on " + j.Spec.Column
 	} else if j.Spec.Column != "" {
 		text += fmt.Sprintf(": %s on %s", j.Spec.IndexType, j.Spec.Column)
 	}
-	delete(properties, job.TypeProperty)
+	delete(properties, indextype.TypeProperty)
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		text += fmt.Sprintf(" %s=%s", key, properties[key])
 	}
@@ -105,7 +108,7 @@ func outcome(j api.Job) string {
 	} else if !j.Dispatch.Dispatched() {
 		how = "could not be started"
 	}
-	if j.Spec.Mutation.Upkeep() && !j.Spec.Mutation.Kind().ReadOnly && j.Dispatch.Dispatched() {
+	if j.Spec.Mutation.Upkeep() && !j.Spec.Mutation.Def().ReadOnly && j.Dispatch.Dispatched() {
 		return "NOT_COMMITTED: " + how + "; what it had committed by then stays"
 	}
 	return "NOT_COMMITTED: " + how + "; the table is unchanged"
@@ -115,7 +118,7 @@ func outcome(j api.Job) string {
 func verified(j api.Job) bool { return j.State == job.StateCommitted && len(Measurements(j)) > 0 }
 
 // Checked reports whether a read-only job has done its work. Its state is COMMITTED, though it has changed nothing.
-func Checked(j api.Job) bool { return j.State == job.StateCommitted && j.Spec.Mutation.Kind().ReadOnly }
+func Checked(j api.Job) bool { return j.State == job.StateCommitted && j.Spec.Mutation.Def().ReadOnly }
 
 // Noop reports whether there was nothing to do, which is a success.
 func Noop(j api.Job) bool {
@@ -184,7 +187,7 @@ func Expiry(e lance.Expiry) string {
 }
 
 // Retention is how long a rule keeps versions, in one unit if that is exact.
-func Retention(r job.Rule) string {
+func Retention(r rule.Rule) string {
 	short := Span(time.Duration(r.Keeps()))
 	if d, err := value.Duration(short); err == nil && d == time.Duration(r.Keeps()) {
 		return short
@@ -193,8 +196,8 @@ func Retention(r job.Rule) string {
 }
 
 // Rule says all that a rule has.
-func Rule(r job.Rule) string {
-	text := fmt.Sprintf("lag %s, versions kept for %s", job.Duration(r.MaxLag()), Retention(r))
+func Rule(r rule.Rule) string {
+	text := fmt.Sprintf("lag %s, versions kept for %s", times.Duration(r.MaxLag()), Retention(r))
 	if more := RuleExtras(r); more != "" {
 		text += ", " + more
 	}
@@ -202,7 +205,7 @@ func Rule(r job.Rule) string {
 }
 
 // RuleExtras says what a rule has beside its times.
-func RuleExtras(r job.Rule) string {
+func RuleExtras(r rule.Rule) string {
 	var says []string
 	for _, x := range r.Indexes {
 		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))

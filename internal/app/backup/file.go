@@ -15,7 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/compat"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -38,9 +38,9 @@ const (
 
 // Description is what the snapshot of the state does not say itself.
 type Description struct {
-	CreatedAt job.Millis `json:"created_at_ms"`
-	NodeID    string     `json:"node_id"` // whose state it is
-	Version   string     `json:"version"` // of the program that wrote it
+	CreatedAt times.Millis `json:"created_at_ms"`
+	NodeID    string       `json:"node_id"` // whose state it is
+	Version   string       `json:"version"` // of the program that wrote it
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -11,6 +11,10 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
@@ -20,11 +24,11 @@ type Content struct {
 	Size        int64               `json:"size_bytes"`
 	FileSHA256  string              `json:"sha256"`
 	SHA256      string              `json:"content_sha256"` // of the snapshot in it, as its last bytes say it
-	CreatedAt   job.Millis          `json:"created_at"`
+	CreatedAt   times.Millis        `json:"created_at"`
 	CreatedBy   string              `json:"created_by"` // the node
 	Version     string              `json:"version"`    // of the program that wrote it
 	ClusterID   int32               `json:"cluster_id"`
-	FormedAt    job.Millis          `json:"formed_at"`
+	FormedAt    times.Millis        `json:"formed_at"`
 	Incarnation int64               `json:"incarnation"`
 	Level       int32               `json:"feature_level"`
 	RaftIndex   uint64              `json:"raft_index"` // of the newest entry
@@ -33,8 +37,8 @@ type Content struct {
 	Jobs        []store.StateCount  `json:"jobs"` // by state
 	OpenJobs    int                 `json:"open_jobs"`
 	Members     []*job.Member       `json:"members"`
-	Catalogs    []*job.Catalog      `json:"catalogs"`
-	Rules       []*job.Rule         `json:"rules"`
+	Catalogs    []*catalog.Catalog  `json:"catalogs"`
+	Rules       []*rule.Rule        `json:"rules"`
 	Backends    []*job.Backend      `json:"backends"`
 	Settings    []job.SettingChange `json:"settings"`      // whose values differ from their defaults
 	Tokens      int                 `json:"access_tokens"` // their texts are in no snapshot
@@ -58,7 +62,7 @@ func Inspect(ctx context.Context, path string) (c *Content, err error) {
 	}
 	c = &Content{
 		File: path, SHA256: hex.EncodeToString(f.sum[:]), CreatedAt: f.CreatedAt, CreatedBy: f.NodeID, Version: f.Version,
-		Jobs: []store.StateCount{}, Members: []*job.Member{}, Catalogs: []*job.Catalog{}, Rules: []*job.Rule{},
+		Jobs: []store.StateCount{}, Members: []*job.Member{}, Catalogs: []*catalog.Catalog{}, Rules: []*rule.Rule{},
 		Backends: []*job.Backend{}, Settings: []job.SettingChange{},
 	}
 	if err := readState(dir, c.read); err != nil {
@@ -103,12 +107,12 @@ func (c *Content) readRegistries(r *store.Reader) error {
 	c.Backends, faults[2] = r.Backends()
 	tokens, err := r.Tokens()
 	c.Tokens, faults[3] = len(tokens), err
-	settings, err := r.Settings()
+	values, err := r.Settings()
 	faults[4] = err
 	rules, err := r.Rules()
 	c.Rules, faults[5] = append(c.Rules, rules...), err
-	for _, s := range settings {
-		if !slices.Contains(job.DefaultSettings(), job.SettingValue{Name: s.Name, Value: s.New}) {
+	for _, s := range values {
+		if !slices.Contains(settings.Defaults(), settings.Value{Name: s.Name, Value: s.New}) {
 			c.Settings = append(c.Settings, s)
 		}
 	}

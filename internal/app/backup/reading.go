@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 )
 
@@ -59,7 +59,7 @@ func (s *Snapshots) Make(ctx context.Context) (snapshot io.ReadCloser, size int6
 	select {
 	case s.readers <- struct{}{}:
 	default:
-		return nil, 0, &job.Refusal{Code: job.CodeInUse, Message: fmt.Sprintf("%d snapshots are being read from this master already", maxReaders),
+		return nil, 0, &refuse.Refusal{Code: refuse.CodeInUse, Message: fmt.Sprintf("%d snapshots are being read from this master already", maxReaders),
 			Next: "try again when they have been read"}
 	}
 	file, size, err := s.copy(ctx)
@@ -92,7 +92,7 @@ func (s *Snapshots) copy(ctx context.Context) (*os.File, int64, error) {
 	}
 	defer e.Release()
 	if e.Header.ClusterID == 0 || e.Header.Applied.Index == 0 {
-		return nil, 0, &job.Refusal{Code: job.CodeNotFormed, Message: "no snapshot was made: this master does not know of the cluster's formation yet",
+		return nil, 0, &refuse.Refusal{Code: refuse.CodeNotFormed, Message: "no snapshot was made: this master does not know of the cluster's formation yet",
 			Next: "try again when it does, or ask another master"}
 	}
 	need := uint64(e.Header.SnapshotSize())
@@ -139,8 +139,8 @@ func diskError(err error) error {
 }
 
 func noRoom(message string) error {
-	return &job.Refusal{
-		Code: job.CodeInternal, Message: "no snapshot was made: " + message,
+	return &refuse.Refusal{
+		Code: refuse.CodeInternal, Message: "no snapshot was made: " + message,
 		Next: "free space on that disk, or ask another master with --stale",
 	}
 }

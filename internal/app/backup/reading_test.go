@@ -19,6 +19,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -116,7 +117,7 @@ func TestOpenSnapshotsAreBounded(t *testing.T) {
 	made(t, s)
 	refused := func() {
 		t.Helper()
-		if _, _, err := s.Make(t.Context()); !job.IsCode(err, job.CodeInUse) {
+		if _, _, err := s.Make(t.Context()); !refuse.Is(err, refuse.CodeInUse) {
 			t.Errorf("a third one: %v", err)
 		}
 	}
@@ -137,7 +138,7 @@ func TestALittleDiskIsNotUsedUp(t *testing.T) {
 	e.Release()
 	s := snapshotsOf(t, dir, a.machine.Export)
 	s.free = func(string) (uint64, bool) { return need - 1, true }
-	if _, _, err := s.Make(t.Context()); !job.IsCode(err, job.CodeInternal) || !strings.Contains(err.Error(), "must stay free for the journal") {
+	if _, _, err := s.Make(t.Context()); !refuse.Is(err, refuse.CodeInternal) || !strings.Contains(err.Error(), "must stay free for the journal") {
 		t.Errorf("one byte less than needed: %v", err)
 	}
 	s.free = func(string) (uint64, bool) { return need, true }
@@ -240,7 +241,7 @@ func TestAFullDiskIsToldClearly(t *testing.T) {
 		if err := write(out, testDescription(), e); err == nil {
 			t.Error("it was written to a full disk")
 		}
-		if err := diskError(out.err); !job.IsCode(err, job.CodeInternal) || !strings.Contains(err.Error(), "the disk of the data directory is full") {
+		if err := diskError(out.err); !refuse.Is(err, refuse.CodeInternal) || !strings.Contains(err.Error(), "the disk of the data directory is full") {
 			t.Errorf("with room for %d bytes: %v", room, err)
 		}
 	}
@@ -372,7 +373,7 @@ func TestAStateBeforeFormationIsNoBackup(t *testing.T) {
 	dir := t.TempDir()
 	a := openState(t, stateIn(dir))
 	s := snapshotsOf(t, dir, a.machine.Export)
-	if _, _, err := s.Make(t.Context()); !job.IsCode(err, job.CodeNotFormed) {
+	if _, _, err := s.Make(t.Context()); !refuse.Is(err, refuse.CodeNotFormed) {
 		t.Errorf("got %v", err)
 	}
 	path, _, _ := saveState(t, a)

@@ -9,7 +9,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -35,14 +39,14 @@ func newState(t *testing.T, path string, cluster int32, jobs int) *author {
 	a := openState(t, path)
 	head := job.Header{At: 1000, Actor: "ann"}
 	a.apply(
-		job.Form{Header: head, ClusterID: cluster, Level: 1, Settings: job.DefaultSettings(), Members: jobtest.Members("m1", "m2", "m3")},
-		job.ChangeSettings{Header: head, Values: []job.SettingValue{
+		job.Form{Header: head, ClusterID: cluster, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("m1", "m2", "m3")},
+		job.ChangeSettings{Header: head, Values: []settings.Value{
 			{Name: "admission.enabled", Value: "true"}, {Name: "admission.max_unresolved_global", Value: "50000"},
 		}},
-		job.ChangeSettings{Header: head, Values: []job.SettingValue{{Name: "admission.max_unresolved_per_catalog", Value: "50000"}}},
-		job.ChangeSettings{Header: head, Values: []job.SettingValue{{Name: "admission.max_unresolved_per_table", Value: "50000"}}},
-		job.PutCatalog{Header: head, Catalog: job.Catalog{
-			Name: "lake", Store: "s3", Options: []job.Option{{Key: "aws_region", Value: "eu-1"}}, Refresher: job.Refresher{Kind: job.RefresherNone},
+		job.ChangeSettings{Header: head, Values: []settings.Value{{Name: "admission.max_unresolved_per_catalog", Value: "50000"}}},
+		job.ChangeSettings{Header: head, Values: []settings.Value{{Name: "admission.max_unresolved_per_table", Value: "50000"}}},
+		job.PutCatalog{Header: head, Catalog: catalog.Catalog{
+			Name: "lake", Store: "s3", Options: []catalog.Option{{Key: "aws_region", Value: "eu-1"}}, Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 		}},
 		job.AddBackend{Header: head, Address: job.Address{Host: "10.0.0.7", BePort: 9060, HeartbeatPort: 9050}},
 	)
@@ -99,12 +103,12 @@ func (a *author) admissions(n int) []job.Command {
 		a.jobs++
 		name := fmt.Sprint("i", a.index, "-", a.jobs)
 		commands = append(commands, job.Admit{
-			Header: job.Header{At: job.Millis(2000 + a.jobs), Actor: "ann"},
+			Header: job.Header{At: times.Millis(2000 + a.jobs), Actor: "ann"},
 			Target: job.Target{
 				Catalog: "lake", Store: "s3", Database: "db", Table: "items", Provider: job.Provider,
 				Locator: "s3://bucket/items.lance", IndexName: name, IndexKey: name,
 			},
-			Spec:     job.Spec{Mutation: job.MutationDrop, ExecuteDeadline: 1000, MaxNumPartitions: 1, MaxNumSubVectors: 1},
+			Spec:     job.Spec{Mutation: mutation.Drop, ExecuteDeadline: 1000, MaxNumPartitions: 1, MaxNumSubVectors: 1},
 			Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // AddMember takes a node with an empty disk in. It does not vote before it has caught up. Repeating
@@ -21,7 +22,7 @@ func (c *Cluster) AddMember(ctx context.Context, actor, id, address string) (Mem
 	defer end()
 	switch id {
 	case "":
-		return MemberStatus{}, refuse(job.CodeInvalid, "no node id was given", "give the node_id of the new master")
+		return MemberStatus{}, refuse.With(refuse.CodeInvalid, "no node id was given", "give the node_id of the new master")
 	case c.cfg.NodeID:
 		return c.describe(id), nil
 	}
@@ -36,7 +37,7 @@ func (c *Cluster) AddMember(ctx context.Context, actor, id, address string) (Mem
 	_, listed := c.listed(id)
 	switch {
 	case known != nil && known.InstanceID != other.InstanceID && listed:
-		return MemberStatus{}, refuse(job.CodeInUse, fmt.Sprintf("%s is a member, and answers with another disk than the registered one", id),
+		return MemberStatus{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("%s is a member, and answers with another disk than the registered one", id),
 			fmt.Sprintf("if its disk is gone for good, run `lancemaster cluster replace %s`; else start it with the disk it had", id))
 	case known != nil && known.InstanceID == other.InstanceID && listed:
 		return c.describe(id), nil // all is done; its address follows from what it advertises
@@ -53,11 +54,11 @@ func (c *Cluster) ReplaceMember(ctx context.Context, actor, id, address string) 
 	}
 	defer end()
 	if id == c.cfg.NodeID {
-		return MemberStatus{}, refuse(job.CodeInvalid, fmt.Sprintf("%s leads with the disk it has", id), "a member is replaced when its disk is gone")
+		return MemberStatus{}, refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s leads with the disk it has", id), "a member is replaced when its disk is gone")
 	}
 	known := c.member(id)
 	if known == nil {
-		return MemberStatus{}, refuse(job.CodeNotFound, fmt.Sprintf("there is no member %q", id), "a new member is added with `lancemaster cluster add`")
+		return MemberStatus{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "a new member is added with `lancemaster cluster add`")
 	}
 	if address == "" {
 		address = c.address(id)
@@ -78,7 +79,7 @@ func (c *Cluster) ReplaceMember(ctx context.Context, actor, id, address string) 
 		case !server.Voter: // replaced before; it catches up
 			return c.describe(id), nil
 		}
-		return MemberStatus{}, refuse(job.CodeAlreadyExists, fmt.Sprintf("%s answers with its registered disk; there is nothing to replace", id), "see `lancemaster cluster status`")
+		return MemberStatus{}, refuse.With(refuse.CodeAlreadyExists, fmt.Sprintf("%s answers with its registered disk; there is nothing to replace", id), "see `lancemaster cluster status`")
 	}
 	if listed {
 		c.peers.askAll(ctx, pollTimeout)
@@ -109,11 +110,11 @@ func (c *Cluster) candidate(ctx context.Context, id, address string, known *job.
 	s, err := c.askStatus(ctx, id, address)
 	other := s.Identity
 	if peer.OfTLS(err) {
-		return other, refuse(job.CodeUnavailable, fmt.Sprintf("%s cannot be talked to at %s: %v", id, address, err),
+		return other, refuse.With(refuse.CodeUnavailable, fmt.Sprintf("%s cannot be talked to at %s: %v", id, address, err),
 			fmt.Sprintf("see that raft.tls is the same on %s as here, that each one's tls.ca_file has the CA of the other's tls.cert_file, and that the certificates name the node and its address: docs/reference/security.md#certificates", id))
 	}
 	if err != nil {
-		return other, refuse(job.CodeUnavailable, fmt.Sprintf("no master %s answers at %s: %v", id, address, err),
+		return other, refuse.With(refuse.CodeUnavailable, fmt.Sprintf("no master %s answers at %s: %v", id, address, err),
 			"start it with an empty data directory, cluster.join: true and this cluster's cluster.id; see that this master reaches the address")
 	}
 	self := c.Identity()
@@ -124,17 +125,17 @@ func (c *Cluster) candidate(ctx context.Context, id, address string, known *job.
 	switch {
 	case registered && other.ClusterID == self.ClusterID: // taken in before; the rest may be missing
 	case !s.Empty:
-		return other, refuse(job.CodeInUse, fmt.Sprintf("the disk of %s belongs to cluster %d already", id, other.ClusterID),
+		return other, refuse.With(refuse.CodeInUse, fmt.Sprintf("the disk of %s belongs to cluster %d already", id, other.ClusterID),
 			"a master is taken in with an empty data directory; move the old one away")
 	case s.ClusterID != 0 && s.ClusterID != self.ClusterID:
-		return other, refuse(job.CodeInvalid, fmt.Sprintf("%s is configured for cluster %d, and this is cluster %d", id, s.ClusterID, self.ClusterID),
+		return other, refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is configured for cluster %d, and this is cluster %d", id, s.ClusterID, self.ClusterID),
 			"correct cluster.id of the new master")
 	case other.MaxLevel < self.Level:
-		return other, refuse(job.CodeUnsupportedLevel, fmt.Sprintf("%s knows feature level %d, and the cluster is at %d", id, other.MaxLevel, self.Level),
+		return other, refuse.With(refuse.CodeUnsupportedLevel, fmt.Sprintf("%s knows feature level %d, and the cluster is at %d", id, other.MaxLevel, self.Level),
 			"install the version of the other masters on it")
 	}
 	if s.Address != address { // it would be recorded instead soon, and may be one that only that node reaches
-		return other, refuse(job.CodeInvalid, fmt.Sprintf("%s answers at %s, but tells others to reach it at %s", id, address, s.Address),
+		return other, refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s answers at %s, but tells others to reach it at %s", id, address, s.Address),
 			fmt.Sprintf("give the address that it advertises, or correct raft.advertise of %s", id))
 	}
 	return other, nil
@@ -152,14 +153,14 @@ func (c *Cluster) takeIn(ctx context.Context, actor string, put job.PutMember) (
 	_, err := ask[done](soon, c, put.NodeID, put.Address, pathJoin, c.invitation(put.NodeID))
 	cancel()
 	if err != nil {
-		return MemberStatus{}, refuse(job.CodeUnavailable,
+		return MemberStatus{}, refuse.With(refuse.CodeUnavailable,
 			fmt.Sprintf("%s was registered, but did not take the invitation: %v", put.NodeID, err), again)
 	}
 	if err := c.cfg.Raft.AddNonvoter(ctx, put.NodeID, put.Address); err != nil {
 		if errors.Is(err, raftnode.ErrNotLeader) {
 			return MemberStatus{}, journalError(err)
 		}
-		return MemberStatus{}, refuse(job.CodeUnavailable, fmt.Sprintf("%s was registered, but may not have been added to the Raft configuration: %v", put.NodeID, err), again)
+		return MemberStatus{}, refuse.With(refuse.CodeUnavailable, fmt.Sprintf("%s was registered, but may not have been added to the Raft configuration: %v", put.NodeID, err), again)
 	}
 	c.peers.hurry()
 	return c.describe(put.NodeID), nil

@@ -9,31 +9,32 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // checkAddress refuses an address of another member that the members cannot reach.
-func (c *Cluster) checkAddress(ctx context.Context, id, address string) *job.Refusal {
+func (c *Cluster) checkAddress(ctx context.Context, id, address string) *refuse.Refusal {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" || port == "" || port == "0" {
-		return refuse(job.CodeInvalid, fmt.Sprintf("%q is not host:port", address), fmt.Sprintf("give the raft.advertise address of %s", id))
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%q is not host:port", address), fmt.Sprintf("give the raft.advertise address of %s", id))
 	}
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		return refuse(job.CodeInvalid, fmt.Sprintf("%s is an address to listen on, not one to reach", address), fmt.Sprintf("give the raft.advertise address of %s", id))
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is an address to listen on, not one to reach", address), fmt.Sprintf("give the raft.advertise address of %s", id))
 	}
 	own, _, err := net.SplitHostPort(c.cfg.Address)
 	if err != nil {
-		return refuse(job.CodeInvalid, fmt.Sprintf("this master's own raft address, %q, cannot be read", c.cfg.Address), "set raft.advertise")
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("this master's own raft address, %q, cannot be read", c.cfg.Address), "set raft.advertise")
 	}
 	switch {
 	case saysLoopback(own) && !c.loopback(ctx, host):
-		return refuse(job.CodeInvalid, fmt.Sprintf("this master advertises a loopback address (%s), which %s at %s cannot reach", c.cfg.Address, id, address),
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("this master advertises a loopback address (%s), which %s at %s cannot reach", c.cfg.Address, id, address),
 			"set raft.listen and raft.advertise of this master to an address that others reach, restart it, and run the command again")
 	case c.leadsBack(ctx, host, own):
-		return refuse(job.CodeInvalid, fmt.Sprintf("%s is a loopback address here: it means another machine to each master", address),
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is a loopback address here: it means another machine to each master", address),
 			fmt.Sprintf("give an address under which all masters reach %s; look at /etc/hosts if it is a name", id))
 	}
 	if taken := c.addressOwner(id, address); taken != "" {
-		return refuse(job.CodeInvalid, fmt.Sprintf("%s is the address of member %s", address, taken), fmt.Sprintf("give the raft.advertise address of %s", id))
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s is the address of member %s", address, taken), fmt.Sprintf("give the raft.advertise address of %s", id))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // maxClockDifference is how far a master's clock may be from another's for the two to agree.
@@ -77,7 +78,7 @@ func (c *Cluster) votersAhead() (ahead []time.Duration, voters int) {
 
 // header is what this node's own commands carry.
 func (c *Cluster) header(actor string) job.Header {
-	return job.Header{At: job.Millis(c.cfg.Now().Add(c.ClockCorrection()).UnixMilli()), Actor: actor}
+	return job.Header{At: times.Millis(c.cfg.Now().Add(c.ClockCorrection()).UnixMilli()), Actor: actor}
 }
 
 // AgreesWithMajority says whether this node's wall clock agrees within a minute with a majority of the voting masters,

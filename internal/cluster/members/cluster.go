@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // Member is a master and where its Raft service is reached.
@@ -103,7 +104,7 @@ type Config struct {
 	Version   string
 	MaxLevel  int32
 	// LevelDefaults are the first values of the settings that levels above from, up to to, bring.
-	LevelDefaults func(from, to int32) []job.SettingValue
+	LevelDefaults func(from, to int32) []settings.Value
 	// AddressOf gives a member's configured address, which wins over the one on record.
 	AddressOf func(id string) (string, bool)
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // names is the name service of the tests with real connections: each machine's address to where it
@@ -141,7 +141,7 @@ func TestRealConnectionsOfAWholeLife(t *testing.T) {
 	if refusal, refused := errors.AsType[*peer.Refusal](err); !refused || refusal.Code != peer.CodeUnknownMember {
 		t.Errorf("a removed member dials for Raft: %v, %v", conn, err)
 	}
-	refusedWith(t, next.RemoveMember(within(t), "ops", a.id), job.CodeNotFound)
+	refusedWith(t, next.RemoveMember(within(t), "ops", a.id), refuse.CodeNotFound)
 }
 
 // Two clusters do not come of one list, and not of two lists that overlap.

@@ -79,10 +79,6 @@ func (c *Cluster) one(ctx context.Context) (context.Context, func(), error) {
 	return ctx, func() { <-c.verbs; cancel() }, nil
 }
 
-func refuse(code job.Code, message, next string) *job.Refusal {
-	return &job.Refusal{Code: code, Message: message, Next: next}
-}
-
 // journalError puts an error of a membership change into the journal's terms.
 func journalError(err error) error {
 	if errors.Is(err, raftnode.ErrNotLeader) || errors.Is(err, raftnode.ErrNotAppended) {

@@ -19,6 +19,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -159,11 +161,11 @@ func (n *node) config() Config {
 	}
 }
 
-func levelDefaults(from, _ int32) []job.SettingValue {
+func levelDefaults(from, _ int32) []settings.Value {
 	if from > 0 {
 		return nil
 	}
-	return job.DefaultSettings()
+	return settings.Defaults()
 }
 
 // make makes the process without starting it.
@@ -513,9 +515,9 @@ func ok(t *testing.T, err error) {
 }
 
 // refusedWith checks a refusal's code, and that it has the texts in it.
-func refusedWith(t *testing.T, err error, code job.Code, texts ...string) {
+func refusedWith(t *testing.T, err error, code refuse.Code, texts ...string) {
 	t.Helper()
-	if !job.IsCode(err, code) {
+	if !refuse.Is(err, code) {
 		t.Fatalf("error %v, want refusal %s", err, code)
 	}
 	for _, text := range texts {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 var errLost = &peer.CallError{Sent: true, Err: errors.New("the answer was lost")}
@@ -90,57 +92,57 @@ func TestRefusedToAdd(t *testing.T) {
 		change  func(w *world, b *node) // before b starts
 		id      string
 		address string
-		code    job.Code
+		code    refuse.Code
 		texts   []string
 	}{
 		"nobody there": {
-			id: "d", address: "d.example:9010", code: job.CodeUnavailable,
+			id: "d", address: "d.example:9010", code: refuse.CodeUnavailable,
 			texts: []string{"no master d answers at d.example:9010", "connection refused", "cluster.join: true"},
 		},
-		"another node there": {id: "d", address: "b.example:9010", code: job.CodeUnavailable, texts: []string{"leads to node b, not to node d"}},
-		"no id":              {id: "", address: "b.example:9010", code: job.CodeInvalid, texts: []string{"no node id"}},
-		"no port":            {id: "b", address: "b.example", code: job.CodeInvalid, texts: []string{`"b.example" is not host:port`}},
-		"port 0":             {id: "b", address: "b.example:0", code: job.CodeInvalid, texts: []string{"is not host:port"}},
-		"no host":            {id: "b", address: ":9010", code: job.CodeInvalid, texts: []string{"is not host:port"}},
-		"any host":           {id: "b", address: "0.0.0.0:9010", code: job.CodeInvalid, texts: []string{"an address to listen on"}},
-		"loopback":           {id: "b", address: "127.0.0.1:9010", code: job.CodeInvalid, texts: []string{"127.0.0.1:9010 is a loopback address"}},
-		"localhost":          {id: "b", address: "LocalHost:9010", code: job.CodeInvalid, texts: []string{"is a loopback address"}},
-		"IPv6 loopback":      {id: "b", address: "[::1]:9010", code: job.CodeInvalid, texts: []string{"is a loopback address"}},
-		"a name of loopback": {id: "b", address: "looped.example:9010", code: job.CodeInvalid, texts: []string{"is a loopback address here", "/etc/hosts"}},
-		"taken":              {id: "b", address: "a.example:9010", code: job.CodeInvalid, texts: []string{"a.example:9010 is the address of member a"}},
+		"another node there": {id: "d", address: "b.example:9010", code: refuse.CodeUnavailable, texts: []string{"leads to node b, not to node d"}},
+		"no id":              {id: "", address: "b.example:9010", code: refuse.CodeInvalid, texts: []string{"no node id"}},
+		"no port":            {id: "b", address: "b.example", code: refuse.CodeInvalid, texts: []string{`"b.example" is not host:port`}},
+		"port 0":             {id: "b", address: "b.example:0", code: refuse.CodeInvalid, texts: []string{"is not host:port"}},
+		"no host":            {id: "b", address: ":9010", code: refuse.CodeInvalid, texts: []string{"is not host:port"}},
+		"any host":           {id: "b", address: "0.0.0.0:9010", code: refuse.CodeInvalid, texts: []string{"an address to listen on"}},
+		"loopback":           {id: "b", address: "127.0.0.1:9010", code: refuse.CodeInvalid, texts: []string{"127.0.0.1:9010 is a loopback address"}},
+		"localhost":          {id: "b", address: "LocalHost:9010", code: refuse.CodeInvalid, texts: []string{"is a loopback address"}},
+		"IPv6 loopback":      {id: "b", address: "[::1]:9010", code: refuse.CodeInvalid, texts: []string{"is a loopback address"}},
+		"a name of loopback": {id: "b", address: "looped.example:9010", code: refuse.CodeInvalid, texts: []string{"is a loopback address here", "/etc/hosts"}},
+		"taken":              {id: "b", address: "a.example:9010", code: refuse.CodeInvalid, texts: []string{"a.example:9010 is the address of member a"}},
 		"disk of another cluster": {
 			change: func(_ *world, b *node) { b.voted = 4 },
-			id:     "b", address: "b.example:9010", code: job.CodeInUse, texts: []string{"the disk of b belongs to cluster", "empty data directory"},
+			id:     "b", address: "b.example:9010", code: refuse.CodeInUse, texts: []string{"the disk of b belongs to cluster", "empty data directory"},
 		},
 		"taken in elsewhere": {
 			change: func(_ *world, b *node) {
 				b.clusterID, b.standing = 77, Standing{ClusterID: 77, Incarnation: 1, RegisteredAt: 5}
 			},
-			id: "b", address: "b.example:9010", code: job.CodeUnavailable, texts: []string{"node b belongs to cluster 77"},
+			id: "b", address: "b.example:9010", code: refuse.CodeUnavailable, texts: []string{"node b belongs to cluster 77"},
 		},
 		"for another cluster": {
 			change: func(_ *world, b *node) { b.clusterID = 77 },
-			id:     "b", address: "b.example:9010", code: job.CodeInvalid, texts: []string{"b is configured for cluster 77, and this is cluster"},
+			id:     "b", address: "b.example:9010", code: refuse.CodeInvalid, texts: []string{"b is configured for cluster 77, and this is cluster"},
 		},
 		"too old": {
 			change: func(w *world, b *node) {
 				b.maxLevel = 0
 			},
-			id: "b", address: "b.example:9010", code: job.CodeUnavailable, texts: []string{"reads up to 0"},
+			id: "b", address: "b.example:9010", code: refuse.CodeUnavailable, texts: []string{"reads up to 0"},
 		},
 		"advertises another address": {
 			change: func(_ *world, b *node) {
 				// Reached at one address, but says another of itself.
 				b.told = "127.0.0.1:9010"
 			},
-			id: "b", address: "b.example:9010", code: job.CodeInvalid, texts: []string{"b answers at b.example:9010, but tells others to reach it at 127.0.0.1:9010"},
+			id: "b", address: "b.example:9010", code: refuse.CodeInvalid, texts: []string{"b answers at b.example:9010, but tells others to reach it at 127.0.0.1:9010"},
 		},
 		"founds another": {
 			change: func(_ *world, b *node) {
 				b.join, b.clusterID = false, 0
 				b.founders = []Member{{"b", "b.example:9010"}, {"x", "x.example:9010"}}
 			},
-			id: "b", address: "b.example:9010", code: job.CodeUnavailable, texts: []string{"b is set to found a cluster with others than a; give it cluster.join: true and cluster.id"},
+			id: "b", address: "b.example:9010", code: refuse.CodeUnavailable, texts: []string{"b is set to found a cluster with others than a; give it cluster.join: true and cluster.id"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -181,7 +183,7 @@ func TestTLSThatFailsIsToldWhenAMemberIsTakenIn(t *testing.T) {
 					mend := w.failUntil("call status b", fault) // each time: masters ask for it in the background too
 					err := take()
 					mend()
-					refusedWith(t, err, job.CodeUnavailable, "b cannot be talked to at b.example:9010", fault.Error(), "tls.ca_file")
+					refusedWith(t, err, refuse.CodeUnavailable, "b cannot be talked to at b.example:9010", fault.Error(), "tls.ca_file")
 					if strings.Contains(err.Error(), "empty data directory") {
 						t.Errorf("it says %v", err)
 					}
@@ -262,7 +264,7 @@ func TestAnInvitedNodeRefusesReplacedDisks(t *testing.T) {
 	n.follows = true
 	for _, command := range []job.Command{job.Form{
 		Header:    job.Header{At: 1, Actor: job.ActorSystem},
-		ClusterID: 7, Level: 1, Settings: job.DefaultSettings(), Members: []job.Member{
+		ClusterID: 7, Level: 1, Settings: settings.Defaults(), Members: []job.Member{
 			{NodeID: "a", InstanceID: "disk-a", Address: "a:1"}, {NodeID: "b", InstanceID: "disk-b", Address: "b:1"},
 		},
 	}} {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -165,7 +166,7 @@ func TestWhoIsAMemberDuringFormation(t *testing.T) {
 	judge(a, old, peer.KindRaft, true, "the disk of the plan")
 	// The state knows better once it knows the members.
 	a.follows = true
-	_, refusal := w.state.Apply(job.Form{Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 9, Level: 1, Settings: job.DefaultSettings(), Members: []job.Member{
+	_, refusal := w.state.Apply(job.Form{Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 9, Level: 1, Settings: settings.Defaults(), Members: []job.Member{
 		{NodeID: "a", InstanceID: "disk-a", Address: "a:1"}, {NodeID: "b", InstanceID: "disk-b", Address: "b:1"},
 	}})
 	if refusal != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // RemoveMember takes a member out. The leader itself is removed by its successor.
@@ -22,9 +23,9 @@ func (c *Cluster) RemoveMember(ctx context.Context, actor, id string) error {
 	registered := c.member(id) != nil
 	switch {
 	case !listed && !registered:
-		return refuse(job.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
+		return refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
 	case listed && len(servers) == 1:
-		return refuse(job.CodeInUse, fmt.Sprintf("%s is the only member", id), "a cluster keeps at least one member")
+		return refuse.With(refuse.CodeInUse, fmt.Sprintf("%s is the only member", id), "a cluster keeps at least one member")
 	case listed:
 		c.peers.askAll(ctx, pollTimeout)
 		if refusal := c.keepsQuorum(servers, id); refusal != nil {
@@ -39,7 +40,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, actor, id string) error {
 		}
 	}
 	if registered {
-		if _, err := c.cfg.Journal.Propose(ctx, job.RemoveMember{Header: c.header(actor), NodeID: id}); err != nil && !job.IsCode(err, job.CodeNotFound) {
+		if _, err := c.cfg.Journal.Propose(ctx, job.RemoveMember{Header: c.header(actor), NodeID: id}); err != nil && !refuse.Is(err, refuse.CodeNotFound) {
 			return err
 		}
 	}
@@ -48,7 +49,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, actor, id string) error {
 }
 
 // keepsQuorum refuses to go on without a member where the rest could then not elect a leader.
-func (c *Cluster) keepsQuorum(servers []raftnode.Server, without string) *job.Refusal {
+func (c *Cluster) keepsQuorum(servers []raftnode.Server, without string) *refuse.Refusal {
 	voters, reachable, missing := 0, 0, ""
 	for _, s := range servers {
 		if !s.Voter || s.ID == without {
@@ -65,9 +66,9 @@ func (c *Cluster) keepsQuorum(servers []raftnode.Server, without string) *job.Re
 		return nil
 	}
 	if voters == 0 {
-		return refuse(job.CodeInUse, fmt.Sprintf("no voting member is left without %s", without), "wait until the others have caught up and vote; see `lancemaster cluster status`")
+		return refuse.With(refuse.CodeInUse, fmt.Sprintf("no voting member is left without %s", without), "wait until the others have caught up and vote; see `lancemaster cluster status`")
 	}
-	return refuse(job.CodeInUse,
+	return refuse.With(refuse.CodeInUse,
 		fmt.Sprintf("without %s, %d of %d voting members would be reachable, which is no quorum (%s is not reachable)", without, reachable, voters, missing),
 		"bring the others back first; see `lancemaster cluster status`")
 }
@@ -116,7 +117,7 @@ func (c *Cluster) leaveTo(ctx context.Context, actor string) error {
 	if lost, ok := errors.AsType[*peer.CallError](err); ok && lost.Sent {
 		return fmt.Errorf("the leadership went to %s, whose answer to removing this master was lost: %w", next, err)
 	}
-	return refuse(job.CodeUnavailable, fmt.Sprintf("the leadership went to %s, which did not remove this master: %v", next, err), "run the command again")
+	return refuse.With(refuse.CodeUnavailable, fmt.Sprintf("the leadership went to %s, which did not remove this master: %v", next, err), "run the command again")
 }
 
 // removal asks the leader to remove the master that asks.

@@ -9,13 +9,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func TestRemove(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		nodes := w.cluster("a", "b", "c")
 		a, c := nodes[0], nodes[2]
-		refusedWith(t, a.RemoveMember(within(t), "ops", "z"), job.CodeNotFound, `no member "z"`)
+		refusedWith(t, a.RemoveMember(within(t), "ops", "z"), refuse.CodeNotFound, `no member "z"`)
 		// The journal's answer is lost; the rest is made up for.
 		w.failOnce("propose REMOVE_MEMBER", false, errLost)
 		if err := a.RemoveMember(within(t), "ops", "c"); !errors.Is(err, errLost) {
@@ -62,7 +63,7 @@ func TestRemove(t *testing.T) {
 		if got := texts(o); !strings.Contains(got, "REFUSED a: a refuses this master: node c is not a member") {
 			t.Errorf("c warns: %s", got)
 		}
-		refusedWith(t, a.RemoveMember(within(t), "ops", "c"), job.CodeNotFound)
+		refusedWith(t, a.RemoveMember(within(t), "ops", "c"), refuse.CodeNotFound)
 		// With an emptied disk it can come back.
 		c.stop()
 		c = w.joiner("c")
@@ -78,11 +79,11 @@ func TestRemoveKeepsAQuorum(t *testing.T) {
 		a := nodes[0]
 		nodes[2].stop()
 		w.until("c to be missed", func() bool { return !a.reachable("c") })
-		refusedWith(t, a.RemoveMember(within(t), "ops", "b"), job.CodeInUse, "without b, 1 of 2 voting members would be reachable", "c is not reachable")
-		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), job.CodeInUse, "without a, 1 of 2")
+		refusedWith(t, a.RemoveMember(within(t), "ops", "b"), refuse.CodeInUse, "without b, 1 of 2 voting members would be reachable", "c is not reachable")
+		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), refuse.CodeInUse, "without a, 1 of 2")
 		ok(t, a.RemoveMember(within(t), "ops", "c"))
 		ok(t, a.RemoveMember(within(t), "ops", "b"))
-		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), job.CodeInUse, "a is the only member")
+		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), refuse.CodeInUse, "a is the only member")
 		if b := nodes[1]; true {
 			if _, err := b.AddMember(within(t), "ops", "d", "d.example:9010"); !errors.Is(err, job.ErrNotAppended) {
 				t.Errorf("a node that does not lead adds: %v", err)
@@ -93,7 +94,7 @@ func TestRemoveKeepsAQuorum(t *testing.T) {
 		a, b := w.cluster("a")[0], w.joiner("b")
 		_, err := a.AddMember(within(t), "ops", "b", b.address)
 		ok(t, err)
-		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), job.CodeInUse, "no voting member is left without a")
+		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), refuse.CodeInUse, "no voting member is left without a")
 	})
 }
 
@@ -122,7 +123,7 @@ func TestTheLeaderRemovesItselfAndTheAnswerIsLost(t *testing.T) {
 			a := w.cluster("a", "b", "c")[0]
 			w.failOnce("call remove-member b", after, errLost)
 			err := a.RemoveMember(within(t), "ops", "a")
-			if _, refused := job.AsRefusal(err); err == nil || refused || !strings.Contains(err.Error(), want) {
+			if _, refused := refuse.As(err); err == nil || refused || !strings.Contains(err.Error(), want) {
 				t.Errorf("after %v: %v, which must leave the outcome open", after, err)
 			}
 			if gone := w.state.Member("a") == nil; gone != after {
@@ -133,7 +134,7 @@ func TestTheLeaderRemovesItselfAndTheAnswerIsLost(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		a := w.cluster("a", "b", "c")[0]
 		w.failOnce("call remove-member b", false, &peer.CallError{Err: errors.New("connection refused")})
-		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), job.CodeUnavailable, "the leadership went to b, which did not remove this master", "run the command again")
+		refusedWith(t, a.RemoveMember(within(t), "ops", "a"), refuse.CodeUnavailable, "the leadership went to b, which did not remove this master", "run the command again")
 	})
 	bubble(t, func(t *testing.T, w *world) { // the successor never gets ready
 		nodes := w.cluster("a", "b", "c")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func TestReplace(t *testing.T) {
@@ -15,23 +15,23 @@ func TestReplace(t *testing.T) {
 		nodes := w.cluster("a", "b", "c")
 		a := nodes[0]
 		_, err := a.ReplaceMember(within(t), "ops", "c", "")
-		refusedWith(t, err, job.CodeAlreadyExists, "c answers with its registered disk; there is nothing to replace")
+		refusedWith(t, err, refuse.CodeAlreadyExists, "c answers with its registered disk; there is nothing to replace")
 		_, err = a.ReplaceMember(within(t), "ops", "a", "")
-		refusedWith(t, err, job.CodeInvalid, "a leads with the disk it has")
+		refusedWith(t, err, refuse.CodeInvalid, "a leads with the disk it has")
 		_, err = a.ReplaceMember(within(t), "ops", "z", "z.example:9010")
-		refusedWith(t, err, job.CodeNotFound, "lancemaster cluster add")
+		refusedWith(t, err, refuse.CodeNotFound, "lancemaster cluster add")
 
 		old := nodes[2].Identity()
 		nodes[2].stop()
 		_, err = a.ReplaceMember(within(t), "ops", "c", "")
-		refusedWith(t, err, job.CodeUnavailable, "no master c answers at c.example:9010")
+		refusedWith(t, err, refuse.CodeUnavailable, "no master c answers at c.example:9010")
 		c := w.machine("c").start()
 		w.until("c to be refused", func() bool { return strings.Contains(c.Waiting(), "run `lancemaster cluster replace c`") })
 		if member, err := a.Judge(peer.KindRaft, c.Identity()); member || err == nil {
 			t.Error("an empty disk under an old id may talk to Raft")
 		}
 		_, err = a.AddMember(within(t), "ops", "c", c.address)
-		refusedWith(t, err, job.CodeInUse, "c is a member, and answers with another disk than the registered one", "run `lancemaster cluster replace c`")
+		refusedWith(t, err, refuse.CodeInUse, "c is a member, and answers with another disk than the registered one", "run `lancemaster cluster replace c`")
 
 		var steps []string
 		w.mu.Lock()
@@ -64,7 +64,7 @@ func TestReplace(t *testing.T) {
 		w.lead("c")
 		ok(t, c.EnsureRegistered(within(t)))
 		_, err = c.ReplaceMember(within(t), "ops", "b", "")
-		refusedWith(t, err, job.CodeAlreadyExists)
+		refusedWith(t, err, refuse.CodeAlreadyExists)
 	})
 }
 
@@ -103,6 +103,6 @@ func TestReplaceKeepsAQuorum(t *testing.T) {
 		w.until("b to be missed", func() bool { return !nodes[0].reachable("b") })
 		w.lead("a")
 		_, err := nodes[0].ReplaceMember(within(t), "ops", "c", c.address)
-		refusedWith(t, err, job.CodeInUse, "without c, 1 of 2 voting members would be reachable, which is no quorum (b is not reachable)")
+		refusedWith(t, err, refuse.CodeInUse, "without c, 1 of 2 voting members would be reachable, which is no quorum (b is not reachable)")
 	})
 }

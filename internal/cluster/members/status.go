@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // MemberStatus is a member as this node knows it.
@@ -23,14 +24,14 @@ type MemberStatus struct {
 	Self              bool   `json:"this_node"`
 	Reachable         bool   `json:"reachable"`
 	// LastHeard is how long ago the member answered; nil: never.
-	LastHeard *job.Duration `json:"last_contact,omitempty"`
-	RaftState string        `json:"state"`
-	Applied   uint64        `json:"applied_index"` // as last heard
-	Version   string        `json:"version"`
-	Level     int32         `json:"feature_level"`
-	MaxLevel  int32         `json:"max_feature_level"`
+	LastHeard *times.Duration `json:"last_contact,omitempty"`
+	RaftState string          `json:"state"`
+	Applied   uint64          `json:"applied_index"` // as last heard
+	Version   string          `json:"version"`
+	Level     int32           `json:"feature_level"`
+	MaxLevel  int32           `json:"max_feature_level"`
 	// ClockOffset is how far the member's clock is ahead of this node's, where it answers.
-	ClockOffset *job.Duration `json:"clock_offset,omitempty"`
+	ClockOffset *times.Duration `json:"clock_offset,omitempty"`
 	Report
 	LastError string `json:"last_error,omitzero"`
 }
@@ -309,12 +310,12 @@ func (c *Cluster) describe(id string) MemberStatus {
 		}
 		return m
 	}
-	heard := job.Duration(time.Since(s.at).Truncate(time.Millisecond))
+	heard := times.Duration(time.Since(s.at).Truncate(time.Millisecond))
 	m.Reachable, m.LastHeard = c.reachable(id), &heard
 	m.RaftState, m.Applied, m.Report = s.status.RaftState, s.status.Applied, s.status.Report
 	m.Version, m.Level, m.MaxLevel = s.status.Identity.Version, s.status.Identity.Level, s.status.Identity.MaxLevel
 	if d, ok := c.clockDifference(s); ok && m.Reachable {
-		ahead := job.Duration(-d.Truncate(time.Millisecond))
+		ahead := times.Duration(-d.Truncate(time.Millisecond))
 		m.ClockOffset = &ahead
 	}
 	switch {
@@ -335,7 +336,7 @@ const stateOtherDisk = "another disk answers"
 func (c *Cluster) fillSelf(m *MemberStatus) {
 	self := c.Identity()
 	stats := c.cfg.Raft.Stats()
-	m.Reachable, m.LastHeard = true, new(job.Duration)
+	m.Reachable, m.LastHeard = true, new(times.Duration)
 	m.InstanceID, m.RaftState, m.Applied = self.InstanceID, stats.State, c.cfg.State.Applied().Index
 	m.Version, m.Level, m.MaxLevel, m.Report = self.Version, self.Level, self.MaxLevel, c.cfg.Report()
 	if m.Address == "" {

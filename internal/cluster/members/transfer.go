@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TransferLeader hands the leadership to a member, or to the live one that has applied most, and
@@ -28,21 +28,21 @@ func (c *Cluster) transfer(ctx context.Context, id string) (string, error) {
 		return id, nil
 	case id == "":
 		if id = c.successor(); id == "" {
-			return "", refuse(job.CodeUnavailable, "no other voting member is reachable", "see `lancemaster cluster status`")
+			return "", refuse.With(refuse.CodeUnavailable, "no other voting member is reachable", "see `lancemaster cluster status`")
 		}
 	case !listed:
-		return "", refuse(job.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
+		return "", refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
 	case !server.Voter:
-		return "", refuse(job.CodeInvalid, fmt.Sprintf("%s does not vote yet", id), "wait until it has caught up; see `lancemaster cluster status`")
+		return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s does not vote yet", id), "wait until it has caught up; see `lancemaster cluster status`")
 	case !c.reachable(id):
-		return "", refuse(job.CodeUnavailable, fmt.Sprintf("%s is not reachable", id), "choose another member, or none to take the best")
+		return "", refuse.With(refuse.CodeUnavailable, fmt.Sprintf("%s is not reachable", id), "choose another member, or none to take the best")
 	}
 	before, _ := c.cfg.Raft.Term()
 	if err := c.cfg.Raft.TransferLeadershipTo(ctx, id); err != nil {
 		if errors.Is(err, raftnode.ErrNotLeader) {
 			return "", journalError(err)
 		}
-		return "", refuse(job.CodeUnavailable, fmt.Sprintf("the leadership was not handed over to %s: %v", id, err), "see `lancemaster cluster status`, and try again")
+		return "", refuse.With(refuse.CodeUnavailable, fmt.Sprintf("the leadership was not handed over to %s: %v", id, err), "see `lancemaster cluster status`, and try again")
 	}
 	leader := ""
 	err := poll(ctx, func() bool {
@@ -51,10 +51,10 @@ func (c *Cluster) transfer(ctx context.Context, id string) (string, error) {
 		return leader != "" && leader != c.cfg.NodeID || leads && term > before
 	})
 	if err != nil {
-		return "", refuse(job.CodeTimeout, "this master gave the leadership up, and no new leader is known yet", "see `lancemaster cluster status`")
+		return "", refuse.With(refuse.CodeTimeout, "this master gave the leadership up, and no new leader is known yet", "see `lancemaster cluster status`")
 	}
 	if leader == "" || leader == c.cfg.NodeID {
-		return "", refuse(job.CodeUnavailable, "this master was elected again", "try again")
+		return "", refuse.With(refuse.CodeUnavailable, "this master was elected again", "try again")
 	}
 	return leader, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 func TestTransfer(t *testing.T) {
@@ -24,16 +25,16 @@ func TestTransfer(t *testing.T) {
 			w.lead("a")
 		}
 		_, err := a.TransferLeader(within(t), "ops", "z")
-		refusedWith(t, err, job.CodeNotFound)
+		refusedWith(t, err, refuse.CodeNotFound)
 		if _, err := nodes[1].TransferLeader(within(t), "ops", "b"); !errors.Is(err, job.ErrNotAppended) || !errors.Is(err, raftnode.ErrNotLeader) {
 			t.Errorf("a follower transfers: %v", err)
 		}
 		ok(t, a.AddNonvoter(within(t), "d", "d.example:9010"))
 		_, err = a.TransferLeader(within(t), "ops", "d")
-		refusedWith(t, err, job.CodeInvalid, "d does not vote yet")
+		refusedWith(t, err, refuse.CodeInvalid, "d does not vote yet")
 		w.failOnce("transfer b", false, raftnode.ErrBusy)
 		_, err = a.TransferLeader(within(t), "ops", "b")
-		refusedWith(t, err, job.CodeUnavailable, "the leadership was not handed over to b")
+		refusedWith(t, err, refuse.CodeUnavailable, "the leadership was not handed over to b")
 
 		// The old leader wins the election.
 		w.mu.Lock()
@@ -45,7 +46,7 @@ func TestTransfer(t *testing.T) {
 		}
 		w.mu.Unlock()
 		_, err = a.TransferLeader(within(t), "ops", "c")
-		refusedWith(t, err, job.CodeUnavailable, "elected again")
+		refusedWith(t, err, refuse.CodeUnavailable, "elected again")
 		w.mu.Lock()
 		w.fault = nil
 		w.mu.Unlock()
@@ -55,7 +56,7 @@ func TestTransfer(t *testing.T) {
 		w.until("b to be missed", func() bool { return !a.reachable("b") })
 		w.lead("a")
 		_, err = a.TransferLeader(within(t), "ops", "b")
-		refusedWith(t, err, job.CodeUnavailable, "b is not reachable")
+		refusedWith(t, err, refuse.CodeUnavailable, "b is not reachable")
 		got, err := a.TransferLeader(within(t), "ops", "")
 		ok(t, err)
 		if got != "c" {
@@ -66,7 +67,7 @@ func TestTransfer(t *testing.T) {
 		w.until("c to be missed", func() bool { return !a.reachable("c") })
 		w.lead("a")
 		_, err = a.TransferLeader(within(t), "ops", "")
-		refusedWith(t, err, job.CodeUnavailable, "no other voting member is reachable")
+		refusedWith(t, err, refuse.CodeUnavailable, "no other voting member is reachable")
 		ok(t, a.HandOver(within(t))) // nobody there: nothing to do
 		if w.leaderID() != "a" {
 			t.Error("handed over to nobody")
@@ -116,12 +117,12 @@ func TestChangesGoByWhoIsLiveNow(t *testing.T) {
 		if !nodes[0].reachable("b") {
 			t.Fatal("b is missed already")
 		}
-		refusedWith(t, nodes[0].RemoveMember(within(t), "ops", "c"), job.CodeInUse, "without c, 1 of 2")
+		refusedWith(t, nodes[0].RemoveMember(within(t), "ops", "c"), refuse.CodeInUse, "without c, 1 of 2")
 		w.mu.Lock()
 		nodes[1].up, nodes[2].hangs = true, true
 		w.mu.Unlock()
 		_, err := nodes[0].TransferLeader(within(t), "ops", "c")
-		refusedWith(t, err, job.CodeUnavailable, "c is not reachable")
+		refusedWith(t, err, refuse.CodeUnavailable, "c is not reachable")
 		w.mu.Lock()
 		nodes[1].lag, nodes[2].hangs = 1, false // c is the better one
 		w.mu.Unlock()
@@ -146,7 +147,7 @@ func TestChangesHaveABound(t *testing.T) {
 		w.mu.Unlock()
 		began := time.Now()
 		_, err := a.AddMember(within(t), "ops", "b", b.address)
-		refusedWith(t, err, job.CodeUnavailable, "no master b answers")
+		refusedWith(t, err, refuse.CodeUnavailable, "no master b answers")
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("a master that hangs took %s", took)
 		}

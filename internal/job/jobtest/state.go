@@ -9,6 +9,9 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // State is everything that a state file holds. It is a job.View.
@@ -24,7 +27,7 @@ type State struct {
 	Position job.Position
 
 	requests map[request]job.ID
-	care     map[job.TableKey]*job.Care
+	stored   map[job.TableKey]*job.TableRecord
 }
 
 type request struct{ creator, id string }
@@ -37,7 +40,7 @@ func New() *State {
 		Events:   map[job.ID][]job.Event{},
 		Position: job.Position{Term: 1},
 		requests: map[request]job.ID{},
-		care:     map[job.TableKey]*job.Care{},
+		stored:   map[job.TableKey]*job.TableRecord{},
 	}
 }
 
@@ -48,7 +51,7 @@ func Formed() *State { return FormedAt(job.CurrentLevel) }
 func FormedAt(level int32) *State {
 	s := New()
 	if _, refusal := s.Apply(job.Form{
-		Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 1, Level: level, Settings: job.LevelDefaults(0, level),
+		Header: job.Header{At: 1, Actor: job.ActorSystem}, ClusterID: 1, Level: level, Settings: settings.LevelDefaults(0, level),
 		Members: Members("master-1"),
 	}); refusal != nil {
 		panic(refusal.Error()) // the defaults form a cluster
@@ -69,7 +72,7 @@ func Members(nodeIDs ...string) []job.Member {
 
 // Apply applies a command at the next position of the log. A refused command
 // takes a position too and changes nothing else.
-func (s *State) Apply(c job.Command) (job.Change, *job.Refusal) {
+func (s *State) Apply(c job.Command) (job.Change, *refuse.Refusal) {
 	s.Position.Index++
 	change, refusal := job.Apply(s, s.Position, c)
 	if refusal == nil {
@@ -94,9 +97,9 @@ func (s *State) Write(c job.Change) {
 		}
 	}
 	s.Changes = append(s.Changes, c.Settings...)
-	for _, care := range c.Care {
-		if s.care[care.Table] = care.New; care.New == nil {
-			delete(s.care, care.Table)
+	for _, stored := range c.Tables {
+		if s.stored[stored.Table] = stored.New; stored.New == nil {
+			delete(s.stored, stored.Table)
 		}
 	}
 	s.Live.Apply(c)
@@ -111,17 +114,17 @@ func (s *State) Request(creator, id string) (job.ID, bool) {
 	return j, ok
 }
 
-// Cares returns what is known of all tables, by locator.
-func (s *State) Cares() []*job.Care {
-	return slices.SortedFunc(maps.Values(s.care), func(a, b *job.Care) int { return cmp.Compare(a.Locator, b.Locator) })
+// TableRecords returns what is known of all tables, by locator.
+func (s *State) TableRecords() []*job.TableRecord {
+	return slices.SortedFunc(maps.Values(s.stored), func(a, b *job.TableRecord) int { return cmp.Compare(a.Locator, b.Locator) })
 }
 
-// Care returns what upkeep has done for a table, or nil.
-func (s *State) Care(t job.TableKey) *job.Care { return s.care[t] }
+// TableRecord returns what the journal keeps of a table, or nil.
+func (s *State) TableRecord(t job.TableKey) *job.TableRecord { return s.stored[t] }
 
 // Closed lists up to limit jobs that are not open and were closed before a time,
 // the one closed longest ago first.
-func (s *State) Closed(before job.Millis, limit int) []job.ID {
+func (s *State) Closed(before times.Millis, limit int) []job.ID {
 	closed := []*job.Record{}
 	for _, r := range s.All() {
 		if !r.Open() && r.ClosedAt < before {

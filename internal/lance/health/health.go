@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -55,12 +55,12 @@ type Report struct {
 
 // IndexHealth is the health of an index.
 type IndexHealth struct {
-	Name     string        `json:"name"`
-	Type     job.IndexType `json:"type,omitzero"` // missing: none that is built here
-	Columns  []string      `json:"columns"`
-	Metric   lance.Metric  `json:"metric,omitzero"`
-	UUID     string        `json:"uuid,omitzero"` // of its first segment
-	Segments int           `json:"segments"`
+	Name     string         `json:"name"`
+	Type     indextype.Type `json:"type,omitzero"` // missing: none that is built here
+	Columns  []string       `json:"columns"`
+	Metric   lance.Metric   `json:"metric,omitzero"`
+	UUID     string         `json:"uuid,omitzero"` // of its first segment
+	Segments int            `json:"segments"`
 	// Mixed says that segments are of different columns or types.
 	Mixed    bool      `json:"mixed"`
 	At       time.Time `json:"at,omitzero"` // when its newest segment was made
@@ -189,8 +189,8 @@ func coverage(d *lance.Dataset, living *roaring.Bitmap, segments []lance.Index) 
 			c.UncoveredRows += f.Rows - f.Deleted
 		}
 	}
-	if d.Rows == job.RowsUnknown {
-		c.UncoveredRows = job.RowsUnknown
+	if d.Rows == indextype.RowsUnknown {
+		c.UncoveredRows = indextype.RowsUnknown
 	}
 	return c
 }

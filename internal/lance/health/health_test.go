@@ -10,7 +10,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -32,15 +32,15 @@ func TestFixtures(t *testing.T) {
 	for name, want := range map[string]Report{
 		"behind.lance": {
 			Version: 7, Rows: 1650, Fragments: 62, SmallFragments: 62, WornFragments: 1, DeletedBytes: 5091, Indexes: []IndexHealth{
-				{Name: "id_idx", Type: job.IndexBTree, Columns: []string{"id"}, Segments: 2, Coverage: &Coverage{Fragments: 61, UncoveredFragments: 1, UncoveredRows: 200}},
-				{Name: "vec_idx", Type: job.IndexIVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{Fragments: 1, UncoveredFragments: 61, UncoveredRows: 800}},
+				{Name: "id_idx", Type: indextype.BTree, Columns: []string{"id"}, Segments: 2, Coverage: &Coverage{Fragments: 61, UncoveredFragments: 1, UncoveredRows: 200}},
+				{Name: "vec_idx", Type: indextype.IVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{Fragments: 1, UncoveredFragments: 61, UncoveredRows: 800}},
 			},
 		},
-		"deferred.lance":  {Version: 4, Rows: 400, Fragments: 1, SmallFragments: 1, Deferred: true, Indexes: []IndexHealth{{Name: "id_idx", Type: job.IndexBTree, Columns: []string{"id"}, Segments: 1}}},
-		"untrained.lance": {Version: 3, Rows: 300, Fragments: 2, SmallFragments: 2, Indexes: []IndexHealth{{Name: "vec_idx", Type: job.IndexIVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{UncoveredFragments: 2, UncoveredRows: 300}}}},
+		"deferred.lance":  {Version: 4, Rows: 400, Fragments: 1, SmallFragments: 1, Deferred: true, Indexes: []IndexHealth{{Name: "id_idx", Type: indextype.BTree, Columns: []string{"id"}, Segments: 1}}},
+		"untrained.lance": {Version: 3, Rows: 300, Fragments: 2, SmallFragments: 2, Indexes: []IndexHealth{{Name: "vec_idx", Type: indextype.IVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{UncoveredFragments: 2, UncoveredRows: 300}}}},
 		"nested.lance": {Version: 4, Rows: 280, Fragments: 2, SmallFragments: 2, DeletedBytes: 822, Indexes: []IndexHealth{
-			{Name: "meta.Source_idx", Type: job.IndexBTree, Columns: []string{"meta.Source"}, Segments: 1, Coverage: &Coverage{Fragments: 2}},
-			{Name: "text_idx", Type: job.IndexInverted, Columns: []string{"text"}, Segments: 1, Coverage: &Coverage{Fragments: 2}},
+			{Name: "meta.Source_idx", Type: indextype.BTree, Columns: []string{"meta.Source"}, Segments: 1, Coverage: &Coverage{Fragments: 2}},
+			{Name: "text_idx", Type: indextype.Inverted, Columns: []string{"text"}, Segments: 1, Coverage: &Coverage{Fragments: 2}},
 		}},
 	} {
 		d := read(t, name)
@@ -79,7 +79,7 @@ func table(rows []int64, covers ...[]uint32) *lance.Dataset {
 		d.Rows += n - n/10
 	}
 	for _, list := range covers {
-		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: job.IndexBTree, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(list...)})
+		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: indextype.BTree, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(list...)})
 	}
 	return d
 }
@@ -115,7 +115,7 @@ func TestProblems(t *testing.T) {
 			want: "over 10 % of the rows are deleted in 1 fragment (compact)"},
 		{what: "a deferred compaction", d: change(table(slices.Repeat([]int64{1}, 50), nil), func(d *lance.Dataset) { d.Indexes = append(d.Indexes, lance.Index{Name: reuse}) }),
 			want: "a compaction with defer_index_remap hides what the indexes cover (), 50 small fragments ()"},
-		{what: "rows unknown", d: change(table(make([]int64, 60), []uint32{0}), func(d *lance.Dataset) { d.Rows = job.RowsUnknown }),
+		{what: "rows unknown", d: change(table(make([]int64, 60), []uint32{0}), func(d *lance.Dataset) { d.Rows = indextype.RowsUnknown }),
 			want: "59 fragments are not in index x (optimize), the number of its rows is unknown: a very old Lance wrote it ()"},
 		{what: "unused files", d: table([]int64{million}), stored: 3_101_000_000, want: "up to 3.1 GB can be freed (cleanup)"},
 		{what: "sizes unknown", d: change(table([]int64{million}), func(d *lance.Dataset) { d.Fragments[0].Bytes = lance.BytesUnknown }), stored: 1e12},

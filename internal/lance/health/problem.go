@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -52,7 +52,7 @@ func (t Report) Problems(stored int64) []Problem {
 		before := len(list)
 		t.index(x, add)
 		for i := range list[before:] {
-			if p := &list[before+i]; p.Cure == Optimize && job.OptimizeRuins(x.Type, string(x.Metric)) {
+			if p := &list[before+i]; p.Cure == Optimize && indextype.OptimizeRuins(x.Type, string(x.Metric)) {
 				p.Text += ", and an optimize would ruin its recall"
 				p.Cure, p.Column, p.Index = Retarget, strings.Join(x.Columns, ","), x.Name
 			}
@@ -62,7 +62,7 @@ func (t Report) Problems(stored int64) []Problem {
 		text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)
 		list = append(list, Problem{Text: text, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
 	}
-	if t.Rows == job.RowsUnknown {
+	if t.Rows == indextype.RowsUnknown {
 		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")
 	} else {
 		if !t.Tiered {
@@ -95,7 +95,7 @@ func (t Report) index(x IndexHealth, add func(degree float64, cure Cure, format 
 	if c.DoubledFragments > 0 {
 		add(math.Inf(1), NoCure, "index %s has %s twice; drop it and create it again", x.Name, fragments(c.DoubledFragments))
 	}
-	if t.Rows != job.RowsUnknown && t.Rows < FewRows {
+	if t.Rows != indextype.RowsUnknown && t.Rows < FewRows {
 		return
 	}
 	share := float64(c.UncoveredRows) / float64(max(t.Rows, 1)) // below 0 if unknown

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // A known request id is answered before any other check. The same id with another body is a conflict. Two creators may
@@ -23,7 +24,7 @@ func TestRequestIDs(t *testing.T) {
 	}
 	other := s
 	other.ExecuteDeadline = 1
-	if _, err := c.service.Submit(t.Context(), other); !job.IsCode(err, job.CodeRequestConflict) {
+	if _, err := c.service.Submit(t.Context(), other); !refuse.Is(err, refuse.CodeRequestConflict) {
 		t.Errorf("another body: %v", err)
 	}
 	c.set("admission.enabled", "true")
@@ -59,7 +60,7 @@ func TestARequestIsKnownThoughItsFirstAttemptWasStillUnderWay(t *testing.T) {
 			}
 			other := sub
 			other.IndexName = "another"
-			if _, err := c.service.Submit(t.Context(), other); !job.IsCode(err, job.CodeRequestConflict) {
+			if _, err := c.service.Submit(t.Context(), other); !refuse.Is(err, refuse.CodeRequestConflict) {
 				t.Errorf("got %v for another body", err)
 			}
 		})

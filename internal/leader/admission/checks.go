@@ -9,31 +9,38 @@ import (
 	"unicode/utf8"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // invalid refuses a malformed request. next may be empty where the message says it all.
-func invalid(next, format string, args ...any) *job.Refusal {
+func invalid(next, format string, args ...any) *refuse.Refusal {
 	if next == "" {
 		next = "correct it and ask again"
 	}
-	return &job.Refusal{Code: job.CodeInvalid, Message: fmt.Sprintf(format, args...), Next: next}
+	return &refuse.Refusal{Code: refuse.CodeInvalid, Message: fmt.Sprintf(format, args...), Next: next}
 }
 
 // checkRequest makes the checks that need nothing but the request and the settings.
 func checkRequest(p *plan) error {
 	sub := &p.sub
 	if sub.Mutation == 0 {
-		sub.Mutation = job.MutationCreate
+		sub.Mutation = mutation.Create
 	}
-	if len(sub.RequestID) > job.MaxName || !utf8.ValidString(sub.RequestID) {
-		return invalid("", "the request id is over %d bytes or not valid UTF-8", job.MaxName)
+	if len(sub.RequestID) > safetext.MaxName || !utf8.ValidString(sub.RequestID) {
+		return invalid("", "the request id is over %d bytes or not valid UTF-8", safetext.MaxName)
 	}
 	switch {
 	case !sub.Mutation.Valid():
-		return invalid("ask for one of "+job.KindNames(), "the mutation is not known")
-	case sub.IfNotExists && sub.Mutation != job.MutationCreate:
+		return invalid("ask for one of "+mutation.Names(), "the mutation is not known")
+	case sub.IfNotExists && sub.Mutation != mutation.Create:
 		return invalid("", "if_not_exists goes with CREATE only, not with %s", sub.Mutation)
-	case sub.IfExists && sub.Mutation != job.MutationDrop:
+	case sub.IfExists && sub.Mutation != mutation.Drop:
 		return invalid("", "if_exists goes with DROP only, not with %s", sub.Mutation)
 	}
 	deadline, err := executeDeadline(sub.ExecuteDeadline, p.settings)
@@ -48,7 +55,7 @@ func checkRequest(p *plan) error {
 	if p.level >= 2 {
 		p.spec.Origin = sub.Origin
 	}
-	if refusal := cmp.Or(job.CheckKind(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
+	if refusal := cmp.Or(mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
 	if sub.Mutation.Upkeep() {
@@ -72,8 +79,8 @@ func checkText(what, value string) error {
 	switch {
 	case value == "":
 		return invalid("name the "+what, "the %s is missing", what)
-	case len(value) > job.MaxName:
-		return invalid("", "the %s is %d bytes long; the limit is %d", what, len(value), job.MaxName)
+	case len(value) > safetext.MaxName:
+		return invalid("", "the %s is %d bytes long; the limit is %d", what, len(value), safetext.MaxName)
 	case !utf8.ValidString(value):
 		return invalid("", "the %s is not valid UTF-8", what)
 	case strings.ContainsFunc(value, unicode.IsControl):
@@ -82,15 +89,15 @@ func checkText(what, value string) error {
 	return nil
 }
 
-func executeDeadline(asked job.Duration, s job.Settings) (job.Duration, error) {
+func executeDeadline(asked times.Duration, s settings.Settings) (times.Duration, error) {
 	switch {
 	case asked == 0:
-		return job.Duration(s.ExecuteDeadline), nil
+		return times.Duration(s.ExecuteDeadline), nil
 	case asked < 0:
 		return 0, invalid("", "the execute deadline is negative")
 	case time.Duration(asked) > s.MaxExecuteDeadline:
 		return 0, invalid("ask for less, or raise the setting dispatch.max_execute_deadline",
-			"the execute deadline of %s is over the limit of %s", asked, job.FormatDuration(s.MaxExecuteDeadline))
+			"the execute deadline of %s is over the limit of %s", asked, times.FormatDuration(s.MaxExecuteDeadline))
 	}
 	return asked, nil
 }
@@ -103,25 +110,25 @@ func nameIndex(p *plan, column string) error {
 	}
 	if name == "" {
 		name = column + "_idx"
-		if len(name) > job.MaxIndexName {
-			return invalid("give a shorter name for the index", "the name that follows from the column has %d bytes; the limit is %d", len(name), job.MaxIndexName)
+		if len(name) > indextype.MaxIndexName {
+			return invalid("give a shorter name for the index", "the name that follows from the column has %d bytes; the limit is %d", len(name), indextype.MaxIndexName)
 		}
 	}
-	if err := job.CheckIndexName(name); err != nil {
+	if err := indextype.CheckName(name); err != nil {
 		return err
 	}
-	p.target.IndexName, p.target.IndexKey = name, job.NormalizeIndexName(name)
+	p.target.IndexName, p.target.IndexKey = name, indextype.NormalizeName(name)
 	return nil
 }
 
 // checkLocal refuses a dataset on a local disk where it could mean another
 // directory on another master. Which backends see it is looked at when the job is sent.
 func (s *Service) checkLocal(p *plan) error {
-	if job.LocatorScheme(p.target.Locator) != "file" {
+	if uri.Scheme(p.target.Locator) != "file" {
 		return nil
 	}
 	refuse := func(why, next string) error {
-		return &job.Refusal{Code: job.CodeLocalDataset, Message: "a file: table is refused here: " + why, Next: next}
+		return &refuse.Refusal{Code: refuse.CodeLocalDataset, Message: "a file: table is refused here: " + why, Next: next}
 	}
 	switch {
 	case !p.settings.LocalDatasetsAllowed:

@@ -9,7 +9,9 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -44,11 +46,11 @@ func parseContract(text string) (lance.Contract, error) {
 		return refuse("scv must be 1 and flds must have exactly one field")
 	}
 	f := c.Fields[0]
-	if f.ID == nil || *f.ID < 0 || f.Nullable == nil || f.Name == "" || len(f.Name) > job.MaxName {
+	if f.ID == nil || *f.ID < 0 || f.Nullable == nil || f.Name == "" || len(f.Name) > safetext.MaxName {
 		return refuse("fid (0 or more), nn and nul are required")
 	}
 	vector := slices.Contains(vectorTypes, f.Type)
-	if !vector && !job.KnownColumnType(f.Type) {
+	if !vector && !indextype.KnownColumnType(f.Type) {
 		if spelling := lance.ParseLogicalType(f.Type).Spelling(); spelling != "" {
 			next = fmt.Sprintf("write %s: that is how a contract spells what the manifest calls %s", spelling, f.Type)
 		} else {
@@ -72,8 +74,8 @@ func (s *Service) define(p *plan, column string, c lance.Contract, rows int64) e
 		return invalid("give the contract of the column the index is for", "the schema contract is of column %q, not of %q", f.Name, column)
 	}
 	if *f.Nullable && !p.settings.NullableColumnsAllowed && !p.workers {
-		return &job.Refusal{
-			Code:    job.CodeColumn,
+		return &refuse.Refusal{
+			Code:    refuse.CodeColumn,
 			Message: fmt.Sprintf("column %q is nullable", column),
 			Next:    "start a worker, which takes them: lancemaster worker; or, if your backends do, allow them with: lancemaster settings set admission.nullable_columns=allow",
 		}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -50,11 +52,11 @@ func TestThePageOnContractsIsTrue(t *testing.T) {
 			if got := lance.ParseLogicalType(stored[i]).Spelling(); got != nt {
 				t.Errorf("%s is %q in a contract; the page says %q", stored[i], got, nt)
 			}
-			if !job.KnownColumnType(nt) {
+			if !indextype.KnownColumnType(nt) {
 				t.Errorf("%s is not known", nt)
 			}
-			for at, index := range map[int]job.IndexType{2: job.IndexBTree, 3: job.IndexBitmap} {
-				_, _, refusal := job.ChooseIndex(string(index), nil, job.Column{Name: "c", Type: nt, Rows: 1}, job.Settings{}, false)
+			for at, index := range map[int]indextype.Type{2: indextype.BTree, 3: indextype.Bitmap} {
+				_, _, refusal := indextype.Choose(string(index), nil, indextype.Column{Name: "c", Type: nt, Rows: 1}, settings.Settings{}, false)
 				may := refusal == nil
 				if said := strings.TrimSpace(cells[at]) == "yes"; said != may {
 					t.Errorf("%s on %s: the page says %v, and it is %v", index, nt, said, may)
@@ -74,8 +76,8 @@ func TestATypeThatNoContractHas(t *testing.T) {
 		"timestamp[us]": "docs/backends/schema-contract.md", "Int64": "docs/backends/schema-contract.md", "": "docs/backends/schema-contract.md",
 	} {
 		_, err := parseContract(`{"scv":1,"flds":[{"fid":0,"nn":"x","nt":"` + nt + `","nul":false}]}`)
-		refusal, ok := err.(*job.Refusal) //nolint:errorlint // it is not wrapped
-		if !ok || refusal.Code != job.CodeInvalid || !strings.Contains(refusal.Message, "is no type of a contract") || !strings.Contains(refusal.Next, next) {
+		refusal, ok := err.(*refuse.Refusal) //nolint:errorlint // it is not wrapped
+		if !ok || refusal.Code != refuse.CodeInvalid || !strings.Contains(refusal.Message, "is no type of a contract") || !strings.Contains(refusal.Next, next) {
 			t.Errorf("%q: %v", nt, err)
 		}
 	}

@@ -6,23 +6,27 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // A table and a column are enough: all else follows from the table, and the job says it.
 func TestLittleIsEnough(t *testing.T) {
 	c := newCluster(t)
-	c.catalog(job.Catalog{Name: "fixtures", Root: filepath.Dir(dataset(t, "typed.lance"))})
+	c.catalog(catalog.Catalog{Name: "fixtures", Root: filepath.Dir(dataset(t, "typed.lance"))})
 	c.worker()
 	for _, tc := range []struct {
 		s                       job.Submission
-		kind                    job.IndexType
+		kind                    indextype.Type
 		name, column, says, nul string
 	}{
-		{job.Submission{Table: "fixtures/typed", Column: "vec"}, job.IndexIVFPQ, "vec_idx", "vec", `"num_partitions":"1","num_sub_vectors":"1"`, "false"},
-		{job.Submission{Table: "fixtures/typed", Column: "TITLE"}, job.IndexBTree, "title_idx", "title", "", "false"},
-		{job.Submission{Table: "fixtures/typed", Column: "flag"}, job.IndexBitmap, "flag_idx", "flag", "", "false"},
-		{job.Submission{Table: "fixtures/nested", Column: "META.vec"}, job.IndexIVFPQ, "meta.vec_idx", "meta.vec", `"num_sub_vectors":"1"`, "true"},
-		{job.Submission{Table: "fixtures/typed", Column: "title", IndexType: "fts", IndexName: "words"}, job.IndexInverted, "words", "title", `"language":"English"`, "false"},
+		{job.Submission{Table: "fixtures/typed", Column: "vec"}, indextype.IVFPQ, "vec_idx", "vec", `"num_partitions":"1","num_sub_vectors":"1"`, "false"},
+		{job.Submission{Table: "fixtures/typed", Column: "TITLE"}, indextype.BTree, "title_idx", "title", "", "false"},
+		{job.Submission{Table: "fixtures/typed", Column: "flag"}, indextype.Bitmap, "flag_idx", "flag", "", "false"},
+		{job.Submission{Table: "fixtures/nested", Column: "META.vec"}, indextype.IVFPQ, "meta.vec_idx", "meta.vec", `"num_sub_vectors":"1"`, "true"},
+		{job.Submission{Table: "fixtures/typed", Column: "title", IndexType: "fts", IndexName: "words"}, indextype.Inverted, "words", "title", `"language":"English"`, "false"},
 	} {
 		for _, dry := range []bool{true, false} {
 			tc.s.Actor, tc.s.DryRun = "alice", dry
@@ -33,7 +37,7 @@ func TestLittleIsEnough(t *testing.T) {
 			}
 			target, spec := out.Job.Target, out.Job.Spec
 			if target.Catalog != "fixtures" || target.Database != "default" || target.Table != filepath.Base(tc.s.Table) || target.IndexName != tc.name ||
-				spec.Mutation != job.MutationCreate || spec.IndexType != tc.kind || spec.Column != tc.column || !strings.Contains(spec.PropertiesJSON, tc.says) ||
+				spec.Mutation != mutation.Create || spec.IndexType != tc.kind || spec.Column != tc.column || !strings.Contains(spec.PropertiesJSON, tc.says) ||
 				!strings.Contains(out.Job.Snapshot.SchemaContract, `"nn":"`+strings.ToLower(tc.column)+`"`) ||
 				!strings.Contains(out.Job.Snapshot.SchemaContract, `"nul":`+tc.nul) {
 				t.Errorf("%+v: got %+v, %+v, %+v", tc.s, target, spec, out.Job.Snapshot)
@@ -54,7 +58,7 @@ func TestAnIndexOfAnyTypeIsEnough(t *testing.T) {
 		t.Errorf("got %+v, %v", out, err)
 	}
 	s.IndexType = "btree"
-	if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeIndexExists) || !strings.Contains(err.Error(), "it is INVERTED, not BTREE") {
+	if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeIndexExists) || !strings.Contains(err.Error(), "it is INVERTED, not BTREE") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -64,7 +68,7 @@ func TestTheNameThatFollowsMayBeTooLong(t *testing.T) {
 	s := remote(t)
 	s.Column, s.IndexName = strings.Repeat("x", 61), ""
 	s.SchemaContract = strings.Replace(vecContract, `"nn":"vec"`, `"nn":"`+s.Column+`"`, 1)
-	if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeInvalid) || !strings.Contains(err.Error(), "give a shorter name") {
+	if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeInvalid) || !strings.Contains(err.Error(), "give a shorter name") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -6,6 +6,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -13,7 +17,7 @@ import (
 // checkGoal makes the checks of a request's recall and size that need no table.
 func checkGoal(p *plan) error {
 	goal := p.asked()
-	if refusal := job.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
+	if refusal := indextype.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
 		return refusal
 	}
 	if goal.Binding() && p.onlyOthers {
@@ -21,18 +25,20 @@ func checkGoal(p *plan) error {
 			"only lancemaster workers can meet a recall target or a size bound, and none is registered")
 	}
 	if p.level >= 2 {
-		goal.NoWorse = p.sub.Mutation == job.MutationReplace && p.sub.Actor == job.ActorSystem
+		goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
 		p.spec.Goal = goal
 	}
 	return nil
 }
 
 // asked is the goal as the request states it.
-func (p *plan) asked() job.Goal { return job.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize} }
+func (p *plan) asked() indextype.Goal {
+	return indextype.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize}
+}
 
 // leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.
 func (p *plan) leavesChoice() bool {
-	return p.level >= 2 && p.workers && job.LeavesChoice(p.sub.IndexType, p.sub.Properties)
+	return p.level >= 2 && p.workers && indextype.LeavesChoice(p.sub.IndexType, p.sub.Properties)
 }
 
 // rebuildGoal completes the goal of a REPLACE. A person's is held to that of the old index, unless it says how to build it or
@@ -43,11 +49,11 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem || p.sub.Recall != 0 {
 		return nil
 	}
-	care, err := s.state.Care(p.target.TableKey())
+	stored, err := s.state.TableRecord(p.target.TableKey())
 	if err != nil {
 		return err
 	}
-	kept := planner.QualityOf(planner.Qualities(s.ruleOf(p), d, care.State()), old.Name).Goal
+	kept := planner.QualityOf(planner.Qualities(s.ruleOf(p), d, stored.PlannerStatus()), old.Name).Goal
 	if kept.Recall != 0 && !p.leavesChoice() {
 		p.detail = fmt.Sprintf("%s has the recall target %g, which this build need not meet, as it names a type or parameters;"+
 			" to insist on it, add --recall %[2]g", old.Name, kept.Recall)
@@ -66,24 +72,24 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 	return nil
 }
 
-func (s *Service) ruleOf(p *plan) (rule *job.Rule) {
+func (s *Service) ruleOf(p *plan) (rule *rule.Rule) {
 	s.state.Read(func(l *job.Live) { rule = job.RuleOf(l.Rules(), l.Catalogs(), p.target) })
 	return rule
 }
 
 // defineType fills in the type and the properties. With a choice they are a guess.
-func defineType(p *plan, column job.Column) *job.Refusal {
+func defineType(p *plan, column indextype.Column) *refuse.Refusal {
 	asked := p.sub.IndexType
 	p.column = column
 	if p.spec.Goal.Choose {
-		p.choices = job.Choices(asked, p.sub.Properties, column, p.settings)
+		p.choices = indextype.Choices(asked, p.sub.Properties, column, p.settings)
 	}
 	if len(p.choices) > 0 {
 		asked = string(p.choices[0])
 		column.Rows = column.RowsFor(p.choices[0])
 	}
-	kind, properties, refusal := job.ChooseIndex(asked, p.sub.Properties, column, p.settings, p.workers)
-	if refusal != nil && p.spec.Goal.Choose && job.LacksOnlyRows(p.sub.Properties, column, p.settings) {
+	kind, properties, refusal := indextype.Choose(asked, p.sub.Properties, column, p.settings, p.workers)
+	if refusal != nil && p.spec.Goal.Choose && indextype.LacksOnlyRows(p.sub.Properties, column, p.settings) {
 		refusal.Message, refusal.Next = "the table has no rows, and a vector index needs at least one", "write some first"
 	}
 	if refusal != nil {

@@ -8,6 +8,10 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
@@ -23,36 +27,36 @@ func (c *cluster) submit(s job.Submission) (job.SubmissionOutcome, error) {
 
 func TestGoalOfARequest(t *testing.T) {
 	type request = job.Submission
-	const replace = job.MutationReplace
-	cosine, choose := map[string]string{"Metric": "cosine"}, job.Goal{Choose: true}
+	const replace = mutation.Replace
+	cosine, choose := map[string]string{"Metric": "cosine"}, indextype.Goal{Choose: true}
 	for name, tc := range map[string]struct {
 		request
-		goal     job.Goal
-		guess    job.IndexType
+		goal     indextype.Goal
+		guess    indextype.Type
 		protocol bool // only a current worker may get it
 	}{
-		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, job.IndexIVFPQ, false},
-		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, job.IndexBTree, false},
-		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, OldestReader: job.CurrentLance}, choose, job.IndexIVFPQ, false},
-		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, job.Goal{}, job.IndexIVFPQ, false},
-		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, job.Goal{}, job.IndexIVFPQ, false},
-		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, job.Goal{Choose: true, Recall: 1}, job.IndexIVFPQ, true},
-		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, job.Goal{MaxSize: 9}, job.IndexBTree, true},
-		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, job.IndexIVFPQ, true},
+		"nothing named":     {request{Table: "typed", Column: "vec"}, choose, indextype.IVFPQ, false},
+		"a scalar column":   {request{Table: "typed", Column: "id"}, choose, indextype.BTree, false},
+		"only the metric":   {request{Table: "typed", Column: "vec", Properties: cosine, OldestReader: readers.CurrentLance}, choose, indextype.IVFPQ, false},
+		"a type":            {request{Table: "typed", Column: "vec", IndexType: "ivf_pq"}, indextype.Goal{}, indextype.IVFPQ, false},
+		"a parameter":       {request{Table: "typed", Column: "vec", Properties: map[string]string{"num_partitions": "2"}}, indextype.Goal{}, indextype.IVFPQ, false},
+		"a target":          {request{Table: "typed", Column: "vec", Recall: 1}, indextype.Goal{Choose: true, Recall: 1}, indextype.IVFPQ, true},
+		"a type and a size": {request{Table: "typed", Column: "id", IndexType: "btree", MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.BTree, true},
+		"an old reader":     {request{Table: "typed", Column: "vec", Properties: cosine}, choose, indextype.IVFPQ, true},
 		"rows unknown": {
 			request{Catalog: "lake", Table: "s3://bucket/t.lance", Column: "vec", DatasetVersion: 7, SchemaContract: vecContract},
-			choose, job.IndexIVFFlat, true,
+			choose, indextype.IVFFlat, true,
 		},
-		"nothing to replace": {request{Table: "typed", Column: "vec", Mutation: replace}, choose, job.IndexIVFPQ, false},
-		"a rebuild":          {request{Table: "indexed", Column: "vec", Mutation: replace}, job.Goal{}, job.IndexIVFPQ, false},
+		"nothing to replace": {request{Table: "typed", Column: "vec", Mutation: replace}, choose, indextype.IVFPQ, false},
+		"a rebuild":          {request{Table: "indexed", Column: "vec", Mutation: replace}, indextype.Goal{}, indextype.IVFPQ, false},
 		"a rebuild with a target": {
-			request{Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9}, job.Goal{Choose: true, Recall: 0.9}, job.IndexIVFPQ, true,
+			request{Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9}, indextype.Goal{Choose: true, Recall: 0.9}, indextype.IVFPQ, true,
 		},
 		"a rebuild by maintenance": {
-			request{Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem}, job.Goal{NoWorse: true}, job.IndexIVFPQ, false,
+			request{Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem}, indextype.Goal{NoWorse: true}, indextype.IVFPQ, false,
 		},
 		"full text stays full text": {
-			request{Table: "nested", Column: "text", Mutation: replace, MaxSize: 9}, job.Goal{MaxSize: 9}, job.IndexInverted, true,
+			request{Table: "nested", Column: "text", Mutation: replace, MaxSize: 9}, indextype.Goal{MaxSize: 9}, indextype.Inverted, true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +68,7 @@ func TestGoalOfARequest(t *testing.T) {
 			if spec := out.Job.Spec; spec.Goal != tc.goal || spec.IndexType != tc.guess {
 				t.Errorf("got %+v", spec)
 			}
-			old := &job.WorkerInfo{IndexTypes: []job.IndexType{tc.guess}, LocalFiles: true}
+			old := &job.WorkerInfo{IndexTypes: []indextype.Type{tc.guess}, LocalFiles: true}
 			if why := dispatch.Unable(old, out.Job, c.Settings(), true); why != "" != tc.protocol {
 				t.Errorf("a worker without the protocol: %q", why)
 			}
@@ -83,11 +87,11 @@ func TestGoalsThatAreRefused(t *testing.T) {
 		"at most 1, not -0.5":      {Column: "vec", Recall: -0.5},
 		"size bound is negative":   {Column: "vec", MaxSize: -1},
 		"with vector indexes only": {Column: "id", Recall: 0.9},
-		"CHECK takes no recall":    {Mutation: job.MutationCheck, Recall: 0.9},
+		"CHECK takes no recall":    {Mutation: mutation.Check, Recall: 0.9},
 		"go with CHECK only":       {Column: "vec", Queries: [][]float32{{1}}},
 	} {
 		s.Table = "typed"
-		if _, err := newCluster(t).submit(s); !job.IsCode(err, job.CodeInvalid) || !strings.Contains(err.Error(), says) {
+		if _, err := newCluster(t).submit(s); !refuse.Is(err, refuse.CodeInvalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)
 		}
 	}
@@ -102,21 +106,21 @@ func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
 			t.Errorf("got %v, want %q", err, says)
 		}
 		out, err := c.submit(job.Submission{Table: "typed", Column: "vec"})
-		if err != nil || out.Job.Spec.IndexType != job.IndexIVFPQ || out.Job.Spec.Goal.Choose {
+		if err != nil || out.Job.Spec.IndexType != indextype.IVFPQ || out.Job.Spec.Goal.Choose {
 			t.Errorf("got %+v, %v", out.Job, err)
 		}
 	}
-	out, err := old.submit(job.Submission{Table: "indexed", Column: "vec", Mutation: job.MutationReplace, Actor: job.ActorSystem})
-	if err != nil || out.Job.Spec.Goal != (job.Goal{}) {
+	out, err := old.submit(job.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace, Actor: job.ActorSystem})
+	if err != nil || out.Job.Spec.Goal != (indextype.Goal{}) {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }
 
 func TestACheckRunsBesideOtherJobs(t *testing.T) {
-	check := job.Submission{Table: "indexed", Mutation: job.MutationCheck, IndexName: "vec_ivfpq", OldestReader: job.Lance(0, 20)}
+	check := job.Submission{Table: "indexed", Mutation: mutation.Check, IndexName: "vec_ivfpq", OldestReader: readers.Lance(0, 20)}
 	for _, other := range []job.Submission{
-		{Table: "indexed", Mutation: job.MutationCompact},
-		{Table: "indexed", Mutation: job.MutationReplace, Column: "vec"},
+		{Table: "indexed", Mutation: mutation.Compact},
+		{Table: "indexed", Mutation: mutation.Replace, Column: "vec"},
 	} {
 		for _, order := range [][]job.Submission{{check, other}, {other, check}} {
 			c := newCluster(t)
@@ -125,7 +129,7 @@ func TestACheckRunsBesideOtherJobs(t *testing.T) {
 					t.Errorf("%s beside %s: %v", check.Mutation, other.Mutation, err)
 				}
 			}
-			if _, err := c.submit(check); !job.IsCode(err, job.CodeFenceHeld) {
+			if _, err := c.submit(check); !refuse.Is(err, refuse.CodeFenceHeld) {
 				t.Errorf("a second check: %v", err)
 			}
 		}
@@ -147,7 +151,7 @@ func TestQueriesOfACheck(t *testing.T) {
 		"is none":                                {Queries: [][]float32{vector}, Table: "nested", IndexName: "text_idx"},
 		"the table has none":                     {Queries: [][]float32{vector}, Table: "nested"},
 	} {
-		s.Table, s.Mutation = cmp.Or(s.Table, "indexed"), job.MutationCheck
+		s.Table, s.Mutation = cmp.Or(s.Table, "indexed"), mutation.Check
 		out, err := newCluster(t).submit(s)
 		switch {
 		case says != "":

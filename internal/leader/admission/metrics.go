@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // What a submission came to, where it has no outcome.
@@ -17,11 +18,11 @@ const (
 
 // refusals are the codes that a submission is refused with as a rule. Their series are
 // there from the start; another code's comes with its first refusal.
-var refusals = []job.Code{
-	job.CodeInvalid, job.CodeNotFound, job.CodeGateClosed, job.CodeFenceHeld, job.CodeQuotaTable, job.CodeQuotaCatalog,
-	job.CodeQuotaGlobal, job.CodeRequestConflict, job.CodeNotFormed, job.CodeQuarantined, job.CodeIndexExists,
-	job.CodeIndexMissing, job.CodeColumn, job.CodeDatasetMissing, job.CodeDatasetDamaged, job.CodeDatasetUnreadable,
-	job.CodeLocalDataset,
+var refusals = []refuse.Code{
+	refuse.CodeInvalid, refuse.CodeNotFound, refuse.CodeGateClosed, refuse.CodeFenceHeld, refuse.CodeQuotaTable, refuse.CodeQuotaCatalog,
+	refuse.CodeQuotaGlobal, refuse.CodeRequestConflict, refuse.CodeNotFormed, refuse.CodeQuarantined, refuse.CodeIndexExists,
+	refuse.CodeIndexMissing, refuse.CodeColumn, refuse.CodeDatasetMissing, refuse.CodeDatasetDamaged, refuse.CodeDatasetUnreadable,
+	refuse.CodeLocalDataset,
 }
 
 // metrics count submissions.
@@ -78,13 +79,13 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 func (m *metrics) count(out job.SubmissionOutcome, err error, took time.Duration) {
 	m.duration.Observe(took.Seconds())
 	m.submissions.WithLabelValues(resultOf(out, err)).Inc()
-	if refusal, ok := job.AsRefusal(err); ok {
+	if refusal, ok := refuse.As(err); ok {
 		m.refused.WithLabelValues(refusal.Code.String()).Inc()
 	}
 }
 
 func resultOf(out job.SubmissionOutcome, err error) string {
-	if _, ok := job.AsRefusal(err); ok {
+	if _, ok := refuse.As(err); ok {
 		return resultRefused
 	}
 	if err != nil {

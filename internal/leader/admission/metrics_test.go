@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 func TestMetrics(t *testing.T) {
@@ -30,7 +31,7 @@ func TestMetrics(t *testing.T) {
 	submit(func(sub *job.Submission) { sub.Column = "none" })
 	submit(func(sub *job.Submission) { sub.IndexName = "a\x00b" })
 	submit(func(sub *job.Submission) {
-		sub.Mutation, sub.IndexName, sub.IfExists = job.MutationDrop, "absent", true
+		sub.Mutation, sub.IndexName, sub.IfExists = mutation.Drop, "absent", true
 		sub.IndexType, sub.Column, sub.Properties = "", "", nil
 	})
 	c.fails = errors.New("the answer is lost")

@@ -6,11 +6,12 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 func checkQueries(p *plan) error {
-	if len(p.sub.Queries) > 0 && p.sub.Mutation != job.MutationCheck {
+	if len(p.sub.Queries) > 0 && p.sub.Mutation != mutation.Check {
 		return invalid("leave them out", "queries go with CHECK only, not with %s", p.sub.Mutation)
 	}
 	return nil

@@ -6,6 +6,12 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -13,7 +19,7 @@ import (
 // dataset is nil if this master cannot read it.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
 	// Other backends write with a Lance of their own, of which nothing was measured.
-	if p.spec.Mutation.Kind().ReadOnly || p.onlyOthers && !p.spec.Mutation.Upkeep() {
+	if p.spec.Mutation.Def().ReadOnly || p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
 	rule := s.ruleOf(p)
@@ -23,7 +29,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		if err != nil {
 			return DatasetRefusal(err)
 		}
-		if history.AutoCleanup && p.spec.Mutation != job.MutationCleanup {
+		if history.AutoCleanup && p.spec.Mutation != mutation.Cleanup {
 			if err := s.guardAutoCleanup(ctx, p, rule, history.LastWrite()); err != nil {
 				return err
 			}
@@ -36,7 +42,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	if refusal := checkFindings(p, d, reader); refusal != nil {
 		return refusal
 	}
-	if !reader.Before(job.CurrentLance) {
+	if !reader.Before(readers.CurrentLance) {
 		return nil
 	}
 	p.spec.OldestReader = reader
@@ -47,12 +53,12 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 }
 
 // checkFindings refuses what is measured to harm the reader. A worker with a choice needs only one safe type.
-func checkFindings(p *plan, d *lance.Dataset, reader job.LanceVersion) *job.Refusal {
+func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refuse.Refusal {
 	have := p.spec.Features(p.snapshot)
 	if d != nil {
-		have = append(have, job.TableFeatures(d.ReaderFlags)...)
+		have = append(have, readers.TableFeatures(d.ReaderFlags)...)
 	}
-	if slices.ContainsFunc(p.choices, func(t job.IndexType) bool { return have.Check(reader, p.spec.Mutation, t) == nil }) {
+	if slices.ContainsFunc(p.choices, func(t indextype.Type) bool { return have.Check(reader, p.spec.Mutation, t) == nil }) {
 		return nil
 	}
 	return have.Check(reader, p.spec.Mutation, written(p, d)...)
@@ -60,28 +66,28 @@ func checkFindings(p *plan, d *lance.Dataset, reader job.LanceVersion) *job.Refu
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker
 // knows which versions the job will commit, so it is told what the rule keeps.
-func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *job.Rule, lastWrite job.Millis) error {
+func (s *Service) guardAutoCleanup(ctx context.Context, p *plan, rule *rule.Rule, lastWrite times.Millis) error {
 	if rule != nil && p.level >= 2 {
-		care, err := s.state.Care(p.target.TableKey())
+		stored, err := s.state.TableRecord(p.target.TableKey())
 		if err != nil {
 			return err
 		}
-		p.spec.KeepSince = rule.KeepsSince(care, job.Millis(s.now().UnixMilli()))
+		p.spec.KeepSince = stored.KeepsSince(rule, times.Millis(s.now().UnixMilli()))
 	}
 	if p.level >= 2 && lastWrite != 0 && (rule == nil || !rule.FreshHandles) { // an open handle may be at that version
 		p.spec.KeepSince = min(cmp.Or(p.spec.KeepSince, lastWrite), lastWrite)
 	}
-	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != job.MutationCreate)
+	return s.clones.CheckCommit(ctx, p.target, p.spec.Mutation != mutation.Create)
 }
 
 // written returns the types of the indexes that a job cannot do without writing. An optimize of all indexes skips those
 // that it must not write.
-func written(p *plan, d *lance.Dataset) (types []job.IndexType) {
+func written(p *plan, d *lance.Dataset) (types []indextype.Type) {
 	if !p.spec.Mutation.Upkeep() {
-		return []job.IndexType{p.spec.IndexType}
+		return []indextype.Type{p.spec.IndexType}
 	}
 	for _, x := range d.Indexes {
-		if p.spec.Mutation == job.MutationCompact || x.Name == p.target.IndexName {
+		if p.spec.Mutation == mutation.Compact || x.Name == p.target.IndexName {
 			types = append(types, x.Type)
 		}
 	}
@@ -91,16 +97,16 @@ func written(p *plan, d *lance.Dataset) (types []job.IndexType) {
 // recentWriters returns who writes the table, and has the journal remember it: our commits hide the writers, and our cleanup
 // removes their versions.
 func (s *Service) recentWriters(ctx context.Context, p *plan, history lance.History) ([]job.Writer, error) {
-	care, err := s.state.Care(p.target.TableKey())
+	stored, err := s.state.TableRecord(p.target.TableKey())
 	if err != nil {
 		return nil, err
 	}
-	recent := history.Recent(care.Known().Writers, s.now())
-	if p.sub.DryRun || p.level < 2 || care.Known().Remembers(recent) {
+	recent := history.Recent(stored.SafetyFacts().Writers, s.now())
+	if p.sub.DryRun || p.level < 2 || stored.SafetyFacts().Remembers(recent) {
 		return recent, nil
 	}
 	_, err = s.journal.Propose(ctx, job.NoteTable{
-		Header: job.Header{At: job.Millis(s.now().UnixMilli()), Actor: job.ActorSystem},
+		Header: job.Header{At: times.Millis(s.now().UnixMilli()), Actor: job.ActorSystem},
 		Store:  p.target.Store, Locator: p.target.Locator, SetWriters: true, Writers: recent,
 	})
 	return recent, err

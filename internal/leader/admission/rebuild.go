@@ -8,18 +8,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // defineOver is define for a table that was read. A REPLACE is the index that is there, but for what the request names.
 func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, contract lance.Contract) error {
-	if p.sub.Mutation == job.MutationReplace && p.sub.IndexName == "" {
+	if p.sub.Mutation == mutation.Replace && p.sub.IndexName == "" {
 		p.sub.IndexName = searchIndex(d, column, p.sub.IndexType)
 	}
-	key := job.NormalizeIndexName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
+	key := indextype.NormalizeName(cmp.Or(p.sub.IndexName, column.Path+"_idx"))
 	old, found, _ := d.FindIndex(key) // an ambiguous name is refused later
-	if p.sub.Mutation != job.MutationReplace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
+	if p.sub.Mutation != mutation.Replace || !found || !slices.Equal(old.FieldIDs, []int32{column.ID}) {
 		p.spec.Goal.Choose = p.leavesChoice()
 		return s.define(p, column.Path, contract, d.Rows)
 	}
@@ -27,7 +29,7 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 		return err
 	}
 	p.sub.IndexType = cmp.Or(p.sub.IndexType, string(old.Type))
-	named := map[string]bool{job.TypeProperty: p.sub.IndexType != ""}
+	named := map[string]bool{indextype.TypeProperty: p.sub.IndexType != ""}
 	for name := range p.sub.Properties {
 		named[strings.ToLower(name)] = true
 	}
@@ -36,7 +38,7 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 	}
 	kind := p.spec.IndexType
 	switch vector := kind.Takes("metric"); {
-	case !named[job.TypeProperty] && (!vector || p.onlyOthers):
+	case !named[indextype.TypeProperty] && (!vector || p.onlyOthers):
 		return unknown(old, "is of a type that is not known here", "--type")
 	case vector && p.onlyOthers && old.Metric == "" && !named["metric"]:
 		return unknown(old, "has a metric that only a lancemaster worker can find out", "--set metric=METRIC")
@@ -50,12 +52,12 @@ func (s *Service) defineOver(p *plan, d *lance.Dataset, column lance.Column, con
 // searchIndex returns the name of a column's vector or full-text index, unless an index has the default name. A search uses
 // only one such index, so a second one with default parameters could take the place of the first.
 func searchIndex(d *lance.Dataset, column lance.Column, asked string) string {
-	if _, found, _ := d.FindIndex(job.NormalizeIndexName(column.Path + "_idx")); found {
+	if _, found, _ := d.FindIndex(indextype.NormalizeName(column.Path + "_idx")); found {
 		return ""
 	}
-	kind, _ := job.ParseIndexType(asked)
+	kind, _ := indextype.Parse(asked)
 	for _, x := range d.Indexes {
-		if slices.Equal(x.FieldIDs, []int32{column.ID}) && (x.Vector() || x.Type == job.IndexInverted && kind == x.Type) {
+		if slices.Equal(x.FieldIDs, []int32{column.ID}) && (x.Vector() || x.Type == indextype.Inverted && kind == x.Type) {
 			return x.Name
 		}
 	}
@@ -79,8 +81,8 @@ func inherit(p *plan, old lance.Index, named map[string]bool) {
 }
 
 func unknown(old lance.Index, what, flag string) error {
-	return &job.Refusal{
-		Code:    job.CodeIndexExists,
+	return &refuse.Refusal{
+		Code:    refuse.CodeIndexExists,
 		Message: fmt.Sprintf("index %q is not replaced: it %s", old.Name, what),
 		Next:    "rebuild it with Lance itself, or say what it is to become with " + flag,
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 )
@@ -14,20 +14,20 @@ import (
 // Whatever prevents reading a table, the refusal says what to do.
 func TestDatasetRefusal(t *testing.T) {
 	for code, want := range map[lance.Code]struct {
-		code job.Code
+		code refuse.Code
 		next string
 	}{
-		lance.DatasetMissing:    {job.CodeDatasetMissing, "catalog tables"},
-		lance.ManifestDamaged:   {job.CodeDatasetDamaged, "restore"},
-		lance.NotLocal:          {job.CodeDatasetUnreadable, "--schema-contract"},
-		lance.Unsupported:       {job.CodeDatasetUnreadable, "--schema-contract"},
-		lance.Unreadable:        {job.CodeDatasetUnreadable, "may read"},
-		lance.ColumnMissing:     {job.CodeColumn, "table inspect"},
-		lance.ColumnAmbiguous:   {job.CodeColumn, "table inspect"},
-		lance.ColumnUnsupported: {job.CodeColumn, "table inspect"},
-		lance.IndexAmbiguous:    {job.CodeIndexExists, "drop or rename"},
+		lance.DatasetMissing:    {refuse.CodeDatasetMissing, "catalog tables"},
+		lance.ManifestDamaged:   {refuse.CodeDatasetDamaged, "restore"},
+		lance.NotLocal:          {refuse.CodeDatasetUnreadable, "--schema-contract"},
+		lance.Unsupported:       {refuse.CodeDatasetUnreadable, "--schema-contract"},
+		lance.Unreadable:        {refuse.CodeDatasetUnreadable, "may read"},
+		lance.ColumnMissing:     {refuse.CodeColumn, "table inspect"},
+		lance.ColumnAmbiguous:   {refuse.CodeColumn, "table inspect"},
+		lance.ColumnUnsupported: {refuse.CodeColumn, "table inspect"},
+		lance.IndexAmbiguous:    {refuse.CodeIndexExists, "drop or rename"},
 	} {
-		refusal, ok := job.AsRefusal(admission.DatasetRefusal(fmt.Errorf("wrapped: %w", &lance.Error{Code: code, Reason: "why"})))
+		refusal, ok := refuse.As(admission.DatasetRefusal(fmt.Errorf("wrapped: %w", &lance.Error{Code: code, Reason: "why"})))
 		if !ok || refusal.Code != want.code || !strings.Contains(refusal.Message, "why") || !strings.Contains(refusal.Next, want.next) {
 			t.Errorf("%s: %+v", code, refusal)
 		}

@@ -9,6 +9,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -37,11 +41,11 @@ func requestOf(old *job.Record) job.Submission {
 	if spec.Goal.Choose || !spec.Goal.Inherited {
 		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize
 	}
-	if spec.Goal.Choose || slices.Contains(spec.Inherited(), job.TypeProperty) {
+	if spec.Goal.Choose || slices.Contains(spec.Inherited(), indextype.TypeProperty) {
 		sub.IndexType = ""
 	}
 	maps.DeleteFunc(sub.Properties, func(name, _ string) bool {
-		return name == job.TypeProperty || spec.Goal.Choose && name != "metric"
+		return name == indextype.TypeProperty || spec.Goal.Choose && name != "metric"
 	})
 	return sub
 }
@@ -56,15 +60,15 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 	if rule != nil && rule.UpdatedAt > old.CreatedAt { // whoever asked did not know it
 		kind := strings.ToLower(old.Spec.Mutation.String())
 		if !rule.Allows(old.Spec.Mutation) {
-			return job.NotRetried(old, job.CodeWrongState, fmt.Sprintf("the rule for %s says never %s by now", rule.Tables, kind), "to do it anyway, submit a new job")
+			return job.NotRetried(old, refuse.CodeWrongState, fmt.Sprintf("the rule for %s says never %s by now", rule.Tables, kind), "to do it anyway, submit a new job")
 		}
-		if old.Spec.Mutation == job.MutationCleanup {
+		if old.Spec.Mutation == mutation.Cleanup {
 			p.spec.OlderThan = max(p.spec.OlderThan, rule.Keeps())
 		}
 	}
-	if old.Spec.Mutation == job.MutationCleanup && old.Spec.Origin.Rule != "" {
-		if rule == nil || !rule.Allows(job.MutationCleanup) {
-			return job.NotRetried(old, job.CodeWrongState, "no rule asks for a cleanup of this table any more", "to remove old versions anyway: lancemaster table cleanup TABLE")
+	if old.Spec.Mutation == mutation.Cleanup && old.Spec.Origin.Rule != "" {
+		if rule == nil || !rule.Allows(mutation.Cleanup) {
+			return job.NotRetried(old, refuse.CodeWrongState, "no rule asks for a cleanup of this table any more", "to remove old versions anyway: lancemaster table cleanup TABLE")
 		}
 		p.spec.OlderThan = max(p.spec.OlderThan, rule.Keeps())
 	}
@@ -77,15 +81,15 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 func checkIndexUnchanged(old *job.Record, d *lance.Dataset) error {
 	const look = "see the indexes with: lancemaster index list TABLE"
 	name, kind := old.Target.IndexName, old.Spec.Mutation
-	segments := slices.DeleteFunc(slices.Clone(d.Indexes), func(x lance.Index) bool { return job.NormalizeIndexName(x.Name) != old.Target.IndexKey })
+	segments := slices.DeleteFunc(slices.Clone(d.Indexes), func(x lance.Index) bool { return indextype.NormalizeName(x.Name) != old.Target.IndexKey })
 	switch exists := len(segments) > 0; {
-	case exists && kind == job.MutationCreate:
-		return job.NotRetried(old, job.CodeIndexExists, fmt.Sprintf("the table has index %q by now", name), look)
+	case exists && kind == mutation.Create:
+		return job.NotRetried(old, refuse.CodeIndexExists, fmt.Sprintf("the table has index %q by now", name), look)
 	case slices.ContainsFunc(segments, func(x lance.Index) bool { return writtenSince(old, x) }), exists && d.Version < old.Snapshot.DatasetVersion:
-		return job.NotRetried(old, job.CodeIndexExists, fmt.Sprintf("index %q was built or updated after the job was submitted", name),
-			look+"; if it should still be "+map[job.Mutation]string{job.MutationReplace: "rebuilt", job.MutationDrop: "dropped"}[kind]+", submit a new job")
-	case !exists && (kind == job.MutationDrop || kind == job.MutationReplace && (old.Spec.Origin.Rule != "" || len(old.Spec.Inherited()) > 0)):
-		return job.NotRetried(old, job.CodeIndexMissing, fmt.Sprintf("the table has no index %q any more", name), look)
+		return job.NotRetried(old, refuse.CodeIndexExists, fmt.Sprintf("index %q was built or updated after the job was submitted", name),
+			look+"; if it should still be "+map[mutation.Kind]string{mutation.Replace: "rebuilt", mutation.Drop: "dropped"}[kind]+", submit a new job")
+	case !exists && (kind == mutation.Drop || kind == mutation.Replace && (old.Spec.Origin.Rule != "" || len(old.Spec.Inherited()) > 0)):
+		return job.NotRetried(old, refuse.CodeIndexMissing, fmt.Sprintf("the table has no index %q any more", name), look)
 	}
 	return nil
 }
@@ -106,9 +110,9 @@ func (p *plan) keepGoal() {
 }
 
 // oldestReader is the reader that the request names, else the one that the table shows. A retry serves both.
-func (p *plan) oldestReader(seen job.LanceVersion) job.LanceVersion {
+func (p *plan) oldestReader(seen readers.LanceVersion) readers.LanceVersion {
 	if p.retries != nil {
-		return job.Older(p.retries.Spec.OldestReader, seen)
+		return readers.Older(p.retries.Spec.OldestReader, seen)
 	}
 	return cmp.Or(p.sub.OldestReader, seen)
 }

@@ -7,10 +7,16 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // afterFixtures is a time when all indexes of the fixtures were there.
-var afterFixtures = job.MillisOf(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))
+var afterFixtures = times.MillisOf(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))
 
 // cancelled submits a job and cancels it.
 func (c *cluster) cancelled(s job.Submission) *job.Record {
@@ -27,23 +33,23 @@ func (c *cluster) cancelled(s job.Submission) *job.Record {
 
 func TestARetryAsksForTheSame(t *testing.T) {
 	type request = job.Submission
-	const replace = job.MutationReplace
+	const replace = mutation.Replace
 	for name, s := range map[string]request{
 		"the worker chooses":   {Table: "typed", Column: "vec", Properties: map[string]string{"metric": "cosine"}, Recall: 0.9, MaxSize: 1 << 30},
-		"a scalar column":      {Table: "typed", Column: "entityid", IfNotExists: true, ExecuteDeadline: job.Duration(time.Minute)},
+		"a scalar column":      {Table: "typed", Column: "entityid", IfNotExists: true, ExecuteDeadline: times.Duration(time.Minute)},
 		"type and parameters":  {Table: "typed", Column: "vec", IndexName: "Mine", IndexType: "ivf_hnsw_sq", Properties: map[string]string{"m": "8"}},
-		"full text":            {Table: "typed", Column: "title", IndexType: "fts", OldestReader: job.Lance(3, 0)},
+		"full text":            {Table: "typed", Column: "title", IndexType: "fts", OldestReader: readers.Lance(3, 0)},
 		"a nested column":      {Table: "typed", Column: "meta.userId", Database: "db", Name: "things"},
 		"a rebuild":            {Table: "indexed", Column: "vec", Mutation: replace},
 		"a rebuild, full text": {Table: "nested", Column: "text", Mutation: replace},
 		"a rebuild to a goal":  {Table: "indexed", Column: "vec", Mutation: replace, Recall: 0.9},
 		"nothing to replace":   {Table: "typed", Column: "vec", Mutation: replace},
 		"by maintenance":       {Table: "indexed", Column: "vec", Mutation: replace, Actor: job.ActorSystem},
-		"a drop":               {Table: "indexed", IndexName: "vec_ivfpq", Mutation: job.MutationDrop},
-		"an optimize":          {Table: "indexed", IndexName: "vec_ivfpq", Mutation: job.MutationOptimize},
-		"a compaction":         {Table: "behind", Mutation: job.MutationCompact},
-		"a cleanup":            {Table: "behind", Mutation: job.MutationCleanup, OlderThan: job.Duration(900 * time.Hour)},
-		"a check":              {Table: "indexed", Mutation: job.MutationCheck},
+		"a drop":               {Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Drop},
+		"an optimize":          {Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Optimize},
+		"a compaction":         {Table: "behind", Mutation: mutation.Compact},
+		"a cleanup":            {Table: "behind", Mutation: mutation.Cleanup, OlderThan: times.Duration(900 * time.Hour)},
+		"a check":              {Table: "indexed", Mutation: mutation.Check},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -60,7 +66,7 @@ func TestARetryAsksForTheSame(t *testing.T) {
 			if again, err := c.service.Retry(t.Context(), "bob", "r", old); err != nil || again.Kind != job.SubmissionExisting {
 				t.Errorf("with the same request id: %+v, %v", again, err)
 			}
-			if _, err := c.service.Retry(t.Context(), "bob", "", old); !job.IsCode(err, job.CodeFenceHeld) {
+			if _, err := c.service.Retry(t.Context(), "bob", "", old); !refuse.Is(err, refuse.CodeFenceHeld) {
 				t.Errorf("beside the first retry: %v", err)
 			}
 		})
@@ -68,8 +74,8 @@ func TestARetryAsksForTheSame(t *testing.T) {
 }
 
 func TestRetriesThatAreRefused(t *testing.T) {
-	drop := job.Submission{Table: "indexed", IndexName: "vec_ivfpq", Mutation: job.MutationDrop}
-	rebuild := job.Submission{Table: "indexed", Column: "vec", Mutation: job.MutationReplace}
+	drop := job.Submission{Table: "indexed", IndexName: "vec_ivfpq", Mutation: mutation.Drop}
+	rebuild := job.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace}
 	named := func(name string) func(*job.Record) {
 		return func(r *job.Record) { r.Target.IndexName, r.Target.IndexKey = name, name }
 	}
@@ -93,7 +99,7 @@ func TestRetriesThatAreRefused(t *testing.T) {
 		"nothing to rebuild":   {rebuild, named("gone"), "no index \"gone\" any more"},
 		"created since":        {job.Submission{Table: "indexed", Column: "id"}, named("id_btree"), "by now"},
 		"its rule is gone": {
-			job.Submission{Table: "behind", Mutation: job.MutationCleanup}, func(r *job.Record) { r.Spec.Origin.Rule = "local/**" }, "no rule asks",
+			job.Submission{Table: "behind", Mutation: mutation.Cleanup}, func(r *job.Record) { r.Spec.Origin.Rule = "local/**" }, "no rule asks",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,10 +115,10 @@ func TestRetriesThatAreRefused(t *testing.T) {
 
 func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 	c := newCluster(t)
-	const month = job.Duration(30 * 24 * time.Hour)
-	c.catalog(job.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: job.Refresher{Kind: job.RefresherNone}})
-	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: job.MutationCleanup, Origin: job.Origin{Rule: "rooted/**"}})
-	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []job.Rule{{Tables: "rooted/**", KeepVersions: month}}})
+	const month = times.Duration(30 * 24 * time.Hour)
+	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
+	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: month}}})
 	if out, err := c.service.Retry(t.Context(), "bob", "", old); err != nil || out.Job.Spec.OlderThan != month {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
@@ -120,10 +126,10 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 
 func TestARetryKeepsToARuleThatCameLater(t *testing.T) {
 	c := newCluster(t)
-	c.catalog(job.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: job.Refresher{Kind: job.RefresherNone}})
-	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: job.MutationCleanup})
-	c.must(job.ChangeRules{Header: job.Header{At: old.CreatedAt + 1, Actor: "ops"}, Put: []job.Rule{{Tables: "rooted/**", Never: []string{"CLEANUP"}}}})
-	if out, err := c.service.Retry(t.Context(), "bob", "", old); !job.IsCode(err, job.CodeWrongState) {
+	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup})
+	c.must(job.ChangeRules{Header: job.Header{At: old.CreatedAt + 1, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", Never: []string{"CLEANUP"}}}})
+	if out, err := c.service.Retry(t.Context(), "bob", "", old); !refuse.Is(err, refuse.CodeWrongState) {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }

@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -23,7 +27,7 @@ type State interface {
 	Read(func(*job.Live))
 	Job(job.ID) (*job.Record, error)
 	Request(creator, requestID string) (job.ID, bool, error)
-	Care(job.TableKey) (*job.Care, error)
+	TableRecord(job.TableKey) (*job.TableRecord, error)
 	AppliedChanged() <-chan struct{}
 }
 
@@ -71,10 +75,10 @@ func (s *Service) answer(ctx context.Context, r request) (job.SubmissionOutcome,
 		return job.SubmissionOutcome{Kind: job.SubmissionExisting, Job: rec}, err
 	}
 	out, err := s.submit(ctx, r, hash)
-	refusal, refused := job.AsRefusal(err)
-	if refused && s.makeWay(ctx, sub, refusal.Holder) {
+	refusal, refused := refuse.As(err)
+	if refused && s.makeWay(ctx, sub, job.ID(refusal.Holder)) {
 		out, err = s.submit(ctx, r, hash)
-		_, refused = job.AsRefusal(err)
+		_, refused = refuse.As(err)
 	}
 	if !refused && (err != nil || out.Kind != job.SubmissionNoop) {
 		return out, err
@@ -118,10 +122,10 @@ func (s *Service) makeWay(ctx context.Context, sub job.Submission, holder job.ID
 		}
 		if !asked && !rec.State.Terminal() {
 			_, err := s.journal.Propose(ctx, job.Cancel{
-				Header: job.Header{At: job.Millis(s.now().UnixMilli()), Actor: job.ActorSystem}, Job: rec.ID, Expected: rec.Revision, Note: "preempted by a job of " + sub.Actor,
+				Header: job.Header{At: times.Millis(s.now().UnixMilli()), Actor: job.ActorSystem}, Job: rec.ID, Expected: rec.Revision, Note: "preempted by a job of " + sub.Actor,
 			})
 			asked = err == nil
-			if err != nil && !job.IsCode(err, job.CodeRevisionMismatch) {
+			if err != nil && !refuse.Is(err, refuse.CodeRevisionMismatch) {
 				return false
 			}
 			continue
@@ -137,7 +141,7 @@ func (s *Service) makeWay(ctx context.Context, sub job.Submission, holder job.ID
 // submit is answer for a request that was not known a moment ago.
 func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.SubmissionOutcome, error) {
 	sub, p := r.sub, &plan{request: r}
-	var gate *job.Refusal
+	var gate *refuse.Refusal
 	s.state.Read(func(l *job.Live) {
 		p.settings, gate = l.Settings(), job.CheckGate(l)
 		backends := l.Backends()
@@ -148,7 +152,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 		return job.SubmissionOutcome{}, gate
 	}
 	noop, err := s.prepare(ctx, p)
-	if refusal, refused := job.AsRefusal(err); refused {
+	if refusal, refused := refuse.As(err); refused {
 		refusal.Next = job.ForTable(refusal.Next, sub.Table, sub.Catalog)
 	}
 	if err != nil {
@@ -218,7 +222,7 @@ type request struct {
 // plan is a submission on its way to becoming an Admit.
 type plan struct {
 	request
-	settings   job.Settings
+	settings   settings.Settings
 	workers    bool // there are some, or the job waits for the first; they build more than every backend does
 	onlyOthers bool // backends are registered, and none is a worker
 	level      int32
@@ -226,9 +230,9 @@ type plan struct {
 	given      job.Target // the table as the caller has spelled it, if that is another locator
 	spec       job.Spec
 	snapshot   job.Snapshot
-	column     job.Column      // of a build
-	choices    []job.IndexType // that a worker can build if it has the choice
-	detail     string          // what the caller may not expect
+	column     indextype.Column // of a build
+	choices    []indextype.Type // that a worker can build if it has the choice
+	detail     string           // what the caller may not expect
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop
@@ -244,8 +248,8 @@ func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error)
 }
 
 // limits makes the checks that other jobs decide: fence and quotas.
-func (s *Service) limits(p *plan) []*job.Refusal {
-	var out []*job.Refusal
+func (s *Service) limits(p *plan) []*refuse.Refusal {
+	var out []*refuse.Refusal
 	s.state.Read(func(l *job.Live) {
 		out = append(out, job.CheckFence(l, p.target), job.CheckQuotas(l, p.sub.Actor, p.target))
 		for _, other := range p.otherSpellings(l) {
@@ -258,7 +262,7 @@ func (s *Service) limits(p *plan) []*job.Refusal {
 
 func (p *plan) admit(hash job.Hash, now time.Time) job.Admit {
 	a := job.Admit{
-		Header:    job.Header{At: job.Millis(now.UnixMilli()), Actor: p.sub.Actor},
+		Header:    job.Header{At: times.Millis(now.UnixMilli()), Actor: p.sub.Actor},
 		RequestID: p.sub.RequestID,
 		Target:    p.target,
 		Spec:      p.spec,
@@ -270,8 +274,8 @@ func (p *plan) admit(hash job.Hash, now time.Time) job.Admit {
 	return a
 }
 
-func (p *plan) dryRun(refusals []*job.Refusal, now time.Time) job.SubmissionOutcome {
-	at := job.Millis(now.UnixMilli())
+func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) job.SubmissionOutcome {
+	at := times.Millis(now.UnixMilli())
 	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Detail: p.detail, Job: &job.Record{
 		Creator: p.sub.Actor, RequestID: p.sub.RequestID, CreatedAt: at, UpdatedAt: at,
 		Target: p.target, Spec: p.spec, Snapshot: p.snapshot,
@@ -279,7 +283,7 @@ func (p *plan) dryRun(refusals []*job.Refusal, now time.Time) job.SubmissionOutc
 		LateRefresh: job.Refresh{State: job.RefreshNotRequired},
 	}}
 	if p.spec.Mutation.Builds() {
-		out.Estimate = job.EstimateBuild(&p.spec, p.column)
+		out.Estimate = p.spec.Estimate(p.column)
 	}
 	for _, r := range refusals {
 		if r != nil {

@@ -11,7 +11,14 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -68,20 +75,22 @@ func newClusterAt(t *testing.T, level int32) *cluster {
 	c.service = admission.New(state{c.State}, c, reader{datasets, open}, nil, now, func() int { return c.members }, c.catchUp)
 	c.set("admission.enabled", "true")
 	c.set("local_datasets.allowed", "true")
-	c.catalog(job.Catalog{Name: "local", Refresher: job.Refresher{Kind: job.RefresherNone}})
-	c.catalog(job.Catalog{
-		Name: "lake", Options: []job.Option{{Key: "endpoint", Value: "https://store.example.org"}},
-		Refresher: job.Refresher{Kind: job.RefresherNone},
+	c.catalog(catalog.Catalog{Name: "local", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+	c.catalog(catalog.Catalog{
+		Name: "lake", Options: []catalog.Option{{Key: "endpoint", Value: "https://store.example.org"}},
+		Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 	})
 	return c
 }
 
 type state struct{ *jobtest.State }
 
-func (s state) Read(f func(*job.Live))                 { f(s.Live) }
-func (s state) Job(id job.ID) (*job.Record, error)     { return s.State.Job(id), nil }
-func (s state) Care(t job.TableKey) (*job.Care, error) { return s.State.Care(t), nil }
-func (s state) AppliedChanged() <-chan struct{}        { return nil }
+func (s state) Read(f func(*job.Live))             { f(s.Live) }
+func (s state) Job(id job.ID) (*job.Record, error) { return s.State.Job(id), nil }
+func (s state) TableRecord(t job.TableKey) (*job.TableRecord, error) {
+	return s.State.TableRecord(t), nil
+}
+func (s state) AppliedChanged() <-chan struct{} { return nil }
 func (s state) Request(creator, id string) (job.ID, bool, error) {
 	found, ok := s.State.Request(creator, id)
 	return found, ok, nil
@@ -108,10 +117,10 @@ func (c *cluster) must(command job.Command) {
 
 func (c *cluster) set(name, value string) {
 	c.t.Helper()
-	c.must(job.ChangeSettings{Header: job.Header{At: 1, Actor: "test"}, Values: []job.SettingValue{{Name: name, Value: value}}})
+	c.must(job.ChangeSettings{Header: job.Header{At: 1, Actor: "test"}, Values: []settings.Value{{Name: name, Value: value}}})
 }
 
-func (c *cluster) catalog(k job.Catalog) {
+func (c *cluster) catalog(k catalog.Catalog) {
 	c.t.Helper()
 	c.must(job.PutCatalog{Header: job.Header{At: 1, Actor: "test"}, Catalog: k})
 }
@@ -130,7 +139,7 @@ func ivf(t *testing.T) job.Submission {
 	t.Helper()
 	return job.Submission{
 		Actor: "alice", Catalog: "local", Database: "db", Name: "things", Table: dataset(t, "typed.lance"),
-		IndexName: "Demo_Vec", Mutation: job.MutationCreate, IndexType: "ivf_pq", Column: "VEC",
+		IndexName: "Demo_Vec", Mutation: mutation.Create, IndexType: "ivf_pq", Column: "VEC",
 		Properties: map[string]string{"num_partitions": "2", "NUM_SUB_VECTORS": "4"},
 	}
 }
@@ -160,9 +169,9 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 			Locator: "file://" + dataset(t, "typed.lance"), IndexName: "Demo_Vec", IndexKey: "demo_vec",
 		},
 		Spec: job.Spec{
-			Mutation: job.MutationCreate, IndexType: job.IndexIVFPQ, Column: "vec",
+			Mutation: mutation.Create, IndexType: indextype.IVFPQ, Column: "vec",
 			PropertiesJSON:   `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"2","num_sub_vectors":"4"}`,
-			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: job.Duration(24 * time.Hour), OldestReader: job.Lance(8, 0),
+			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: times.Duration(24 * time.Hour), OldestReader: readers.Lance(8, 0),
 		},
 		Snapshot: job.Snapshot{
 			DatasetVersion: 1, Transaction: "87af1188-a5d0-4bb7-a170-ed45060c7ab6", SchemaContract: vecContract, Source: job.SnapshotManifest,
@@ -182,17 +191,17 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 // sends the caller's.
 func TestStoredSpelling(t *testing.T) {
 	for _, tc := range []struct {
-		mutation    job.Mutation
+		mutation    mutation.Kind
 		asked, sent string
 	}{
-		{job.MutationDrop, "VEC_IVFPQ", "Vec_IvfPq"},
-		{job.MutationReplace, "vec_ivfpq", "Vec_IvfPq"},
-		{job.MutationReplace, "Brand_New", "Brand_New"},
+		{mutation.Drop, "VEC_IVFPQ", "Vec_IvfPq"},
+		{mutation.Replace, "vec_ivfpq", "Vec_IvfPq"},
+		{mutation.Replace, "Brand_New", "Brand_New"},
 	} {
 		c := newCluster(t)
 		s := ivf(t)
 		s.Table, s.IndexName, s.Mutation = dataset(t, "indexed.lance"), tc.asked, tc.mutation
-		if tc.mutation == job.MutationDrop {
+		if tc.mutation == mutation.Drop {
 			s.IndexType, s.Column, s.Properties = "", "", nil
 		}
 		out, err := c.service.Submit(t.Context(), s)
@@ -223,7 +232,7 @@ func TestNothingToDo(t *testing.T) {
 			s.IndexName, s.IfNotExists, s.IndexType, s.Column, s.Properties = "ID_BTREE", true, "btree", "id", nil
 		}),
 		"no such index": on("typed.lance", func(s *job.Submission) {
-			s.Mutation, s.IfExists, s.IndexType, s.Column, s.Properties = job.MutationDrop, true, "", "", nil
+			s.Mutation, s.IfExists, s.IndexType, s.Column, s.Properties = mutation.Drop, true, "", "", nil
 		}),
 	} {
 		c := newCluster(t)
@@ -272,102 +281,102 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 
 	for name, tc := range map[string]struct {
 		s    job.Submission
-		code job.Code
+		code refuse.Code
 		says string
 	}{
-		"reserved name": {named("__LANCE_frag_reuse"), job.CodeInvalid, "__lance_"},
+		"reserved name": {named("__LANCE_frag_reuse"), refuse.CodeInvalid, "__lance_"},
 		"DROP of no name": {typed(func(s *job.Submission) {
-			s.Mutation, s.IndexName, s.IndexType, s.Column, s.Properties = job.MutationDrop, "", "", "", nil
-		}), job.CodeInvalid, "index name is missing"},
-		"NUL in name":             {named("a\x00b"), job.CodeInvalid, "control"},
-		"long name":               {named(strings.Repeat("x", 65)), job.CodeInvalid, "64"},
-		"invalid UTF-8":           {named("a\xffb"), job.CodeInvalid, "UTF-8"},
-		"3 sub-vectors":           {subVectors("3"), job.CodeColumn, "does not divide dimension 8"},
-		"96 sub-vectors":          {subVectors("96"), job.CodeColumn, "does not divide dimension 8"},
-		"257 sub-vectors":         {subVectors("257"), job.CodeInvalid, "num_sub_vectors"},
-		"unknown property":        {property("nprobes", "1"), job.CodeInvalid, "nprobes"},
-		"property twice":          {property("Num_Partitions", "2"), job.CodeInvalid, "more than once"},
-		"properties of BTREE":     {typed(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), job.CodeInvalid, "its properties are zone_size"},
-		"unknown type":            {column("hnsw", "vec"), job.CodeInvalid, "IVF_PQ"},
-		"userinfo":                {at("s3://user:hunter2@b/x"), job.CodeInvalid, ""},
-		"query":                   {at("s3://b/x?version=1"), job.CodeInvalid, "query"},
-		"dot segments":            {at("s3://b/x/../y"), job.CodeInvalid, ".."},
-		"relative path":           {at("data/x.lance"), job.CodeNotFound, "begin it with /"},
-		"missing column":          {column("btree", "nothing"), job.CodeColumn, "nothing"},
-		"nested column, bare":     {column("btree", "userId"), job.CodeColumn, "meta.source"},
-		"nested column, nullable": {column("btree", "meta.tag"), job.CodeColumn, "admission.nullable_columns=allow"},
-		"nested column, missing":  {column("btree", "meta.nope"), job.CodeColumn, "userId"},
-		"no column":               {column("btree", ""), job.CodeInvalid, "column is missing"},
-		"full text":               {column("fts", "title"), job.CodeInvalid, "only workers build INVERTED"},
-		"nullable column":         {column("btree", "note"), job.CodeColumn, "admission.nullable_columns=allow"},
-		"IVF_PQ on text":          {column("ivf_pq", "note"), job.CodeColumn, ""},
-		"IVF_PQ on int":           {column("ivf_pq", "id"), job.CodeColumn, "int64"},
-		"IVF_PQ on struct":        {column("ivf_pq", "meta"), job.CodeColumn, ""},
-		"BTREE on bool":           {column("btree", "flag"), job.CodeColumn, "bool"},
-		"BTREE on vector":         {column("btree", "vec"), job.CodeColumn, "fixed_size_list"},
-		"BITMAP on double":        {column("bitmap", "score"), job.CodeColumn, "float64"},
-		"BITMAP on timestamp":     {column("bitmap", "ts"), job.CodeColumn, "timestamp"},
-		"BITMAP on decimal":       {column("bitmap", "price"), job.CodeColumn, "decimal"},
-		"BITMAP on vector":        {column("bitmap", "vec"), job.CodeColumn, "fixed_size_list"},
-		"missing dataset":         {at("/nowhere/x.lance"), job.CodeDatasetMissing, "/nowhere/x.lance"},
-		"damaged dataset":         {at(damaged), job.CodeDatasetDamaged, "1.manifest"},
-		"unknown catalog":         {typed(func(s *job.Submission) { s.Catalog = "nope" }), job.CodeNotFound, "catalog"},
-		"no table":                {at(""), job.CodeInvalid, "table"},
-		"control in name":         {typed(func(s *job.Submission) { s.Name = "a\nb" }), job.CodeInvalid, "control"},
-		"invalid database":        {typed(func(s *job.Submission) { s.Database = "a\xff" }), job.CodeInvalid, "UTF-8"},
-		"no catalog":              {typed(func(s *job.Submission) { s.Catalog = "" }), job.CodeNotFound, "admission.any_address=true"},
+			s.Mutation, s.IndexName, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", "", nil
+		}), refuse.CodeInvalid, "index name is missing"},
+		"NUL in name":             {named("a\x00b"), refuse.CodeInvalid, "control"},
+		"long name":               {named(strings.Repeat("x", 65)), refuse.CodeInvalid, "64"},
+		"invalid UTF-8":           {named("a\xffb"), refuse.CodeInvalid, "UTF-8"},
+		"3 sub-vectors":           {subVectors("3"), refuse.CodeColumn, "does not divide dimension 8"},
+		"96 sub-vectors":          {subVectors("96"), refuse.CodeColumn, "does not divide dimension 8"},
+		"257 sub-vectors":         {subVectors("257"), refuse.CodeInvalid, "num_sub_vectors"},
+		"unknown property":        {property("nprobes", "1"), refuse.CodeInvalid, "nprobes"},
+		"property twice":          {property("Num_Partitions", "2"), refuse.CodeInvalid, "more than once"},
+		"properties of BTREE":     {typed(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, "its properties are zone_size"},
+		"unknown type":            {column("hnsw", "vec"), refuse.CodeInvalid, "IVF_PQ"},
+		"userinfo":                {at("s3://user:hunter2@b/x"), refuse.CodeInvalid, ""},
+		"query":                   {at("s3://b/x?version=1"), refuse.CodeInvalid, "query"},
+		"dot segments":            {at("s3://b/x/../y"), refuse.CodeInvalid, ".."},
+		"relative path":           {at("data/x.lance"), refuse.CodeNotFound, "begin it with /"},
+		"missing column":          {column("btree", "nothing"), refuse.CodeColumn, "nothing"},
+		"nested column, bare":     {column("btree", "userId"), refuse.CodeColumn, "meta.source"},
+		"nested column, nullable": {column("btree", "meta.tag"), refuse.CodeColumn, "admission.nullable_columns=allow"},
+		"nested column, missing":  {column("btree", "meta.nope"), refuse.CodeColumn, "userId"},
+		"no column":               {column("btree", ""), refuse.CodeInvalid, "column is missing"},
+		"full text":               {column("fts", "title"), refuse.CodeInvalid, "only workers build INVERTED"},
+		"nullable column":         {column("btree", "note"), refuse.CodeColumn, "admission.nullable_columns=allow"},
+		"IVF_PQ on text":          {column("ivf_pq", "note"), refuse.CodeColumn, ""},
+		"IVF_PQ on int":           {column("ivf_pq", "id"), refuse.CodeColumn, "int64"},
+		"IVF_PQ on struct":        {column("ivf_pq", "meta"), refuse.CodeColumn, ""},
+		"BTREE on bool":           {column("btree", "flag"), refuse.CodeColumn, "bool"},
+		"BTREE on vector":         {column("btree", "vec"), refuse.CodeColumn, "fixed_size_list"},
+		"BITMAP on double":        {column("bitmap", "score"), refuse.CodeColumn, "float64"},
+		"BITMAP on timestamp":     {column("bitmap", "ts"), refuse.CodeColumn, "timestamp"},
+		"BITMAP on decimal":       {column("bitmap", "price"), refuse.CodeColumn, "decimal"},
+		"BITMAP on vector":        {column("bitmap", "vec"), refuse.CodeColumn, "fixed_size_list"},
+		"missing dataset":         {at("/nowhere/x.lance"), refuse.CodeDatasetMissing, "/nowhere/x.lance"},
+		"damaged dataset":         {at(damaged), refuse.CodeDatasetDamaged, "1.manifest"},
+		"unknown catalog":         {typed(func(s *job.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, "catalog"},
+		"no table":                {at(""), refuse.CodeInvalid, "table"},
+		"control in name":         {typed(func(s *job.Submission) { s.Name = "a\nb" }), refuse.CodeInvalid, "control"},
+		"invalid database":        {typed(func(s *job.Submission) { s.Database = "a\xff" }), refuse.CodeInvalid, "UTF-8"},
+		"no catalog":              {typed(func(s *job.Submission) { s.Catalog = "" }), refuse.CodeNotFound, "admission.any_address=true"},
 		"3 rows": {typed(func(s *job.Submission) {
 			s.Table, s.Column, s.Properties = dataset(t, "v1names.lance"), "vec", nil
-		}), job.CodeColumn, "the table has 3 rows, and IVF_PQ needs at least 256"},
-		"negative deadline":        {typed(func(s *job.Submission) { s.ExecuteDeadline = -1 }), job.CodeInvalid, "negative"},
-		"long deadline":            {typed(func(s *job.Submission) { s.ExecuteDeadline = job.Duration(24*time.Hour + time.Millisecond) }), job.CodeInvalid, "dispatch.max_execute_deadline"},
-		"if_exists on CREATE":      {typed(func(s *job.Submission) { s.IfExists = true }), job.CodeInvalid, "DROP only"},
-		"if_not_exists on REPLACE": {typed(func(s *job.Submission) { s.IfNotExists, s.Mutation = true, job.MutationReplace }), job.CodeInvalid, "CREATE only"},
-		"type on DROP":             {typed(func(s *job.Submission) { s.Mutation = job.MutationDrop }), job.CodeInvalid, "DROP takes no"},
-		"unknown mutation":         {typed(func(s *job.Submission) { s.Mutation = 9 }), job.CodeInvalid, "CREATE, REPLACE, DROP"},
+		}), refuse.CodeColumn, "the table has 3 rows, and IVF_PQ needs at least 256"},
+		"negative deadline":        {typed(func(s *job.Submission) { s.ExecuteDeadline = -1 }), refuse.CodeInvalid, "negative"},
+		"long deadline":            {typed(func(s *job.Submission) { s.ExecuteDeadline = times.Duration(24*time.Hour + time.Millisecond) }), refuse.CodeInvalid, "dispatch.max_execute_deadline"},
+		"if_exists on CREATE":      {typed(func(s *job.Submission) { s.IfExists = true }), refuse.CodeInvalid, "DROP only"},
+		"if_not_exists on REPLACE": {typed(func(s *job.Submission) { s.IfNotExists, s.Mutation = true, mutation.Replace }), refuse.CodeInvalid, "CREATE only"},
+		"type on DROP":             {typed(func(s *job.Submission) { s.Mutation = mutation.Drop }), refuse.CodeInvalid, "DROP takes no"},
+		"unknown mutation":         {typed(func(s *job.Submission) { s.Mutation = 9 }), refuse.CodeInvalid, "CREATE, REPLACE, DROP"},
 		"existing name": {typed(func(s *job.Submission) {
 			s.Table, s.IndexName = dataset(t, "indexed.lance"), "VEC_IVFPQ"
-		}), job.CodeIndexExists, "Vec_IvfPq"},
+		}), refuse.CodeIndexExists, "Vec_IvfPq"},
 		"existing name, another definition": {typed(func(s *job.Submission) {
 			s.Table, s.IndexName, s.IfNotExists = dataset(t, "indexed.lance"), "vec_ivfpq", true
-		}), job.CodeIndexExists, "num_sub_vectors is 2, not 4"},
+		}), refuse.CodeIndexExists, "num_sub_vectors is 2, not 4"},
 		"existing name, another column": {typed(func(s *job.Submission) {
 			s.Table, s.IndexName, s.IfNotExists = dataset(t, "indexed.lance"), "id_btree", true
-		}), job.CodeIndexExists, "BTREE, not IVF_PQ"},
+		}), refuse.CodeIndexExists, "BTREE, not IVF_PQ"},
 		"case twins": {typed(func(s *job.Submission) {
-			s.Table, s.IndexName, s.Mutation = dataset(t, "casetwins.lance"), "TWIN_IDX", job.MutationDrop
+			s.Table, s.IndexName, s.Mutation = dataset(t, "casetwins.lance"), "TWIN_IDX", mutation.Drop
 			s.IndexType, s.Column, s.Properties = "", "", nil
-		}), job.CodeIndexExists, "Twin_Idx"},
+		}), refuse.CodeIndexExists, "Twin_Idx"},
 		"DROP of a missing name": {typed(func(s *job.Submission) {
-			s.Mutation, s.IndexType, s.Column, s.Properties = job.MutationDrop, "", "", nil
-		}), job.CodeIndexMissing, "if-exists"},
+			s.Mutation, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", nil
+		}), refuse.CodeIndexMissing, "if-exists"},
 		"snapshot for a readable dataset": {typed(func(s *job.Submission) {
 			s.DatasetVersion, s.SchemaContract = 1, vecContract
-		}), job.CodeInvalid, "reads file: tables itself"},
-		"no snapshot":             {far(func(s *job.Submission) { s.Table, s.DatasetVersion, s.SchemaContract = "az://bucket/t", 0, "" }), job.CodeDatasetUnreadable, "--dataset-version"},
-		"no partitions":           {far(func(s *job.Submission) { s.Properties = nil }), job.CodeInvalid, "num_partitions is missing"},
-		"version 0":               {far(func(s *job.Submission) { s.DatasetVersion = 0 }), job.CodeInvalid, "begin at 1"},
-		"no contract":             {contract(""), job.CodeInvalid, "need one"},
-		"contract is no JSON":     {contract("{"), job.CodeInvalid, "schema contract"},
-		"contract with more":      {contract(vecContract + "{}"), job.CodeInvalid, "follows"},
-		"contract, unknown key":   {contract(strings.Replace(vecContract, `"scv":1`, `"scv":1,"x":1`, 1)), job.CodeInvalid, "x"},
-		"contract, version 2":     {contract(strings.Replace(vecContract, `"scv":1`, `"scv":2`, 1)), job.CodeInvalid, "scv"},
-		"contract, other column":  {contract(strings.Replace(vecContract, `"vec"`, `"other"`, 1)), job.CodeInvalid, "other"},
-		"contract, nullable":      {contract(strings.Replace(vecContract, `"nul":false`, `"nul":true`, 1)), job.CodeColumn, "nullable"},
-		"contract, ven false":     {contract(strings.Replace(vecContract, `"ven":true`, `"ven":false`, 1)), job.CodeInvalid, "ven"},
-		"contract, no dimension":  {contract(strings.Replace(vecContract, `"fsd":8,`, ``, 1)), job.CodeInvalid, "fsd"},
-		"contract, double vector": {contract(strings.Replace(vecContract, `float32`, `float64`, 1)), job.CodeColumn, "float64"},
+		}), refuse.CodeInvalid, "reads file: tables itself"},
+		"no snapshot":             {far(func(s *job.Submission) { s.Table, s.DatasetVersion, s.SchemaContract = "az://bucket/t", 0, "" }), refuse.CodeDatasetUnreadable, "--dataset-version"},
+		"no partitions":           {far(func(s *job.Submission) { s.Properties = nil }), refuse.CodeInvalid, "num_partitions is missing"},
+		"version 0":               {far(func(s *job.Submission) { s.DatasetVersion = 0 }), refuse.CodeInvalid, "begin at 1"},
+		"no contract":             {contract(""), refuse.CodeInvalid, "need one"},
+		"contract is no JSON":     {contract("{"), refuse.CodeInvalid, "schema contract"},
+		"contract with more":      {contract(vecContract + "{}"), refuse.CodeInvalid, "follows"},
+		"contract, unknown key":   {contract(strings.Replace(vecContract, `"scv":1`, `"scv":1,"x":1`, 1)), refuse.CodeInvalid, "x"},
+		"contract, version 2":     {contract(strings.Replace(vecContract, `"scv":1`, `"scv":2`, 1)), refuse.CodeInvalid, "scv"},
+		"contract, other column":  {contract(strings.Replace(vecContract, `"vec"`, `"other"`, 1)), refuse.CodeInvalid, "other"},
+		"contract, nullable":      {contract(strings.Replace(vecContract, `"nul":false`, `"nul":true`, 1)), refuse.CodeColumn, "nullable"},
+		"contract, ven false":     {contract(strings.Replace(vecContract, `"ven":true`, `"ven":false`, 1)), refuse.CodeInvalid, "ven"},
+		"contract, no dimension":  {contract(strings.Replace(vecContract, `"fsd":8,`, ``, 1)), refuse.CodeInvalid, "fsd"},
+		"contract, double vector": {contract(strings.Replace(vecContract, `float32`, `float64`, 1)), refuse.CodeColumn, "float64"},
 		"contract on DROP": {far(func(s *job.Submission) {
-			s.Mutation, s.IndexType, s.Column, s.Properties = job.MutationDrop, "", "", nil
-		}), job.CodeInvalid, "takes no schema contract"},
+			s.Mutation, s.IndexType, s.Column, s.Properties = mutation.Drop, "", "", nil
+		}), refuse.CodeInvalid, "takes no schema contract"},
 		"contract, type in other words": {far(func(s *job.Submission) {
 			s.IndexType, s.Properties = "bitmap", nil
 			s.SchemaContract = `{"scv":1,"flds":[{"fid":1,"nn":"vec","nt":"string","nul":false}]}`
-		}), job.CodeInvalid, "write utf8"},
-		"stored name on CREATE": {far(func(s *job.Submission) { s.StoredIndexName = "demo_vec" }), job.CodeInvalid, "CREATE takes no"},
+		}), refuse.CodeInvalid, "write utf8"},
+		"stored name on CREATE": {far(func(s *job.Submission) { s.StoredIndexName = "demo_vec" }), refuse.CodeInvalid, "CREATE takes no"},
 		"stored name of another": {far(func(s *job.Submission) {
-			s.Mutation, s.StoredIndexName = job.MutationReplace, "other"
-		}), job.CodeInvalid, "another name"},
+			s.Mutation, s.StoredIndexName = mutation.Replace, "other"
+		}), refuse.CodeInvalid, "another name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -375,7 +384,7 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 			before := c.Position
 			tc.s.RequestID = "r1"
 			_, err := c.service.Submit(t.Context(), tc.s)
-			refusal, ok := job.AsRefusal(err)
+			refusal, ok := refuse.As(err)
 			if !ok || refusal.Code != tc.code {
 				t.Fatalf("got %v, want a refusal with code %v", err, tc.code)
 			}
@@ -432,7 +441,7 @@ func TestSpellingsOfAColumnAreOneJob(t *testing.T) {
 		}
 		for _, second := range spellings {
 			for _, named := range spellings {
-				if _, err := submit(second, named); !job.IsCode(err, job.CodeFenceHeld) {
+				if _, err := submit(second, named); !refuse.Is(err, refuse.CodeFenceHeld) {
 					t.Errorf("%s with the contract of %s, after %s: %v", second, named, first, err)
 				}
 			}
@@ -458,7 +467,7 @@ func TestTheGateIsCheckedBeforeTheDatasetIsRead(t *testing.T) {
 	c := newCluster(t)
 	c.set("admission.enabled", "false")
 	_, err := c.service.Submit(t.Context(), ivf(t))
-	if !job.IsCode(err, job.CodeGateClosed) || !strings.Contains(err.Error(), "admission.enabled=true") || c.reads != 0 {
+	if !refuse.Is(err, refuse.CodeGateClosed) || !strings.Contains(err.Error(), "admission.enabled=true") || c.reads != 0 {
 		t.Errorf("got %v after %d reads", err, c.reads)
 	}
 }
@@ -471,12 +480,12 @@ func TestHeldNamesAndQuotas(t *testing.T) {
 	s := ivf(t)
 	s.IndexName = "DEMO_VEC"
 	_, err := c.service.Submit(t.Context(), s)
-	if r, ok := job.AsRefusal(err); !ok || r.Code != job.CodeFenceHeld || r.Holder != 1 {
+	if r, ok := refuse.As(err); !ok || r.Code != refuse.CodeFenceHeld || r.Holder != 1 {
 		t.Errorf("another spelling of a held name: %v", err)
 	}
 	c.set("admission.max_unresolved_per_table", "1")
 	s.IndexName = "other"
-	if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeQuotaTable) {
+	if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeQuotaTable) {
 		t.Errorf("the second job of a table: %v", err)
 	}
 	if len(c.Records) != 1 {
@@ -503,18 +512,18 @@ func TestDryRun(t *testing.T) {
 	if out, err = c.service.Submit(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
-	var codes []job.Code
+	var codes []refuse.Code
 	for _, a := range out.Advice {
 		codes = append(codes, a.Code)
 	}
-	if len(codes) != 3 || codes[0] != job.CodeFenceHeld || codes[1] != job.CodeQuotaGlobal || codes[2] != job.CodeGateClosed {
+	if len(codes) != 3 || codes[0] != refuse.CodeFenceHeld || codes[1] != refuse.CodeQuotaGlobal || codes[2] != refuse.CodeGateClosed {
 		t.Errorf("advice %v", out.Advice)
 	}
 	if c.Position != before || len(c.Records) != 1 {
 		t.Error("a dry run left a trace")
 	}
 	s.Column = "nothing"
-	if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeColumn) {
+	if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeColumn) {
 		t.Errorf("a wrong column: %v", err)
 	}
 }
@@ -526,7 +535,7 @@ func TestLocalDatasets(t *testing.T) {
 	} {
 		c := newCluster(t)
 		change(c)
-		if _, err := c.service.Submit(t.Context(), ivf(t)); !job.IsCode(err, job.CodeLocalDataset) || c.reads != 0 {
+		if _, err := c.service.Submit(t.Context(), ivf(t)); !refuse.Is(err, refuse.CodeLocalDataset) || c.reads != 0 {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := c.service.Submit(t.Context(), remote(t)); err != nil {
@@ -548,7 +557,7 @@ func (c *cluster) backend(host string) {
 // What the journal says is passed on as it is: a lost answer must stay ambiguous.
 func TestTheJournalsErrorsPass(t *testing.T) {
 	c := newCluster(t)
-	for _, want := range []error{job.ErrNotAppended, errors.New("leadership lost"), &job.Refusal{Code: job.CodeQuotaGlobal}} {
+	for _, want := range []error{job.ErrNotAppended, errors.New("leadership lost"), &refuse.Refusal{Code: refuse.CodeQuotaGlobal}} {
 		c.fails = want
 		if _, err := c.service.Submit(t.Context(), ivf(t)); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)

@@ -9,13 +9,17 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // takeSnapshot fills in version, contract, index and stored spellings. They come from the dataset if this master can
 // read it, else from the caller.
 func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err error) {
-	local := job.LocatorScheme(p.target.Locator) == "file"
+	local := uri.Scheme(p.target.Locator) == "file"
 	given := p.described()
 	switch {
 	case given && local:
@@ -70,15 +74,15 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		return "", DatasetRefusal(err)
 	}
 	switch {
-	case p.sub.Mutation == job.MutationCreate && found:
+	case p.sub.Mutation == mutation.Create && found:
 		return existing(p, index, column)
-	case p.sub.Mutation == job.MutationDrop && !found && p.sub.IfExists:
+	case p.sub.Mutation == mutation.Drop && !found && p.sub.IfExists:
 		return fmt.Sprintf("the table has no index %q at version %d", p.target.IndexName, d.Version), nil
-	case p.sub.Mutation == job.MutationDrop && !found:
+	case p.sub.Mutation == mutation.Drop && !found:
 		r := missing(p, d)
 		r.Next += "; to have this be no error ask with --if-exists"
 		return "", r
-	case p.sub.Mutation == job.MutationReplace && !found && p.sub.Actor == job.ActorSystem: // it has no definition to inherit
+	case p.sub.Mutation == mutation.Replace && !found && p.sub.Actor == job.ActorSystem: // it has no definition to inherit
 		return "", missing(p, d)
 	}
 	if found { // REPLACE and DROP send what the dataset stores
@@ -98,8 +102,8 @@ func existing(p *plan, index lance.Index, column lance.Column) (noop string, err
 	if p.sub.IfNotExists && differs == "" {
 		return fmt.Sprintf("the table has index %q on column %q already", index.Name, column.Path), nil
 	}
-	r := &job.Refusal{
-		Code:    job.CodeIndexExists,
+	r := &refuse.Refusal{
+		Code:    refuse.CodeIndexExists,
 		Message: fmt.Sprintf("CREATE of %q is refused: the table has index %q", p.target.IndexName, index.Name),
 		Next:    "choose another name, or replace it with --replace",
 	}
@@ -143,7 +147,7 @@ func (s *Service) callerSnapshot(p *plan) error {
 		return invalid("give the version the contract was read from", "the table's version is %d; versions begin at 1", sub.DatasetVersion)
 	}
 	p.snapshot = job.Snapshot{DatasetVersion: sub.DatasetVersion, Source: job.SnapshotCaller}
-	if sub.Mutation == job.MutationDrop {
+	if sub.Mutation == mutation.Drop {
 		if sub.SchemaContract != "" {
 			return invalid("leave it out", "DROP takes no schema contract")
 		}
@@ -155,8 +159,8 @@ func (s *Service) callerSnapshot(p *plan) error {
 		// One spelling, as from a manifest: the index's default name, and so its lock, follows from it.
 		p.sub.Column, contract.Fields[0].Name = lance.PlainPath(sub.Column), lance.PlainPath(contract.Fields[0].Name)
 		// There may be an old index, whose type only a target changes.
-		p.spec.Goal.Choose = p.leavesChoice() && (sub.Mutation == job.MutationCreate || p.asked().Binding() && contract.Fields[0].Dimension > 0)
-		if err := s.define(p, p.sub.Column, contract, job.RowsUnknown); err != nil {
+		p.spec.Goal.Choose = p.leavesChoice() && (sub.Mutation == mutation.Create || p.asked().Binding() && contract.Fields[0].Dimension > 0)
+		if err := s.define(p, p.sub.Column, contract, indextype.RowsUnknown); err != nil {
 			return err
 		}
 	}
@@ -166,13 +170,13 @@ func (s *Service) callerSnapshot(p *plan) error {
 	if sub.StoredIndexName == "" {
 		return nil
 	}
-	if sub.Mutation == job.MutationCreate {
+	if sub.Mutation == mutation.Create {
 		return invalid("leave it out", "CREATE takes no stored index name")
 	}
-	if job.NormalizeIndexName(sub.StoredIndexName) != p.target.IndexKey {
+	if indextype.NormalizeName(sub.StoredIndexName) != p.target.IndexKey {
 		return invalid("give the stored spelling of the same name", "the stored index name %q is another name than %q", sub.StoredIndexName, p.target.IndexName)
 	}
-	if err := job.CheckIndexName(sub.StoredIndexName); err != nil {
+	if err := indextype.CheckName(sub.StoredIndexName); err != nil {
 		return err
 	}
 	p.target.IndexName = sub.StoredIndexName
@@ -182,20 +186,20 @@ func (s *Service) callerSnapshot(p *plan) error {
 // DatasetRefusal gives a failure to read a dataset, an error of package lance, its
 // code and next step. Any other error is returned as it is.
 func DatasetRefusal(err error) error {
-	r := &job.Refusal{Message: err.Error()}
+	r := &refuse.Refusal{Message: err.Error()}
 	switch lance.CodeOf(err) {
 	case lance.DatasetMissing:
-		r.Code, r.Next = job.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
+		r.Code, r.Next = refuse.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
 	case lance.ManifestDamaged:
-		r.Code, r.Next = job.CodeDatasetDamaged, "see whether a Lance client can open the table; if not, restore it"
+		r.Code, r.Next = refuse.CodeDatasetDamaged, "see whether a Lance client can open the table; if not, restore it"
 	case lance.NotLocal:
-		r.Code, r.Next = job.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
+		r.Code, r.Next = refuse.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
 	case lance.Unsupported, lance.Unreadable:
-		r.Code, r.Next = job.CodeDatasetUnreadable, "see what this master may read there, or give --dataset-version and --schema-contract"
+		r.Code, r.Next = refuse.CodeDatasetUnreadable, "see what this master may read there, or give --dataset-version and --schema-contract"
 	case lance.ColumnMissing, lance.ColumnAmbiguous, lance.ColumnUnsupported:
-		r.Code, r.Next = job.CodeColumn, "see the columns with: lancemaster table inspect TABLE; write a nested one like meta.source"
+		r.Code, r.Next = refuse.CodeColumn, "see the columns with: lancemaster table inspect TABLE; write a nested one like meta.source"
 	case lance.IndexAmbiguous:
-		r.Code, r.Next = job.CodeIndexExists, "drop or rename one of the two with Lance itself first"
+		r.Code, r.Next = refuse.CodeIndexExists, "drop or rename one of the two with Lance itself first"
 	default:
 		return err // the caller's context ended
 	}

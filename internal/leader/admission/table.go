@@ -6,6 +6,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -31,7 +35,7 @@ func (s *Service) findTable(ctx context.Context, p *plan) error {
 
 // locate asks the store where the table is, unless the caller describes the table because masters cannot read it.
 func (s *Service) locate(ctx context.Context, p *plan) error {
-	var refusal *job.Refusal
+	var refusal *refuse.Refusal
 	s.state.Read(func(l *job.Live) { p.target, refusal = job.FindTable(l, p.sub.Table, p.sub.Catalog) })
 	if p.described() {
 		if refusal != nil {
@@ -44,7 +48,7 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 		return p.unreadable(err)
 	}
 	if p.sub.Actor == job.ActorSystem && p.sub.Origin.Rule != "" { // its listing may be minutes old
-		var rule *job.Rule
+		var rule *rule.Rule
 		s.state.Read(func(l *job.Live) {
 			rule, found = job.RuleOf(l.Rules(), l.Catalogs(), found.Target), found.Under(l.Rules(), l.Catalogs())
 		})
@@ -69,12 +73,12 @@ func (p *plan) otherSpellings(l *job.Live) (targets []job.Target) {
 		targets = append(targets, p.given)
 	}
 	locator := p.target.Locator
-	if job.LocatorScheme(locator) == "file" {
+	if uri.Scheme(locator) == "file" {
 		return targets
 	}
 	name := path.Base(locator)
 	for _, r := range l.Jobs() {
-		if t := r.Target; t.Locator != locator && strings.HasSuffix(t.Locator, name) && job.Respell(l.Catalogs(), t.Locator) == locator {
+		if t := r.Target; t.Locator != locator && strings.HasSuffix(t.Locator, name) && catalog.Respell(l.Catalogs(), t.Locator) == locator {
 			targets = append(targets, t)
 		}
 	}
@@ -89,11 +93,11 @@ func (p *plan) described() bool {
 // unreadable is [DatasetRefusal] with the next step that this kind of job has.
 func (p *plan) unreadable(err error) error {
 	err = DatasetRefusal(err)
-	if r, refused := job.AsRefusal(err); refused && r.Code == job.CodeDatasetUnreadable {
+	if r, refused := refuse.As(err); refused && r.Code == refuse.CodeDatasetUnreadable {
 		switch {
 		case p.sub.Mutation.Upkeep():
 			r.Next = "let the master read it; " + p.sub.Mutation.String() + " needs that"
-		case job.LocatorScheme(p.target.Locator) != "file":
+		case uri.Scheme(p.target.Locator) != "file":
 			r.Next = "let the master read it; or supply --dataset-version, and for CREATE and REPLACE --schema-contract"
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // An earlier release locked a table under the path that it was given, also through a link.
@@ -24,7 +26,7 @@ func TestAJobOfAnEarlierReleaseKeepsItsLock(t *testing.T) {
 	old.Target.Locator = "file://" + link
 	c.must(job.Admit{Header: job.Header{At: 1, Actor: "ann"}, Target: old.Target, Spec: old.Spec, Snapshot: old.Snapshot})
 	s.DryRun = false
-	if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeFenceHeld) {
+	if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeFenceHeld) {
 		t.Errorf("a second job on the index: %v", err)
 	}
 }
@@ -40,11 +42,11 @@ func TestAJobOfAnEarlierReleaseKeepsItsLockInAStore(t *testing.T) {
 		}
 		old, today := planned.Job, planned.Job.Target.Locator
 		old.Target.Locator = uri
-		old.Target.Store = job.StoreFor(c.Catalog(s.Catalog), uri)
+		old.Target.Store = catalog.StoreFor(c.Catalog(s.Catalog), uri)
 		c.must(job.Admit{Header: job.Header{At: 1, Actor: "ann"}, Target: old.Target, Spec: old.Spec, Snapshot: old.Snapshot})
 		s.DryRun = false
 		for _, s.Table = range []string{uri, today} {
-			if _, err := c.service.Submit(t.Context(), s); !job.IsCode(err, job.CodeFenceHeld) {
+			if _, err := c.service.Submit(t.Context(), s); !refuse.Is(err, refuse.CodeFenceHeld) {
 				t.Errorf("a second job on the index of %s: %v", s.Table, err)
 			}
 		}

@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -22,8 +26,8 @@ func checkUpkeep(p *plan) error {
 	}
 	p.spec.OlderThan = p.sub.OlderThan
 	p.spec.FreshHandles = p.sub.FreshHandles
-	if p.sub.Mutation == job.MutationCleanup && p.sub.OlderThan == 0 {
-		p.spec.OlderThan = max(job.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
+	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 {
+		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
 	}
 	return nil
 }
@@ -36,7 +40,7 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 		return "", nil
 	case p.sub.IndexName == "":
 		for _, index := range d.Indexes {
-			if !strings.HasPrefix(index.Name, job.ReservedPrefix) {
+			if !strings.HasPrefix(index.Name, indextype.ReservedPrefix) {
 				return "", nil
 			}
 		}
@@ -57,9 +61,9 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 }
 
 // missing refuses to change an index that the dataset does not have.
-func missing(p *plan, d *lance.Dataset) *job.Refusal {
-	return &job.Refusal{
-		Code:    job.CodeIndexMissing,
+func missing(p *plan, d *lance.Dataset) *refuse.Refusal {
+	return &refuse.Refusal{
+		Code:    refuse.CodeIndexMissing,
 		Message: fmt.Sprintf("%s of %q is refused: the table has no such index at version %d", p.sub.Mutation, p.target.IndexName, d.Version),
 		Next:    "see the indexes with: lancemaster index list TABLE",
 	}

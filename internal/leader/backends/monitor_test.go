@@ -19,6 +19,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -181,7 +182,7 @@ func TestPace(t *testing.T) {
 			t.Errorf("asked while one hangs: %v", got)
 		}
 		f.apply(job.RemoveBackend{Header: header, Backend: two})
-		f.apply(job.ChangeSettings{Header: header, Values: []job.SettingValue{{Name: "backend.heartbeat_interval", Value: "1s"}}})
+		f.apply(job.ChangeSettings{Header: header, Values: []settings.Value{{Name: "backend.heartbeat_interval", Value: "1s"}}})
 		synctest.Wait()
 		f.set("be1", "ok", 100)
 		f.asked()

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // watch is the monitor's work in one term.
@@ -77,7 +80,7 @@ func (w *watch) supervise() {
 		}
 		w.reconcile(backends, pacing)
 		for _, id := range w.silent() {
-			w.monitor.cfg.Forget(w.ctx, id, "did not answer for "+job.FormatDuration(ForgetAfter))
+			w.monitor.cfg.Forget(w.ctx, id, "did not answer for "+times.FormatDuration(ForgetAfter))
 		}
 		w.evict(backends)
 		timer := time.NewTimer(pacing.interval)
@@ -92,7 +95,7 @@ func (w *watch) supervise() {
 	}
 }
 
-func paceOf(settings job.Settings, cluster job.Cluster, term uint64) pace {
+func paceOf(settings settings.Settings, cluster job.Cluster, term uint64) pace {
 	interval := max(settings.HeartbeatInterval, time.Millisecond)
 	timeout := min(max(interval, minHeartbeatTime), maxHeartbeatTime)
 	if settings.RPCTimeout > 0 {
@@ -301,7 +304,7 @@ func (w *watch) record(
 func failure(reply job.HeartbeatReply, err error, r result) string {
 	switch {
 	case err != nil:
-		return job.SanitizeMessage(err.Error())
+		return safetext.SanitizeMessage(err.Error())
 	case r == resultNoStartTime:
 		return "the answer does not say when the backend's process started (be_start_time)"
 	default:
@@ -309,7 +312,7 @@ func failure(reply job.HeartbeatReply, err error, r result) string {
 		if len(reply.Messages) > 0 {
 			message += ": " + reply.Messages[0]
 		}
-		return job.SanitizeMessage(message)
+		return safetext.SanitizeMessage(message)
 	}
 }
 

@@ -7,6 +7,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func (f *fleet) addWorker(host string) job.BackendID {
@@ -53,12 +58,12 @@ func TestWorkersHearWhatToStop(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fleet) {
 		id := f.addWorker("w")
 		f.start(7)
-		f.apply(job.ChangeSettings{Header: header, Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-		f.apply(job.PutCatalog{Header: header, Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+		f.apply(job.ChangeSettings{Header: header, Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+		f.apply(job.PutCatalog{Header: header, Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 		rec := f.apply(job.Admit{
 			Header:   header,
 			Target:   job.Target{Catalog: "c", Store: "s3", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/t", IndexName: "i", IndexKey: "i"},
-			Spec:     job.Spec{Mutation: job.MutationReplace, IndexType: job.IndexBTree, Column: "a", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Hour)},
+			Spec:     job.Spec{Mutation: mutation.Replace, IndexType: indextype.BTree, Column: "a", MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Hour)},
 			Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: "{}", Source: job.SnapshotCaller},
 		}).Job
 		rec = f.apply(job.MarkRunning{

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // attempt takes one job through the send protocol. It runs in a goroutine of its
@@ -248,8 +249,8 @@ func (a *attempt) send(e *send, invocation *job.Invocation) (class, *conclusion)
 	return a.classify(reply, err)
 }
 
-func (a *attempt) settings() job.Settings {
-	var s job.Settings
+func (a *attempt) settings() settings.Settings {
+	var s settings.Settings
 	a.run.d.cfg.Reader.Read(func(live *job.Live) { s = live.Settings() })
 	return s
 }
@@ -260,7 +261,7 @@ func (a *attempt) window() time.Duration {
 	if err != nil || now < a.began {
 		return 0
 	}
-	return min(a.settings().SendWindow, job.MaxSendWindow) - (now - a.began)
+	return min(a.settings().SendWindow, settings.MaxSendWindow) - (now - a.began)
 }
 
 // recheck says why the send must not go on; empty when it may. It runs after connecting, so that the write follows

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // This file is about jobs of our own workers, which may be sent again; see job/attempt.go.
@@ -137,5 +138,5 @@ func (r *run) lost(rec *job.Record, after time.Duration) (why string, due time.T
 	if due = heard.Add(after); time.Now().Before(due) {
 		return "", due
 	}
-	return fmt.Sprintf("worker %d did not answer for %s", d.BackendID, job.FormatDuration(after)), time.Time{}
+	return fmt.Sprintf("worker %d did not answer for %s", d.BackendID, times.FormatDuration(after)), time.Time{}
 }

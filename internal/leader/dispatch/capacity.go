@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -17,7 +18,7 @@ import (
 type bucket struct{ spent []time.Time }
 
 // left returns the tokens that are there, and when the next one comes back.
-func (b *bucket) left(now time.Time, settings job.Settings) (int, time.Time) {
+func (b *bucket) left(now time.Time, settings settings.Settings) (int, time.Time) {
 	back := 0
 	for back < len(b.spent) && now.Sub(b.spent[back]) >= settings.DispatchInterval {
 		back++
@@ -65,7 +66,7 @@ func (r *run) release(id job.ID, spent bool) {
 
 // capacity is what one round may hand out.
 type capacity struct {
-	settings  job.Settings
+	settings  settings.Settings
 	tokens    int
 	nextToken time.Time
 	nextOther time.Time   // when a reservation ends by itself

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -81,7 +82,7 @@ func TestTakeInOrder(t *testing.T) {
 			d: &Dispatcher{cfg: Config{Liveness: said, Unauthorized: func(*job.Backend) string { return "" }}}, term: term,
 			reservations: map[job.ID]*reservation{}, unreached: map[job.BackendID]time.Time{},
 		}
-		s := &state{settings: job.Settings{MaxInflightPerBackend: limit, MaxPerRound: 1000, DispatchInterval: time.Second}}
+		s := &state{settings: settings.Settings{MaxInflightPerBackend: limit, MaxPerRound: 1000, DispatchInterval: time.Second}}
 		model := make([]rival, 0, 6)
 		for i := range rnd.IntN(7) {
 			id := job.BackendID(i + 1)

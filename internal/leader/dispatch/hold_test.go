@@ -6,19 +6,22 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func TestLocalRule(t *testing.T) {
-	allowed := job.Settings{LocalDatasetsAllowed: true}
+	allowed := settings.Settings{LocalDatasetsAllowed: true}
 	for _, c := range []struct {
 		locator  string
-		settings job.Settings
+		settings settings.Settings
 		members  int
 		holds    bool
 	}{
-		{"s3://b/t", job.Settings{}, 3, false},
+		{"s3://b/t", settings.Settings{}, 3, false},
 		{"file:///t", allowed, 1, false},
-		{"file:///t", job.Settings{}, 1, true},
+		{"file:///t", settings.Settings{}, 1, true},
 		{"file:///t", allowed, 2, true},
 	} {
 		if rule := LocalRule(c.locator, c.settings, c.members); (rule != "") != c.holds {
@@ -70,14 +73,14 @@ func TestExplainHold(t *testing.T) {
 
 // A job goes only to a backend that can build it: by type, by the slots it announces, and by the files it sees.
 func TestUnable(t *testing.T) {
-	all := &job.WorkerInfo{Slots: 1, IndexTypes: []job.IndexType{job.IndexBTree}, LocalFiles: true}
+	all := &job.WorkerInfo{Slots: 1, IndexTypes: []indextype.Type{indextype.BTree}, LocalFiles: true}
 	far := &job.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Mutations: []string{"COMPACT"}}
-	local := &job.Record{Target: job.Target{Locator: "file:///t"}, Spec: job.Spec{IndexType: job.IndexBTree, Mutation: job.MutationCreate}}
-	other := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: job.IndexBitmap, Mutation: job.MutationCreate}}
-	drop := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: job.IndexBitmap, Mutation: job.MutationDrop}}
-	compact := &job.Record{Target: drop.Target, Spec: job.Spec{Mutation: job.MutationCompact}}
-	spread := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: job.IndexBTree, Mutation: job.MutationCreate, Engine: job.EngineRay}}
-	words := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: job.IndexInverted, Mutation: job.MutationCreate}}
+	local := &job.Record{Target: job.Target{Locator: "file:///t"}, Spec: job.Spec{IndexType: indextype.BTree, Mutation: mutation.Create}}
+	other := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: indextype.Bitmap, Mutation: mutation.Create}}
+	drop := &job.Record{Target: job.Target{Locator: "s3://b/t"}, Spec: job.Spec{IndexType: indextype.Bitmap, Mutation: mutation.Drop}}
+	compact := &job.Record{Target: drop.Target, Spec: job.Spec{Mutation: mutation.Compact}}
+	spread := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: indextype.BTree, Mutation: mutation.Create, Engine: job.EngineRay}}
+	words := &job.Record{Target: drop.Target, Spec: job.Spec{IndexType: indextype.Inverted, Mutation: mutation.Create}}
 	nullable := &job.Record{Spec: local.Spec, Snapshot: job.Snapshot{SchemaContract: `{"scv":1,"flds":[{"fid":0,"nn":"x","nt":"int64","nul":true}]}`}}
 	for i, c := range []struct {
 		worker *job.WorkerInfo
@@ -102,7 +105,7 @@ func TestUnable(t *testing.T) {
 		{nil, true, words, false},
 		{&job.WorkerInfo{Slots: 1, IndexTypes: all.IndexTypes, Engine: "pylance 15.0.0, ray"}, true, spread, true},
 	} {
-		if why := Unable(c.worker, c.rec, job.Settings{}, c.alone); (why == "") != c.builds {
+		if why := Unable(c.worker, c.rec, settings.Settings{}, c.alone); (why == "") != c.builds {
 			t.Errorf("case %d: %q", i, why)
 		}
 	}

@@ -1,6 +1,9 @@
 package dispatch
 
-import "github.com/lancemaster/lancemaster/internal/job"
+import (
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+)
 
 // Limits says how many jobs a backend runs at once.
 type Limits struct {
@@ -9,7 +12,7 @@ type Limits struct {
 }
 
 // LimitsOf returns a backend's limits: those that a worker announces, else the setting. w is what it announces.
-func LimitsOf(b *job.Backend, w *job.WorkerInfo, settings job.Settings) Limits {
+func LimitsOf(b *job.Backend, w *job.WorkerInfo, settings settings.Settings) Limits {
 	switch {
 	case !b.Worker || w == nil:
 		return Limits{Slots: settings.MaxInflightPerBackend}
@@ -20,7 +23,7 @@ func LimitsOf(b *job.Backend, w *job.WorkerInfo, settings job.Settings) Limits {
 }
 
 // SlotLimit is how many jobs of all kinds a backend may hold.
-func SlotLimit(b *job.Backend, w *job.WorkerInfo, settings job.Settings) int {
+func SlotLimit(b *job.Backend, w *job.WorkerInfo, settings settings.Settings) int {
 	return LimitsOf(b, w, settings).Total()
 }
 

@@ -5,18 +5,20 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // state is what one round looks at. The records are immutable; all lists but waiting are in ascending order of their ids.
 type state struct {
-	settings   job.Settings
+	settings   settings.Settings
 	open       []*job.Record
 	waiting    []*job.Record // to be sent, in this order
 	running    []*job.Record
 	holding    []*job.Record // a slot, in any state
 	refreshing []*job.Record
 	backends   []*job.Backend
-	catalogs   map[string]*job.Catalog // of the waiting and refreshing
+	catalogs   map[string]*catalog.Catalog // of the waiting and refreshing
 }
 
 // look reads the open jobs, and no history.
@@ -24,7 +26,7 @@ func (r *run) look() *state {
 	r.mu.Lock()
 	r.justHeld = nil
 	r.mu.Unlock()
-	s := &state{catalogs: make(map[string]*job.Catalog)}
+	s := &state{catalogs: make(map[string]*catalog.Catalog)}
 	r.d.cfg.Reader.Read(func(live *job.Live) {
 		s.settings, s.backends, s.open = live.Settings(), live.Backends(), live.Jobs()
 		s.running, s.holding = make([]*job.Record, 0, len(s.open)), make([]*job.Record, 0, len(s.open))

@@ -5,6 +5,11 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // needs is all that decides which backends can do a job. Jobs with equal needs share one search for a backend.
@@ -16,17 +21,17 @@ type needs struct {
 	goal     bool // somebody has set a recall target or a size bound
 	writes   bool
 	nullable bool
-	memory   int64         // that was too little
-	mutation string        // that a worker must announce; empty: all do it
-	index    job.IndexType // to build; empty: none
+	memory   int64          // that was too little
+	mutation string         // that a worker must announce; empty: all do it
+	index    indextype.Type // to build; empty: none
 	engine   string
 }
 
 func needsOf(rec *job.Record) needs {
 	spec := &rec.Spec
 	n := needs{
-		short: rec.Short(), local: job.LocatorScheme(rec.Target.Locator) == "file",
-		worker: rec.OnlySettles() || len(spec.Inherited()) > 0, nullable: rec.Snapshot.Nullable(), writes: !spec.Mutation.Kind().ReadOnly,
+		short: rec.Short(), local: uri.Scheme(rec.Target.Locator) == "file",
+		worker: rec.OnlySettles() || len(spec.Inherited()) > 0, nullable: rec.Snapshot.Nullable(), writes: !spec.Mutation.Def().ReadOnly,
 	}
 	if spec.Mutation.Upkeep() {
 		n.mutation = spec.Mutation.String()
@@ -52,7 +57,7 @@ func atMost(w *job.WorkerInfo, memory int64) bool { return w.JobMemory > 0 && w.
 
 // Unable says why a backend cannot do a job; empty when it can. w is what a worker says of itself; others only say that
 // they live. alone: there is no other backend.
-func Unable(w *job.WorkerInfo, rec *job.Record, settings job.Settings, alone bool) string {
+func Unable(w *job.WorkerInfo, rec *job.Record, settings settings.Settings, alone bool) string {
 	n := needsOf(rec)
 	return n.unmet(w, settings.NullableColumnsAllowed, alone)
 }
@@ -69,7 +74,7 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 	case n.local && !w.LocalFiles:
 		return unseen
 	case n.writes && !mayWrite(w):
-		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, job.Measured().Pylance)
+		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Measured().Pylance)
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
 	case n.goal && w.Protocol < job.WorkerProtocol:
@@ -91,8 +96,8 @@ func mayWrite(w *job.WorkerInfo) bool {
 	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
 		return true
 	}
-	onlyChecks := slices.Equal(w.Mutations, []string{job.MutationCheck.String()})
-	return !onlyChecks && job.Lance(major+1, 0) > job.CurrentLance
+	onlyChecks := slices.Equal(w.Mutations, []string{mutation.Check.String()})
+	return !onlyChecks && readers.Lance(major+1, 0) > readers.CurrentLance
 }
 
 // unmetPlain is unmet for a backend that is no lancemaster worker.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 func TestAWorkerWithAnotherPylanceOnlyChecks(t *testing.T) {
@@ -20,9 +22,9 @@ func TestAWorkerWithAnotherPylanceOnlyChecks(t *testing.T) {
 		{"pylance 16.0.0", []string{"CHECK"}, false},
 	} {
 		w := &job.WorkerInfo{Engine: c.engine, Mutations: c.mutations, LocalFiles: true, Protocol: job.WorkerProtocol}
-		for _, m := range []job.Mutation{job.MutationCheck, job.MutationCleanup, job.MutationDrop} {
-			why := Unable(w, &job.Record{Spec: job.Spec{Mutation: m}}, job.Settings{}, true)
-			if refused := strings.Contains(why, "only with pylance 15"); refused == (c.writes || m == job.MutationCheck) {
+		for _, m := range []mutation.Kind{mutation.Check, mutation.Cleanup, mutation.Drop} {
+			why := Unable(w, &job.Record{Spec: job.Spec{Mutation: m}}, settings.Settings{}, true)
+			if refused := strings.Contains(why, "only with pylance 15"); refused == (c.writes || m == mutation.Check) {
 				t.Errorf("%s with %s and %v: %q", m, c.engine, c.mutations, why)
 			}
 		}

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -46,7 +49,7 @@ func (r *run) startDispatches(s *state) time.Time {
 const retried = "it is tried again after an error: "
 
 func preparing(rec *job.Record) hold {
-	if rec.Spec.Mutation == job.MutationCleanup {
+	if rec.Spec.Mutation == mutation.Cleanup {
 		return hold{HoldPreparing, "the catalogs are being searched for clones of its table"}
 	}
 	return hold{HoldPreparing, "its secrets are being resolved"}
@@ -80,7 +83,7 @@ func (r *run) consider(
 	if !ready {
 		st.prep = nil
 	}
-	prepares := !ready && (needsSecrets(catalog) || rec.Spec.Mutation == job.MutationCleanup)
+	prepares := !ready && (needsSecrets(catalog) || rec.Spec.Mutation == mutation.Cleanup)
 	if prepares && r.preparing[laneOf(rec)] >= maxPreparing {
 		return nil, hold{HoldPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
 	}
@@ -115,8 +118,8 @@ func (r *run) consider(
 
 // LocalRule says why a job on a local dataset cannot go. It is empty when the job can go, or when its dataset is not
 // local. With several masters each may see other files. Whether a backend sees them is checked for each.
-func LocalRule(locator string, settings job.Settings, members int) string {
-	if job.LocatorScheme(locator) != "file" {
+func LocalRule(locator string, settings settings.Settings, members int) string {
+	if uri.Scheme(locator) != "file" {
 		return ""
 	}
 	switch {

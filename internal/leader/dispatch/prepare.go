@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
@@ -33,7 +36,7 @@ type lane struct {
 }
 
 func laneOf(rec *job.Record) lane {
-	return lane{rec.Target.Catalog, rec.Spec.Mutation == job.MutationCleanup}
+	return lane{rec.Target.Catalog, rec.Spec.Mutation == mutation.Cleanup}
 }
 
 // Bounds of one dispatch; a job over them can never be sent.
@@ -56,20 +59,20 @@ type preparation struct {
 
 // ready reports whether the preparation holds fresh options for the catalog as it
 // is now.
-func (p *preparation) ready(catalog *job.Catalog, now time.Time) bool {
+func (p *preparation) ready(catalog *catalog.Catalog, now time.Time) bool {
 	return p != nil && p.done && p.catalogRevision == catalog.Revision && now.Sub(p.doneAt) < preparedFor
 }
 
 // take returns the prepared options, or the literal ones of a catalog that names
 // no secret.
-func (p *preparation) take(catalog *job.Catalog) map[string]string {
+func (p *preparation) take(catalog *catalog.Catalog) map[string]string {
 	if p != nil && p.done {
 		return p.options
 	}
 	return literals(catalog)
 }
 
-func needsSecrets(catalog *job.Catalog) bool {
+func needsSecrets(catalog *catalog.Catalog) bool {
 	for _, o := range catalog.Options {
 		if o.Ref != "" {
 			return true
@@ -78,7 +81,7 @@ func needsSecrets(catalog *job.Catalog) bool {
 	return false
 }
 
-func literals(catalog *job.Catalog) map[string]string {
+func literals(catalog *catalog.Catalog) map[string]string {
 	options := make(map[string]string, len(catalog.Options))
 	for _, o := range catalog.Options {
 		options[o.Key] = o.Value
@@ -87,14 +90,14 @@ func literals(catalog *job.Catalog) map[string]string {
 }
 
 // beginPreparing resolves a job's secrets outside the round. r.mu is held.
-func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *job.Catalog) {
+func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Catalog) {
 	p := &preparation{catalogRevision: catalog.Revision}
 	st.prep = p
 	r.preparing[laneOf(rec)]++
 	r.running.Go(func() {
 		options, err := r.resolve(catalog)
 		var spared job.Spared
-		if err == nil && rec.Spec.Mutation == job.MutationCleanup {
+		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
 			spared, err = r.spare(rec)
 		}
 		r.prepared(rec, p, options, spared, err)
@@ -127,14 +130,14 @@ func (r *run) prepared(rec *job.Record, p *preparation, options map[string]strin
 }
 
 // resolve is StorageOptions in the time that a job has for it.
-func (r *run) resolve(catalog *job.Catalog) (map[string]string, error) {
+func (r *run) resolve(catalog *catalog.Catalog) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(r.rounds, prepareTime)
 	defer cancel()
 	return StorageOptions(ctx, r.d.cfg.Resolver, catalog)
 }
 
 // StorageOptions returns a catalog's storage options with every reference resolved.
-func StorageOptions(ctx context.Context, resolver Resolver, catalog *job.Catalog) (map[string]string, error) {
+func StorageOptions(ctx context.Context, resolver Resolver, catalog *catalog.Catalog) (map[string]string, error) {
 	options := literals(catalog)
 	for _, o := range catalog.Options {
 		if o.Ref == "" {
@@ -159,7 +162,7 @@ func (a *attempt) build() (*job.Invocation, error) {
 	a.time = a.run.timeOf(a.rec)
 	return &job.Invocation{
 		Record: a.rec, DispatchRevision: a.rec.Revision + 1, InvocationID: job.UUID([16]byte(random[16:])), ProcessEpoch: a.epoch,
-		DeadlineAt:     job.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
+		DeadlineAt:     times.Millis(nowMillis(a.run.d.wall(time.Now())) + a.time.Milliseconds()),
 		StorageOptions: options, Secret: hex.EncodeToString(random[:16]), Spared: a.spared,
 	}, nil
 }

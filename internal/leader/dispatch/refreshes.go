@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
 
@@ -132,7 +134,7 @@ func (r *run) rotation(s *state, now time.Time) []queued {
 	return queue
 }
 
-func outcomeAt(rec *job.Record) job.Millis {
+func outcomeAt(rec *job.Record) times.Millis {
 	if rec.Result != nil {
 		return rec.Result.At
 	}
@@ -149,7 +151,7 @@ func (r *run) firstTry(rec *job.Record, retry time.Duration, now time.Time) time
 	if !r.d.cfg.ClockAgreement.AgreesWithMajority() {
 		return now.Add(retry)
 	}
-	return now.Add(remaining(owed.LastFailure.At+job.Millis(retry.Milliseconds()), retry, r.d.wall(now)))
+	return now.Add(remaining(owed.LastFailure.At+times.Millis(retry.Milliseconds()), retry, r.d.wall(now)))
 }
 
 // outOfDate reports whether the record was read before the newest thing this term
@@ -162,7 +164,7 @@ func (i *refreshItem) outOfDate(owed job.Refresh) bool {
 }
 
 // refresh makes one attempt, or journals the end of one that could not be.
-func (r *run) refresh(item *refreshItem, rec *job.Record, catalog *job.Catalog, retry time.Duration) {
+func (r *run) refresh(item *refreshItem, rec *job.Record, catalog *catalog.Catalog, retry time.Duration) {
 	finish := r.unjournaled(item)
 	if finish == nil {
 		attempt, err := r.beginRefresh(item, rec)
@@ -227,7 +229,7 @@ func (r *run) beginRefresh(item *refreshItem, rec *job.Record) (int64, error) {
 }
 
 // tryRefresh runs the catalog's refresher once, within its time.
-func (r *run) tryRefresh(rec *job.Record, catalog *job.Catalog, number int64) *job.RefreshFinish {
+func (r *run) tryRefresh(rec *job.Record, catalog *catalog.Catalog, number int64) *job.RefreshFinish {
 	finish := &job.RefreshFinish{Job: rec.ID, Attempt: number}
 	var evidence string
 	err, kind := errNoCatalog, otherKind
@@ -256,7 +258,7 @@ func (r *run) tryRefresh(rec *job.Record, catalog *job.Catalog, number int64) *j
 // RefreshOnce runs a catalog's refresher once for a job's table, within the
 // catalog's bound.
 func RefreshOnce(
-	ctx context.Context, refreshers *refresh.Registry, catalog *job.Catalog, rec *job.Record, number int64,
+	ctx context.Context, refreshers *refresh.Registry, catalog *catalog.Catalog, rec *job.Record, number int64,
 ) (evidence string, err error) {
 	timeout := refresh.DefaultTimeout
 	if catalog.Refresher.Timeout > 0 {
@@ -270,7 +272,7 @@ func RefreshOnce(
 	})
 }
 
-func specOf(from job.Refresher) refresh.Spec {
+func specOf(from catalog.Refresher) refresh.Spec {
 	return refresh.Spec{
 		Kind: string(from.Kind), URL: from.URL, Frontends: from.Frontends, User: from.User,
 		PasswordRef: from.PasswordRef, CARef: from.CARef, TLS: from.TLS,

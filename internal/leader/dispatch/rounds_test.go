@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -40,7 +41,7 @@ func TestOrderOfARound(t *testing.T) {
 		}
 		// No wake: at ten minutes job 1's deadline, the slots of jobs 1 and 2 and job 3's refresh are due. Job 4 is
 		// PENDING.
-		w.must(job.ChangeSettings{Header: w.header(), Values: []job.SettingValue{{Name: "dispatch.paused", Value: "false"}}})
+		w.must(job.ChangeSettings{Header: w.header(), Values: []settings.Value{{Name: "dispatch.paused", Value: "false"}}})
 		await.Pass(time.Second)
 		synctest.Wait()
 		w.mu.Lock()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // run is the dispatcher's work in one term.
@@ -283,7 +285,7 @@ func endOf(err error) end {
 	if err == nil {
 		return applied
 	}
-	if _, ok := job.AsRefusal(err); ok {
+	if _, ok := refuse.As(err); ok {
 		return refused
 	}
 	if errors.Is(err, job.ErrNotAppended) {
@@ -301,7 +303,7 @@ func (r *run) propose(ctx context.Context, command job.Command) (job.Answer, end
 }
 
 func (r *run) header() job.Header {
-	return job.Header{At: job.Millis(nowMillis(r.d.wall(time.Now()))), Actor: job.ActorSystem}
+	return job.Header{At: times.Millis(nowMillis(r.d.wall(time.Now()))), Actor: job.ActorSystem}
 }
 
 // leads reports whether this master still leads the run's term.

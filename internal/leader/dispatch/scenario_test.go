@@ -14,6 +14,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -266,28 +271,28 @@ func (w *world) crash(name string) {
 func (w *world) admit(a args) {
 	w.mu.Lock()
 	next := w.state.Cluster().NextJob
-	catalog := w.state.Catalog(a.get("catalog", "lake"))
+	cat := w.state.Catalog(a.get("catalog", "lake"))
 	w.mu.Unlock()
 	locator := a.get("locator", fmt.Sprintf("s3://bucket/t%d", next))
 	name := a.get("index", fmt.Sprintf("idx%d", next))
 	admit := job.Admit{
 		Header: w.header(),
 		Target: job.Target{
-			Catalog: catalog.Name, Store: job.StoreFor(catalog, locator), Database: "db", Table: "t", Provider: job.Provider,
+			Catalog: cat.Name, Store: catalog.StoreFor(cat, locator), Database: "db", Table: "t", Provider: job.Provider,
 			Locator: locator, IndexName: name, IndexKey: name,
 		},
 		Spec: job.Spec{
-			Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "id", MaxNumPartitions: 4096, MaxNumSubVectors: 256,
-			ExecuteDeadline: job.Duration(w.duration(a.get("deadline", "1h"))), Engine: a.get("engine", ""),
+			Mutation: mutation.Create, IndexType: indextype.BTree, Column: "id", MaxNumPartitions: 4096, MaxNumSubVectors: 256,
+			ExecuteDeadline: times.Duration(w.duration(a.get("deadline", "1h"))), Engine: a.get("engine", ""),
 		},
 		Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: a.get("contract", "{}"), Source: job.SnapshotCaller},
 	}
 	admit.Actor = a.get("by", admit.Actor)
-	if kind, ok := job.ParseMutation(a.get("kind", "")); ok { // one that is about the whole table
+	if kind, ok := mutation.Parse(a.get("kind", "")); ok { // one that is about the whole table
 		admit.Spec.Mutation, admit.Spec.IndexType, admit.Spec.Column, admit.Snapshot.SchemaContract = kind, "", "", ""
 		admit.Target.IndexName, admit.Target.IndexKey = "", job.FenceName(kind, "")
-		if kind == job.MutationCleanup {
-			admit.Spec.OlderThan = job.Duration(168 * time.Hour)
+		if kind == mutation.Cleanup {
+			admit.Spec.OlderThan = times.Duration(168 * time.Hour)
 		}
 	}
 	w.operate(admit)
@@ -354,7 +359,7 @@ func backendVerb(w *world, a args) string {
 		if worker { // memory=GB engine=ray short=SLOTS lists=yes
 			short, _ := strconv.ParseInt(a.get("short", "0"), 10, 32)
 			w.backends[answer.Backend.ID].status.Worker = &job.WorkerInfo{
-				IndexTypes: []job.IndexType{job.IndexBTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")), Engine: a.get("engine", ""),
+				IndexTypes: []indextype.Type{indextype.BTree}, Slots: 1, JobMemory: w.bytes(a.get("memory", "0")), Engine: a.get("engine", ""),
 				ShortSlots: int32(short), Mutations: []string{"COMPACT", "CLEANUP"},
 			}
 		}
@@ -433,7 +438,7 @@ func (w *world) goOn(gate string) {
 
 func settingVerb(w *world, a args) string {
 	for name, value := range a.values {
-		w.must(job.ChangeSettings{Header: w.header(), Values: []job.SettingValue{{Name: name, Value: value}}})
+		w.must(job.ChangeSettings{Header: w.header(), Values: []settings.Value{{Name: name, Value: value}}})
 	}
 	return wakeAll(w)
 }
@@ -442,21 +447,21 @@ func settingVerb(w *world, a args) string {
 func catalogVerb(w *world, a args) string {
 	name := a.words[0]
 	w.mu.Lock()
-	c := job.Catalog{Name: name, Options: []job.Option{{Key: "endpoint", Value: "http://store:9000"}},
-		Refresher: job.Refresher{Kind: job.RefresherNone}}
+	c := catalog.Catalog{Name: name, Options: []catalog.Option{{Key: "endpoint", Value: "http://store:9000"}},
+		Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
 	var expected int64
 	if old := w.state.Catalog(name); old != nil {
 		c, expected = *old, old.Revision
 	}
 	w.mu.Unlock()
 	if ref := a.get("secret", ""); ref != "" {
-		c.Options = append(slices.Clone(c.Options), job.Option{Key: "secret_access_key", Ref: ref})
+		c.Options = append(slices.Clone(c.Options), catalog.Option{Key: "secret_access_key", Ref: ref})
 	}
 	if kind := a.get("refresher", ""); kind != "" {
-		c.Refresher = job.Refresher{Kind: job.RefresherKind(kind), URL: "http://refresh"}
+		c.Refresher = catalog.Refresher{Kind: catalog.RefresherKind(kind), URL: "http://refresh"}
 	}
 	if timeout := a.get("timeout", ""); timeout != "" {
-		c.Refresher.Timeout = job.Duration(w.duration(timeout))
+		c.Refresher.Timeout = times.Duration(w.duration(timeout))
 	}
 	w.must(job.PutCatalog{Header: w.header(), Expected: expected, Catalog: c})
 	return wakeAll(w)

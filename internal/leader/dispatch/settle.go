@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // settle journals how sends ended if their attempts could not, and forgets sends that nobody needs any more. If the
@@ -168,4 +169,4 @@ func untrusted(format string, args ...any) *conclusion {
 }
 
 // message makes text fit to be stored: one clean, bounded line.
-func message(text string) string { return job.SanitizeMessage(text) }
+func message(text string) string { return safetext.SanitizeMessage(text) }

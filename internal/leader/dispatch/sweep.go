@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -54,7 +56,7 @@ func (r *run) expiry(rec *job.Record) job.Complete {
 	if rec.Waiting() && rec.AwaitsStore() {
 		c.Code, c.Outcome = job.OutcomeUnreachable.Code(), job.OutcomeUnreachable
 		c.Message = message(fmt.Sprintf("the store was unreachable until the execute deadline of %s passed; submit the job again once it is back: %s",
-			job.FormatDuration(took), rec.Attempts[len(rec.Attempts)-1].Message))
+			times.FormatDuration(took), rec.Attempts[len(rec.Attempts)-1].Message))
 	}
 	return c
 }
@@ -95,7 +97,7 @@ func (r *run) deadlineOf(rec *job.Record, e *send, now time.Time) time.Time {
 }
 
 // remaining is the time to a point in wall time, between nothing and full.
-func remaining(until job.Millis, full time.Duration, now time.Time) time.Duration {
+func remaining(until times.Millis, full time.Duration, now time.Time) time.Duration {
 	left := min(max(int64(until)-nowMillis(now), 0), full.Milliseconds())
 	return time.Duration(left) * time.Millisecond
 }
@@ -138,7 +140,7 @@ func (r *run) sendEnded(rec *job.Record) (after time.Time, host string, known bo
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// The leader that sent it may have been writing for as long as this.
-	return r.startedAt.Add(job.MaxSendWindow + r.rpcTimeout), "", true
+	return r.startedAt.Add(settings.MaxSendWindow + r.rpcTimeout), "", true
 }
 
 // processGone is the rule of the two heartbeats.

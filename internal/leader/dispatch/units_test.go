@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
 
@@ -76,7 +79,7 @@ func TestBackoff(t *testing.T) {
 func TestRemaining(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	for _, tt := range []struct {
-		until job.Millis
+		until times.Millis
 		want  time.Duration
 	}{
 		{1_000_000 + 5_000, 5 * time.Second},
@@ -92,7 +95,7 @@ func TestRemaining(t *testing.T) {
 }
 
 func TestTokenBucket(t *testing.T) {
-	settings := job.Settings{MaxPerRound: 3, DispatchInterval: 10 * time.Second}
+	settings := settings.Settings{MaxPerRound: 3, DispatchInterval: 10 * time.Second}
 	start := time.Unix(100, 0)
 	var b bucket
 	left := func(after time.Duration) int {
@@ -257,7 +260,7 @@ func TestInvocationsDiffer(t *testing.T) {
 			t.Fatalf("invocation %q repeats, or its secret is malformed", i.InvocationID)
 		}
 		seen[i.InvocationID], seen[i.Secret] = true, true
-		if job.SanitizeMessage(i.InvocationID) != i.InvocationID {
+		if safetext.SanitizeMessage(i.InvocationID) != i.InvocationID {
 			t.Fatalf("%q is taken for a secret", i.InvocationID)
 		}
 	}

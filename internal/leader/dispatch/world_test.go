@@ -16,7 +16,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
@@ -106,16 +110,16 @@ func newWorld(t *testing.T) *world {
 		secrets: map[string]string{}, gates: map[string]chan struct{}{},
 		writes: map[job.ID]int{}, maybe: map[job.ID]bool{}, takenBy: map[job.ID]int64{}, running: map[job.ID]job.Hash{},
 	}
-	w.must(job.ChangeSettings{Header: w.header(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-	w.must(job.PutCatalog{Header: w.header(), Catalog: job.Catalog{
-		Name: "lake", Options: []job.Option{{Key: "endpoint", Value: "http://store:9000"}},
-		Refresher: job.Refresher{Kind: job.RefresherNone},
+	w.must(job.ChangeSettings{Header: w.header(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+	w.must(job.PutCatalog{Header: w.header(), Catalog: catalog.Catalog{
+		Name: "lake", Options: []catalog.Option{{Key: "endpoint", Value: "http://store:9000"}},
+		Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 	}})
 	return w
 }
 
 func (w *world) header() job.Header {
-	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: "operator"}
+	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: "operator"}
 }
 
 // must applies a command that sets a test up.
@@ -271,7 +275,7 @@ func (n *node) Propose(ctx context.Context, c job.Command) (job.Answer, error) {
 }
 
 // apply applies a command and says what it did. w.mu is held.
-func (w *world) apply(c job.Command) (job.Change, *job.Refusal) {
+func (w *world) apply(c job.Command) (job.Change, *refuse.Refusal) {
 	change, refusal := w.state.Apply(c)
 	if refusal != nil {
 		w.say(jobOf(c), "journal %s refused: %s", c.Name(), refusal.Message)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // attempts says where a job of our workers stands, which may be sent again.
@@ -29,7 +31,7 @@ func (x *explanation) attempts() {
 		x.toBeSent()
 	} else {
 		x.say(Running, "", "worker %d has been running it since %s; if the worker is offline for %s, another one takes over",
-			d.BackendID, at(d.StartedAt), job.FormatDuration(x.settings.LostAfter))
+			d.BackendID, at(d.StartedAt), times.FormatDuration(x.settings.LostAfter))
 		x.backend()
 	}
 	if until := x.memory.Deadline; x.rec.Settling == "" && !until.IsZero() {
@@ -39,7 +41,7 @@ func (x *explanation) attempts() {
 }
 
 func (x *explanation) giveUp() string {
-	if x.rec.Settling != "" || x.rec.Cancelled != nil || x.rec.Spec.Mutation == job.MutationDrop {
+	if x.rec.Settling != "" || x.rec.Cancelled != nil || x.rec.Spec.Mutation == mutation.Drop {
 		return ""
 	}
 	return fmt.Sprintf("to cancel it: lancemaster job cancel %d", x.rec.ID)

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
@@ -76,10 +79,10 @@ type explanation struct {
 	e        *Explainer
 	rec      *job.Record
 	now      time.Time
-	settings job.Settings
+	settings settings.Settings
 	// quarantined: the cluster was restored or recovered and not reopened.
 	quarantined bool
-	catalog     *job.Catalog
+	catalog     *catalog.Catalog
 	backends    []*job.Backend
 	holders     map[job.BackendID][]*job.Record // the jobs that hold its slots
 	memory      dispatch.Explanation
@@ -135,7 +138,7 @@ func (x *explanation) since(name string) string {
 	return fmt.Sprintf(", since %s by %s", at(c.At), c.Actor)
 }
 
-func at(m job.Millis) string { return clock(time.UnixMilli(int64(m))) }
+func at(m times.Millis) string { return clock(time.UnixMilli(int64(m))) }
 
 func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
@@ -145,9 +148,9 @@ func span(d time.Duration) string {
 		d = 0
 	}
 	if d >= time.Second {
-		return job.FormatDuration(d.Round(time.Second))
+		return times.FormatDuration(d.Round(time.Second))
 	}
-	return job.FormatDuration(d.Round(time.Millisecond))
+	return times.FormatDuration(d.Round(time.Millisecond))
 }
 
 func address(b *job.Backend) string {

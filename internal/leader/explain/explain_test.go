@@ -10,7 +10,13 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
@@ -39,13 +45,13 @@ func newWorld(t *testing.T) *world {
 		memory: map[job.ID]dispatch.Explanation{}, beats: map[job.BackendID]backends.Status{},
 	}
 	w.set("admission.enabled", "true")
-	w.do(job.PutCatalog{Header: w.head("ada"), Catalog: job.Catalog{Name: "lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	w.do(job.PutCatalog{Header: w.head("ada"), Catalog: catalog.Catalog{Name: "lake", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	w.backend("10.0.0.7")
 	return w
 }
 
 func (w *world) head(actor string) job.Header {
-	return job.Header{At: job.Millis(w.now.UnixMilli()), Actor: actor}
+	return job.Header{At: times.Millis(w.now.UnixMilli()), Actor: actor}
 }
 
 func (w *world) do(c job.Command) job.Answer {
@@ -59,7 +65,7 @@ func (w *world) do(c job.Command) job.Answer {
 
 func (w *world) set(name, value string) {
 	w.t.Helper()
-	w.do(job.ChangeSettings{Header: w.head("ada"), Values: []job.SettingValue{{Name: name, Value: value}}})
+	w.do(job.ChangeSettings{Header: w.head("ada"), Values: []settings.Value{{Name: name, Value: value}}})
 }
 
 // backend registers a backend that is alive.
@@ -77,16 +83,16 @@ func (w *world) admit(index, locator string, edit ...func(*job.Spec)) *job.Recor
 	a := job.Admit{
 		Header: w.head("ada"),
 		Target: job.Target{
-			Catalog: "lake", Store: job.LocatorScheme(locator), Database: "d", Table: "t", Provider: job.Provider, Locator: locator,
+			Catalog: "lake", Store: uri.Scheme(locator), Database: "d", Table: "t", Provider: job.Provider, Locator: locator,
 			IndexName: index, IndexKey: index,
 		},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Hour)},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Hour)},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}
 	for _, e := range edit {
 		e(&a.Spec)
 	}
-	if a.Spec.Mutation == job.MutationCreate {
+	if a.Spec.Mutation == mutation.Create {
 		a.Snapshot.SchemaContract = "{}"
 	}
 	return w.do(a).Job
@@ -146,14 +152,14 @@ func (w *world) explain(id job.ID) string {
 	return b.String()
 }
 
-func create(s *job.Spec) { s.Mutation, s.IndexType, s.Column = job.MutationCreate, job.IndexBTree, "c" }
+func create(s *job.Spec) { s.Mutation, s.IndexType, s.Column = mutation.Create, indextype.BTree, "c" }
 
 // attempt sends a job to worker 2.
 func (w *world) attempt(r *job.Record) *job.Record {
 	if w.state.Backend(2) == nil {
 		w.do(job.AddBackend{Header: w.head("w"), Worker: true, Address: job.Address{Host: "10.0.0.8", BePort: 9060, HeartbeatPort: 9050}})
 		w.beats[2] = backends.Status{
-			Alive: true, LastOK: start.Add(-2 * time.Second), ProcessEpoch: 7, Worker: &job.WorkerInfo{IndexTypes: []job.IndexType{job.IndexBTree}, Slots: 1},
+			Alive: true, LastOK: start.Add(-2 * time.Second), ProcessEpoch: 7, Worker: &job.WorkerInfo{IndexTypes: []indextype.Type{indextype.BTree}, Slots: 1},
 		}
 	}
 	return w.do(job.MarkRunning{

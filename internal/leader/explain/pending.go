@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
@@ -35,14 +36,14 @@ func (x *explanation) toBeSent() {
 	case hold == dispatch.HoldRate:
 		x.say(RateLimited, "wait, or raise the setting dispatch.max_per_round",
 			"%d jobs were sent within the last %s, which is as many as the setting dispatch.max_per_round allows",
-			x.settings.MaxPerRound, job.FormatDuration(x.settings.DispatchInterval))
+			x.settings.MaxPerRound, times.FormatDuration(x.settings.DispatchInterval))
 	case hold == dispatch.HoldBackend && free:
 		// The journal shows a free slot, but it is reserved for jobs that are about to be sent.
 		x.say(NoEligibleBackend, "", "%s", x.memory.Reason)
 	}
 	if len(x.reasons) == before {
 		x.say(Waiting, "", "nothing holds it up; it is sent in the next round, at most %s from now",
-			job.FormatDuration(x.settings.DispatchInterval))
+			times.FormatDuration(x.settings.DispatchInterval))
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // running says how long a job has left and whether its backend still answers.
@@ -156,8 +158,8 @@ func (x *explanation) unknown() {
 
 // lookAtTable says how to see whether the index is there.
 func (x *explanation) lookAtTable() string {
-	if locator := x.rec.Target.Locator; job.LocatorScheme(locator) == "file" {
-		return "look at the table: lancemaster table inspect " + job.Quoted(locator)
+	if locator := x.rec.Target.Locator; uri.Scheme(locator) == "file" {
+		return "look at the table: lancemaster table inspect " + safetext.Quoted(locator)
 	}
 	return "look at the table with a Lance client"
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // manyRows take long to rebuild, and new ones would wait meanwhile. Only a target that somebody has set is worth that.
@@ -25,7 +27,7 @@ func (p *planner) build() (list []Chore) {
 		add(p.rebuild(x, true))
 	}
 	for _, name := range p.extra {
-		add(p.rebuild(job.RuleIndex{Name: name, Column: p.index(name).Column}, p.quality(name).Target != 0))
+		add(p.rebuild(rule.Index{Name: name, Column: p.index(name).Column}, p.quality(name).Target != 0))
 	}
 	return list
 }
@@ -33,7 +35,7 @@ func (p *planner) build() (list []Chore) {
 func (p *planner) create(m missing) Chore {
 	name := m.index.Name
 	c := Chore{
-		Mutation: job.MutationCreate, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column),
+		Mutation: mutation.Create, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column),
 		Reason: "the rule asks for an index on " + m.index.Column, Waits: m.waits, Stuck: m.waits != "", Wrong: m.wrong,
 		Rows: max(p.report.Rows, 0), build: &m.index, kind: m.kind,
 	}
@@ -43,7 +45,7 @@ func (p *planner) create(m missing) Chore {
 	if m.instead == "" {
 		return c
 	}
-	c.Mutation, c.Reason, c.build = job.MutationReplace, "the rule says "+m.instead, new(p.aimed(m.index))
+	c.Mutation, c.Reason, c.build = mutation.Replace, "the rule says "+m.instead, new(p.aimed(m.index))
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", name, c.Reason)
 	if p.index(name).Rebuilt {
 		c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and still differs; change the rule, or drop the index"
@@ -52,10 +54,10 @@ func (p *planner) create(m missing) Chore {
 }
 
 // rebuild returns the task for an index that optimize does not help. kept says that its quality is the rule's concern.
-func (p *planner) rebuild(want job.RuleIndex, kept bool) (c Chore, needed bool) {
+func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	x, there := p.health(want.IndexName())
 	st, rows := p.index(x.Name), p.report.Rows
-	c = Chore{Mutation: job.MutationReplace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
+	c = Chore{Mutation: mutation.Replace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
 	var short string
 	switch wrong := p.quality(x.Name).Wrong; {
 	case !there:
@@ -83,6 +85,6 @@ func (p *planner) rebuild(want job.RuleIndex, kept bool) (c Chore, needed bool) 
 
 // rebuilds reports whether one of the builds is about to replace an index.
 func (p *planner) rebuilds(builds []Chore, index string) bool {
-	return p.Rule.Allows(job.MutationReplace) && !p.rejected(job.MutationReplace, index) &&
+	return p.Rule.Allows(mutation.Replace) && !p.rejected(mutation.Replace, index) &&
 		slices.ContainsFunc(builds, func(c Chore) bool { return c.Index == index && !c.Stuck })
 }

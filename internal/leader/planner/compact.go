@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -29,11 +32,11 @@ func (p *planner) worseThan(f job.Fragments) bool {
 
 func (p *planner) compact() []Chore {
 	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
-	if p.report.Deferred || p.report.Rows == job.RowsUnknown || !p.worseThan(p.status.Compaction.Settled) {
+	if p.report.Deferred || p.report.Rows == indextype.RowsUnknown || !p.worseThan(p.status.Compaction.Settled) {
 		return nil
 	}
 	c := Chore{
-		Mutation: job.MutationCompact, At: job.MillisOf(p.paced(p.last(job.MutationCompact), p.interval())),
+		Mutation: mutation.Compact, At: times.MillisOf(p.paced(p.last(mutation.Compact), p.interval())),
 		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
 	if small < health.SmallFragments || p.report.Tiered {
@@ -43,13 +46,13 @@ func (p *planner) compact() []Chore {
 	if !p.worseThan(p.status.Compaction.Left) {
 		c.notBefore(p.Written.Add(interval), "the last compaction left them, and the table is not quiet yet")
 	}
-	if p.Care != nil && p.Care.Lost > 0 {
+	if p.Record != nil && p.Record.Lost > 0 {
 		// A table that is quiet since then is tried sooner.
-		lost, pause := p.Care.LostAt.Time(), min(interval<<min(p.Care.Lost-1, 16), leftovers)
-		quiet := job.Later(p.Written.Add(interval), lost.Add(pause))
-		c.notBefore(job.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
+		lost, pause := p.Record.LostAt.Time(), min(interval<<min(p.Record.Lost-1, 16), leftovers)
+		quiet := times.Later(p.Written.Add(interval), lost.Add(pause))
+		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
 	}
-	if wasted := p.Care.Wasted(job.MillisOf(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
+	if wasted := p.Record.Wasted(times.MillisOf(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
 		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
 	}
 	c.notBefore(p.roomToCompact(), waitsForSpace)

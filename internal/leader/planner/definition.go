@@ -6,18 +6,21 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // remembered returns the index that has answered to a rule's and is gone, as after an overwrite.
-func (p *planner) remembered(x job.RuleIndex) (was job.IndexStatus, found bool) {
+func (p *planner) remembered(x rule.Index) (was job.IndexStatus, found bool) {
 	for _, st := range p.status.Indexes {
 		_, there := p.health(st.Name)
-		taken := slices.ContainsFunc(p.wanted, func(w job.RuleIndex) bool { return w.Name == st.Name }) ||
-			slices.ContainsFunc(p.Rule.Indexes, func(o job.RuleIndex) bool { return o.Name == st.Name })
+		taken := slices.ContainsFunc(p.wanted, func(w rule.Index) bool { return w.Name == st.Name }) ||
+			slices.ContainsFunc(p.Rule.Indexes, func(o rule.Index) bool { return o.Name == st.Name })
 		if there || !strings.EqualFold(st.Column, strings.ReplaceAll(x.Column, "`", "")) {
 			continue
 		}
-		if job.NormalizeIndexName(st.Name) == job.NormalizeIndexName(x.IndexName()) {
+		if indextype.NormalizeName(st.Name) == indextype.NormalizeName(x.IndexName()) {
 			return st, true
 		}
 		if x.Name == "" && !found && !taken && (x.Type == "" || st.Type == "" || st.Type == string(x.Type)) {
@@ -32,11 +35,11 @@ var tuning = []string{"num_bits", "num_sub_vectors", "m", "ef_construction"}
 
 // restore gives a missing index the definition and the goal that it had, where the rule says nothing else. What the worker
 // chose, it chooses again. An index that would answer differently is not built.
-func (p *planner) restore(m *missing, was job.IndexStatus, choose func(job.RuleIndex) (job.IndexType, *job.Refusal)) {
+func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Index) (indextype.Type, *refuse.Refusal)) {
 	x, goal := &m.index, was.Quality.Goal
 	chosen := leftToWorker(*x, goal)
-	if _, refusal := choose(job.RuleIndex{Type: job.IndexType(was.Type)}); x.Type == "" && !chosen && refusal == nil { // else the column has changed
-		x.Type = job.IndexType(was.Type)
+	if _, refusal := choose(rule.Index{Type: indextype.Type(was.Type)}); x.Type == "" && !chosen && refusal == nil { // else the column has changed
+		x.Type = indextype.Type(was.Type)
 	}
 	kind, refusal := choose(*x)
 	if refusal != nil {
@@ -59,7 +62,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(job.RuleI
 			m.wrong, m.waits = true, "it had "+pair+", which only Lance itself can build; do that, or set another value in the rule"
 		}
 	}
-	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || job.IndexType(was.Type).Takes("metric")) {
+	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
 		m.wrong, m.waits = true, "the metric that it had is not known; set one in the rule, or run: "+
 			job.CreateCommand(p.Table, x.Column, x.Name)+" --metric METRIC"
 	}

@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // forColumn leaves out what only a vector index takes, unless the column holds vectors: keep puts that on all indexes.
-func forColumn(x job.RuleIndex, d *lance.Dataset) job.RuleIndex {
+func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 	if !holdsVectors(d, x.Column) {
 		x.Recall, x.MaxSize, x.Set = 0, 0, slices.DeleteFunc(slices.Clone(x.Set), isMetric)
 	}
@@ -27,57 +29,57 @@ func isMetric(pair string) bool { return sets([]string{pair}, "metric") }
 
 // leftToWorker reports whether the worker chooses the definition of an index that has been there: the rule names none,
 // and either has a goal, or the worker chose the last one.
-func leftToWorker(x job.RuleIndex, remembered job.Goal) bool {
-	return job.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || remembered.Choose)
+func leftToWorker(x rule.Index, remembered indextype.Goal) bool {
+	return indextype.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || remembered.Choose)
 }
 
 // targetOf returns the recall to keep, or 0: that of the rule, else a person's, else the one that the worker chooses for.
-func targetOf(x job.RuleIndex, remembered job.Goal) float64 {
+func targetOf(x rule.Index, remembered indextype.Goal) float64 {
 	if leftToWorker(x, remembered) {
-		return cmp.Or(x.Recall, remembered.Recall, job.DefaultRecall)
+		return cmp.Or(x.Recall, remembered.Recall, indextype.DefaultRecall)
 	}
 	return cmp.Or(x.Recall, remembered.Recall)
 }
 
 // escapes reports whether a rebuild turns an index that cannot be optimized into one that can: the worker chooses no such type.
-func (p *planner) escapes(x job.RuleIndex) bool {
+func (p *planner) escapes(x rule.Index) bool {
 	has, _ := p.health(x.Name)
-	return p.unoptimizable(has) && p.measures() && p.quality(x.Name).Target != 0 && job.LeavesChoice(string(x.Type), x.Properties())
+	return p.unoptimizable(has) && p.measures() && p.quality(x.Name).Target != 0 && indextype.LeavesChoice(string(x.Type), x.Properties())
 }
 
 // Retarget says how a person gets an index whose type the worker chooses. A rule that names the type would undo a command.
-func Retarget(table string, rule *job.Rule, column, index string) string {
-	if rule != nil && slices.ContainsFunc(rule.Indexes, func(x job.RuleIndex) bool {
-		return isAbout(x, column, index) && !job.LeavesChoice(string(x.Type), x.Properties())
+func Retarget(table string, r *rule.Rule, column, index string) string {
+	if r != nil && slices.ContainsFunc(r.Indexes, func(x rule.Index) bool {
+		return isAbout(x, column, index) && !indextype.LeavesChoice(string(x.Type), x.Properties())
 	}) {
-		return fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", rule.Tables, job.DefaultRecall)
+		return fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", r.Tables, indextype.DefaultRecall)
 	}
-	return "run: " + job.RebuildCommand(table, column, index, job.DefaultRecall)
+	return "run: " + job.RebuildCommand(table, column, index, indextype.DefaultRecall)
 }
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.
-func Target(rule *job.Rule, st job.IndexStatus) float64 {
-	for _, x := range cmp.Or(rule, &job.Rule{}).Indexes {
+func Target(r *rule.Rule, st job.IndexStatus) float64 {
+	for _, x := range cmp.Or(r, &rule.Rule{}).Indexes {
 		if isAbout(x, st.Column, st.Name) {
 			return targetOf(x, st.Quality.Goal)
 		}
 	}
-	return targetOf(job.RuleIndex{}, st.Quality.Goal)
+	return targetOf(rule.Index{}, st.Quality.Goal)
 }
 
-func isAbout(x job.RuleIndex, column, index string) bool {
-	return strings.EqualFold(x.Column, column) && (x.Name == "" || job.NormalizeIndexName(x.Name) == job.NormalizeIndexName(index))
+func isAbout(x rule.Index, column, index string) bool {
+	return strings.EqualFold(x.Column, column) && (x.Name == "" || indextype.NormalizeName(x.Name) == indextype.NormalizeName(index))
 }
 
 // aimed returns the request that rebuilds an index. With a target and no type, it lets the worker choose again.
-func (p *planner) aimed(x job.RuleIndex) job.RuleIndex {
+func (p *planner) aimed(x rule.Index) rule.Index {
 	st := p.index(x.Name)
 	if !p.measures() || !holdsVectors(p.Manifest, x.Column) {
 		return x
 	}
 	goal := st.Quality.Goal
 	if goal.Binding() && !leftToWorker(x, goal) && !p.escapes(x) {
-		x.Type = cmp.Or(x.Type, job.IndexType(st.Type))
+		x.Type = cmp.Or(x.Type, indextype.Type(st.Type))
 	}
 	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
 	return x

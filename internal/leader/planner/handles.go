@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -19,13 +22,13 @@ const (
 
 // appBuilds returns the recent builds of the application. Those that may be an optimize of ours count only after the last.
 func (p *planner) appBuilds() []job.AppBuild {
-	optimized := cmp.Or(p.last(job.MutationOptimize), p.Now.Add(-firstSight))
+	optimized := cmp.Or(p.last(mutation.Optimize), p.Now.Add(-firstSight))
 	for _, b := range p.status.Backoffs {
-		if b.Mutation == job.MutationOptimize { // a job that failed may have committed, too
-			optimized = job.Later(optimized, b.RetryAt.Time())
+		if b.Mutation == mutation.Optimize { // a job that failed may have committed, too
+			optimized = times.Later(optimized, b.RetryAt.Time())
 		}
 	}
-	return p.History.AppBuilds(p.Care.Known().AppBuilds, optimized.Add(clockSkew))
+	return p.History.AppBuilds(p.Record.SafetyFacts().AppBuilds, optimized.Add(clockSkew))
 }
 
 // appManaged returns the indexes that the application keeps replacing.
@@ -47,7 +50,7 @@ var replacingLibraries = [][]string{
 
 // libraryReplaces reports whether an index is that of such a library. One that the rule asks for is ours.
 func (p *planner) libraryReplaces(x health.IndexHealth) bool {
-	if x.Type != job.IndexInverted || !slices.Contains(p.extra, x.Name) {
+	if x.Type != indextype.Inverted || !slices.Contains(p.extra, x.Name) {
 		return false
 	}
 	lacks := func(path string) bool {
@@ -61,11 +64,11 @@ func (p *planner) libraryReplaces(x health.IndexHealth) bool {
 // retry that, so the handle fails until it is reopened.
 func (p *planner) leaveAlone(c *Chore) {
 	switch {
-	case len(p.managed) == 0, c.Mutation.Kind().ReadOnly:
+	case len(p.managed) == 0, c.Mutation.Def().ReadOnly:
 	case slices.Contains(p.managed, c.Index):
 		c.Stuck, c.Wrong = true, false
 		c.Waits = "the application keeps replacing this index, and would lose that commit against ours"
-	case c.Mutation == job.MutationCompact && !p.Rule.FreshHandles:
+	case c.Mutation == mutation.Compact && !p.Rule.FreshHandles:
 		c.Stuck, c.Wrong = true, false
 		c.Waits = "the application keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction;" +
 			" have it refresh its handles, then give the rule --fresh-handles"

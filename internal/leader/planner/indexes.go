@@ -7,18 +7,21 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // missing is an index that the rule asks for and the table lacks.
 type missing struct {
-	index   job.RuleIndex // with its name
-	kind    job.IndexType // that it would get
-	instead string        // how the one in its place differs
-	former  string        // the name under which the table had it before
-	waits   string        // why it cannot be built yet
-	wrong   bool          // and never will be
+	index   rule.Index     // with its name
+	kind    indextype.Type // that it would get
+	instead string         // how the one in its place differs
+	former  string         // the name under which the table had it before
+	waits   string         // why it cannot be built yet
+	wrong   bool           // and never will be
 }
 
 // compare finds the indexes of the rule that the table does not have, and those that only the table has.
@@ -40,12 +43,12 @@ func (p *planner) compare() {
 }
 
 // seek finds the index that a rule asks for. What the table has because of it is marked as asked for.
-func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, found bool) {
+func seek(x rule.Index, d *lance.Dataset, asked map[string]bool) (m missing, found bool) {
 	m.index = x
 	column, err := d.Column(x.Column)
-	key := job.NormalizeIndexName(x.IndexName())
+	key := indextype.NormalizeName(x.IndexName())
 	for _, has := range d.Indexes {
-		named := key == job.NormalizeIndexName(has.Name)
+		named := key == indextype.NormalizeName(has.Name)
 		same := err == nil && slices.Equal(has.FieldIDs, []int32{column.ID})
 		differs := difference(x, has)
 		fits := same && differs == ""
@@ -55,7 +58,7 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 			found, m.index.Name = true, has.Name
 		case named && !same && err == nil:
 			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
-		case named && same && (has.Type == job.IndexInverted || has.Type == lance.OtherIndex):
+		case named && same && (has.Type == indextype.Inverted || has.Type == lance.OtherIndex):
 			m.wrong, m.waits = true, "searches may need the index of another type that has this name; drop it, or give the new one a name of its own"
 		case named:
 			m.instead = differs
@@ -68,7 +71,7 @@ func seek(x job.RuleIndex, d *lance.Dataset, asked map[string]bool) (m missing, 
 }
 
 // difference says what a rule asks of an index that is there, or nothing. What the manifest does not say is no difference.
-func difference(x job.RuleIndex, has lance.Index) string {
+func difference(x rule.Index, has lance.Index) string {
 	if x.Type != "" && !has.MayBe(x.Type) {
 		return "type " + string(x.Type)
 	}
@@ -94,7 +97,7 @@ func (p *planner) define(m *missing) {
 		return
 	}
 	if remembered && m.instead == "" {
-		if m.former = was.Name; job.CheckIndexName(was.Name) == nil {
+		if m.former = was.Name; indextype.CheckName(was.Name) == nil {
 			m.index.Name = was.Name
 		}
 	}
@@ -110,11 +113,11 @@ func (p *planner) define(m *missing) {
 		}
 		return
 	}
-	choose := func(x job.RuleIndex, rows int64) (job.IndexType, *job.Refusal) {
+	choose := func(x rule.Index, rows int64) (indextype.Type, *refuse.Refusal) {
 		return p.kindOf(x, contract.Fields[0].Column(column.Path, rows))
 	}
 	if m.former != "" {
-		p.restore(m, was, func(x job.RuleIndex) (job.IndexType, *job.Refusal) { return choose(x, enoughRows) })
+		p.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
 		m.waits, m.wrong = cmp.Or(m.waits, permanent.Error()), true
@@ -126,16 +129,16 @@ func (p *planner) define(m *missing) {
 }
 
 // kindOf returns the type that an index would get. Where the worker chooses, any that it can build for the readers will do.
-func (p *planner) kindOf(x job.RuleIndex, column job.Column) (job.IndexType, *job.Refusal) {
-	usual, _, refusal := job.ChooseIndex(string(x.Type), x.Properties(), column, p.Settings, true)
-	if p.Level < 2 || !job.LeavesChoice(string(x.Type), x.Properties()) {
+func (p *planner) kindOf(x rule.Index, column indextype.Column) (indextype.Type, *refuse.Refusal) {
+	usual, _, refusal := indextype.Choose(string(x.Type), x.Properties(), column, p.Settings, true)
+	if p.Level < 2 || !indextype.LeavesChoice(string(x.Type), x.Properties()) {
 		return usual, refusal
 	}
-	choices := job.Choices("", x.Properties(), column, p.Settings)
-	if refusal != nil && (len(choices) > 0 || job.LacksOnlyRows(x.Properties(), column, p.Settings)) {
-		return "", &job.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
+	choices := indextype.Choices("", x.Properties(), column, p.Settings)
+	if refusal != nil && (len(choices) > 0 || indextype.LacksOnlyRows(x.Properties(), column, p.Settings)) {
+		return "", &refuse.Refusal{Code: refusal.Code, Message: fmt.Sprintf("the table has %s, too few to gain from an index", counted(column.Rows, "row"))}
 	}
-	if i := slices.IndexFunc(choices, func(t job.IndexType) bool { return p.checkReader(job.MutationCreate, t) == nil }); i >= 0 {
+	if i := slices.IndexFunc(choices, func(t indextype.Type) bool { return p.checkReader(mutation.Create, t) == nil }); i >= 0 {
 		return choices[i], nil
 	}
 	return usual, refusal

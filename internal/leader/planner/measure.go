@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -26,12 +28,12 @@ const (
 
 // measures reports whether there are workers that keep goals and do checks.
 func (p *planner) measures() bool {
-	return p.Level >= job.MutationCheck.Kind().Level && !p.NoChecks
+	return p.Level >= mutation.Check.Def().Level && !p.NoChecks
 }
 
 // measure orders the checks of vector indexes, of the one that has waited longest first. builds are those of the same plan.
 func (p *planner) measure(builds []Chore) (list []Chore) {
-	if !p.measures() || !p.Rule.Allows(job.MutationCheck) || p.report.Rows < health.FewRows {
+	if !p.measures() || !p.Rule.Allows(mutation.Check) || p.report.Rows < health.FewRows {
 		return nil
 	}
 	for _, x := range p.report.Indexes {
@@ -40,23 +42,23 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 			continue
 		}
 		if c := p.checkOf(*st); c.Reason != "" {
-			c.notBefore(p.paced(p.last(job.MutationCheck), p.interval()), "the last check was less than "+job.FormatDuration(p.interval())+" ago")
+			c.notBefore(p.paced(p.last(mutation.Check), p.interval()), "the last check was less than "+times.FormatDuration(p.interval())+" ago")
 			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), "checks have used the table's budget of reads until then")
-			if indexed := p.Rule.Allows(job.MutationOptimize) && !p.unoptimizable(x); indexed &&
+			if indexed := p.Rule.Allows(mutation.Optimize) && !p.unoptimizable(x); indexed &&
 				float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
 				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), "new rows are indexed first")
 			}
 			list = append(list, c)
 		}
 	}
-	measured := func(c Chore) job.Millis { return cmp.Or(p.index(c.Index).Quality.Newest(), &job.Sample{}).At }
+	measured := func(c Chore) times.Millis { return cmp.Or(p.index(c.Index).Quality.Newest(), &job.Sample{}).At }
 	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(measured(a), measured(b)) })
 	return list
 }
 
 // checkOf says why and when an index is to be measured. Without a reason, it is not.
 func (p *planner) checkOf(st job.IndexStatus) Chore {
-	c := Chore{Mutation: job.MutationCheck, Index: st.Name, Text: "measure the recall of " + st.Name}
+	c := Chore{Mutation: mutation.Check, Index: st.Name, Text: "measure the recall of " + st.Name}
 	last := st.Quality.Newest()
 	if last == nil || last.Version == 0 {
 		c.Reason = "it has not been measured"
@@ -64,15 +66,15 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 	}
 	switch changed := p.changedSince(st, last.Rows, last.AddedRows); {
 	case last.Rows == 0 && !last.Built:
-		c.Reason, c.At = "the last check has measured nothing", job.MillisOf(last.At.Time().Add(checkAgain))
+		c.Reason, c.At = "the last check has measured nothing", times.MillisOf(last.At.Time().Add(checkAgain))
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil:
-		c.Reason, c.At = "somebody else has rebuilt it since it was measured", job.MillisOf(last.At.Time().Add(checkAgain))
+		c.Reason, c.At = "somebody else has rebuilt it since it was measured", times.MillisOf(last.At.Time().Add(checkAgain))
 	case p.slowSamples(st) == 1:
-		c.Reason, c.At = "its queries were slow in one measurement", job.MillisOf(last.At.Time().Add(confirmAfter))
+		c.Reason, c.At = "its queries were slow in one measurement", times.MillisOf(last.At.Time().Add(confirmAfter))
 	case p.Manifest.Version > last.Version && p.Now.Sub(last.At.Time()) >= checkAnyway:
-		c.Reason = "the table was written, and the last measurement is over " + job.Duration(checkAnyway).InDays() + " old"
+		c.Reason = "the table was written, and the last measurement is over " + times.Duration(checkAnyway).InDays() + " old"
 	}
 	return c
 }

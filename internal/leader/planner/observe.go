@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -18,7 +21,7 @@ func (p *planner) observe() {
 	s.GoneAt = 0
 	s.Indexes = slices.DeleteFunc(s.Indexes, func(x job.IndexStatus) bool { return !p.keeps(x) })
 	for _, x := range p.report.Indexes {
-		if s.Index(x.Name) == nil && len(s.Indexes) < job.MaxIndexStatuses && len(x.Name)+len(strings.Join(x.Columns, ",")) <= job.MaxName {
+		if s.Index(x.Name) == nil && len(s.Indexes) < job.MaxIndexStatuses && len(x.Name)+len(strings.Join(x.Columns, ",")) <= safetext.MaxName {
 			s.Indexes = append(s.Indexes, job.IndexStatus{Name: x.Name})
 		}
 	}
@@ -44,13 +47,13 @@ func (p *planner) keeps(x job.IndexStatus) bool {
 }
 
 // reconfigured is when something last happened after which earlier failures prove nothing.
-func (p *planner) reconfigured() job.Millis {
-	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), job.MillisOf(p.Now))
+func (p *planner) reconfigured() times.Millis {
+	return min(max(p.Rule.UpdatedAt, p.CatalogChanged, p.overwritten()), times.MillisOf(p.Now))
 }
 
 // overwritten is when the table last was, or 0. A writer's clock may be ahead, and then all would seem to be from before.
-func (p *planner) overwritten() job.Millis {
-	if p.History.Overwritten > job.MillisOf(p.Now) {
+func (p *planner) overwritten() times.Millis {
+	if p.History.Overwritten > times.MillisOf(p.Now) {
 		return 0
 	}
 	return p.History.Overwritten
@@ -69,7 +72,7 @@ func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
 	}
 	p.observeQuality(st, redefined)
 	if st.TrainedAt == 0 || redefined || st.TrainedAt < p.overwritten() || st.TrainedRows == 0 && p.covered(x) > 0 {
-		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = job.MillisOf(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
+		st.TrainedAt, st.TrainedRows, st.AddedRows, st.CoveredRows = times.MillisOf(p.Now), p.covered(x), p.legacyAddedRows(x), p.covered(x)
 	}
 	if st.TrainedAt < p.reconfigured() || !p.coversNothing(x) && !p.differs(x.Name) {
 		st.Rebuilt = false
@@ -90,7 +93,7 @@ func (p *planner) observeQuality(st *job.IndexStatus, redefined bool) {
 		st.Quality = st.Quality.Voided()
 	}
 	if foreign {
-		st.Quality.Goal = job.Goal{}
+		st.Quality.Goal = indextype.Goal{}
 	}
 	if newest.At < p.reconfigured() {
 		st.Quality.Repaired = false
@@ -102,7 +105,7 @@ func (p *planner) legacyAddedRows(x health.IndexHealth) int64 {
 	if p.Status != nil || len(p.report.Indexes) > 1 {
 		return 0
 	}
-	return p.Care.FoldedInto(x.Name)
+	return p.Record.FoldedInto(x.Name)
 }
 
 func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
@@ -116,9 +119,9 @@ func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
 			st.StaleSince, st.CoveredRows = 0, covered
 		}
 	case st.StaleSince == 0:
-		st.StaleSince, st.CoveredRows = job.MillisOf(job.Earlier(job.Later(p.changedAt(), x.At), p.Now)), covered
+		st.StaleSince, st.CoveredRows = times.MillisOf(times.Earlier(times.Later(p.changedAt(), x.At), p.Now)), covered
 	case covered > st.CoveredRows: // somebody else has optimized it; a compaction makes new segments, too, but adds no rows
-		st.StaleSince, st.CoveredRows = max(st.StaleSince, job.MillisOf(job.Earlier(x.At, p.Now))), covered
+		st.StaleSince, st.CoveredRows = max(st.StaleSince, times.MillisOf(times.Earlier(x.At, p.Now))), covered
 	case covered == 0:
 		st.CoveredRows = 0
 	}
@@ -128,7 +131,7 @@ func (p *planner) observeCoverage(st *job.IndexStatus, x health.IndexHealth) {
 // within half of the lag, and the last write need not be the first.
 func (p *planner) changedAt() time.Time {
 	lag := p.Rule.MaxLag()
-	return cmp.Or(p.ChangedAt, job.Earlier(job.Later(p.Written, p.Now.Add(-lag/2)), p.Now.Add(-lag/4)))
+	return cmp.Or(p.ChangedAt, times.Earlier(times.Later(p.Written, p.Now.Add(-lag/2)), p.Now.Add(-lag/4)))
 }
 
 func (p *planner) observeCompaction(c *job.CompactionStatus) {
@@ -147,7 +150,7 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 	case !p.worseThan(job.Fragments{}):
 		c.NeededSince = 0
 	case c.NeededSince == 0 && len(p.status.Charges) > 0: // only the space budget asks
-		c.NeededSince = job.MillisOf(p.Now)
+		c.NeededSince = times.MillisOf(p.Now)
 	}
 }
 
@@ -155,7 +158,7 @@ func (p *planner) observeCompaction(c *job.CompactionStatus) {
 func (p *planner) dropBackoffs(tasks []Chore) bool {
 	before := p.status.Backoffs
 	p.status.Backoffs = slices.DeleteFunc(slices.Clone(before), func(b job.Backoff) bool {
-		return b.RetryAt <= job.MillisOf(p.Now) && b.Cause != job.CauseRejected &&
+		return b.RetryAt <= times.MillisOf(p.Now) && b.Cause != job.CauseRejected &&
 			(b.Cause == job.CausePreempted || !slices.ContainsFunc(tasks, func(c Chore) bool { return p.holdsBack(b, c) }))
 	})
 	return len(p.status.Backoffs) < len(before)
@@ -166,7 +169,7 @@ func (p *planner) covered(x health.IndexHealth) int64 {
 	if x.Coverage == nil {
 		return max(p.report.Rows, 0)
 	}
-	if p.report.Rows == job.RowsUnknown {
+	if p.report.Rows == indextype.RowsUnknown {
 		return int64(x.Coverage.Fragments) // enough to tell an empty index
 	}
 	return p.report.Rows - x.Coverage.UncoveredRows
@@ -174,7 +177,7 @@ func (p *planner) covered(x health.IndexHealth) int64 {
 
 // stale reports whether an index has unindexed rows. One that is empty may stay so while the table has few rows.
 func (p *planner) stale(x health.IndexHealth) bool {
-	few := p.report.Rows != job.RowsUnknown && p.report.Rows < health.FewRows
+	few := p.report.Rows != indextype.RowsUnknown && p.report.Rows < health.FewRows
 	return x.Coverage != nil && x.Coverage.UncoveredFragments > 0 && (!few || x.Coverage.Fragments > 0)
 }
 

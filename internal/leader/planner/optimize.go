@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -17,7 +20,7 @@ const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metri
 func (p *planner) optimize(builds []Chore) (list []Chore) {
 	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
 	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
-		return b.Mutation == job.MutationOptimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
+		return b.Mutation == mutation.Optimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
 	})
 	for _, x := range p.report.Indexes {
 		c, needed := p.optimizeOf(x)
@@ -34,9 +37,9 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		}
 		last := st.OptimizedAt.Time()
 		if together {
-			c.scope, last = joinable, p.last(job.MutationOptimize)
+			c.scope, last = joinable, p.last(mutation.Optimize)
 		}
-		c.notBefore(p.paced(last, p.interval()), "the last optimize was less than "+job.FormatDuration(p.interval())+" ago")
+		c.notBefore(p.paced(last, p.interval()), "the last optimize was less than "+times.FormatDuration(p.interval())+" ago")
 		c.notBefore(p.roomToOptimize(x), waitsForSpace)
 		if st.Futile > 0 {
 			const why = "it covered nothing after the last optimize; see whether its column has values"
@@ -51,24 +54,24 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 
 // unoptimizable asks the status, too, since the manifests of older writers have no type and no metric.
 func (p *planner) unoptimizable(x health.IndexHealth) bool {
-	return job.OptimizeRuins(x.Type, string(x.Metric)) || p.index(x.Name).Unoptimizable()
+	return indextype.OptimizeRuins(x.Type, string(x.Metric)) || p.index(x.Name).Unoptimizable()
 }
 
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
 func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
-	c = Chore{Mutation: job.MutationOptimize, Index: x.Name, Text: "index new rows in " + x.Name}
+	c = Chore{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
 	st, lag := p.index(x.Name), p.Rule.MaxLag()
 	var at time.Time
 	switch {
 	case x.Coverage == nil && p.Manifest.Version != st.OptimizedVersion:
-		at, c.Reason = p.last(job.MutationOptimize).Add(lag/2), "the table was written, and does not say what "+x.Name+" covers"
+		at, c.Reason = p.last(mutation.Optimize).Add(lag/2), "the table was written, and does not say what "+x.Name+" covers"
 	case p.stale(x):
 		if c.Rows = max(x.Coverage.UncoveredRows, 0); c.Rows > 0 {
 			c.Text = fmt.Sprintf("index %s in %s", counted(c.Rows, "new row"), x.Name)
 		}
 		if c.Reason = p.excess(x); c.Reason == "" {
 			at = cmp.Or(st.StaleSince.Time(), x.At).Add(lag / 2)
-			c.Reason = fmt.Sprintf("%s has %s, and the rule allows a lag of %s", x.Name, counted(c.Rows, "unindexed row"), job.FormatDuration(lag))
+			c.Reason = fmt.Sprintf("%s has %s, and the rule allows a lag of %s", x.Name, counted(c.Rows, "unindexed row"), times.FormatDuration(lag))
 		}
 	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
 		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
@@ -78,7 +81,7 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	if at.After(p.Now) && p.catchesUp(st) {
 		at, c.Reason = p.Now, "a run indexes all new rows"
 	}
-	c.At = job.MillisOf(job.Later(at, p.Now))
+	c.At = times.MillisOf(times.Later(at, p.Now))
 	return c, true
 }
 

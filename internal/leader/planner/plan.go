@@ -8,6 +8,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -15,12 +20,12 @@ import (
 // Input is all that a plan depends on.
 type Input struct {
 	Table    string // as commands name it
-	Rule     *job.Rule
-	Manifest *lance.Dataset   // as a reader that is Whole returns it
-	Care     *job.Care        // may be nil
-	Status   *job.TableStatus // may be nil
+	Rule     *rule.Rule
+	Manifest *lance.Dataset     // as a reader that is Whole returns it
+	Record   *job.TableRecord   // may be nil
+	Status   *job.PlannerStatus // may be nil
 	Evidence
-	Settings job.Settings
+	Settings settings.Settings
 	Level    int32 // of the cluster
 	Now      time.Time
 }
@@ -39,7 +44,7 @@ type Evidence struct {
 	// Retained stands in for job.Facts.RetainedSince until the journal has that.
 	Retained time.Time
 	// CatalogChanged ends backoffs as a change of the rule does, since new credentials may help.
-	CatalogChanged job.Millis
+	CatalogChanged times.Millis
 	// StoredBytes are those of all of the table's files, if somebody has counted them.
 	StoredBytes int64
 	// NoChecks says that there are workers, and none of them measures indexes.
@@ -56,14 +61,14 @@ type Plan struct {
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
 	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
-	OldestReader job.LanceVersion
+	OldestReader readers.LanceVersion
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
 	// Prunable are the indexes that the rule does not name, once those that it names are in use.
 	Prunable []string
 	// Status is that of the input, brought up to date. Transition says that it differs, and should be stored.
-	Status     *job.TableStatus
+	Status     *job.PlannerStatus
 	Transition bool
 }
 
@@ -74,9 +79,9 @@ const attention = 3
 type planner struct {
 	Input
 	report  health.Report
-	status  *job.TableStatus
-	reader  job.LanceVersion
-	wanted  []job.RuleIndex // of the rule, with the names that they have in the table
+	status  *job.PlannerStatus
+	reader  readers.LanceVersion
+	wanted  []rule.Index // of the rule, with the names that they have in the table
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
 	managed []string // indexes that the application keeps replacing
@@ -86,9 +91,9 @@ type planner struct {
 
 // For returns the plan for a table.
 func For(in Input) Plan {
-	in.Written = job.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
+	in.Written = times.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
-	p.reader = job.OldestReader(in.History.Recent(in.Care.Known().Writers, in.Now), in.Rule)
+	p.reader = job.OldestReader(in.History.Recent(in.Record.SafetyFacts().Writers, in.Now), in.Rule)
 	p.compare()
 	appBuilds := p.appBuilds()
 	p.managed = p.appManaged(appBuilds)
@@ -130,7 +135,7 @@ func (p *planner) tasks() []Chore {
 			p.check(c)
 		}
 		if c.Stuck {
-			c.At = job.MillisOf(p.Now)
+			c.At = times.MillisOf(p.Now)
 		} else {
 			p.schedule(c)
 		}
@@ -140,13 +145,13 @@ func (p *planner) tasks() []Chore {
 
 // schedule puts a task off while it backs off, and until the hours of the rule.
 func (p *planner) schedule(c *Chore) {
-	c.At = max(c.At, job.MillisOf(p.Now))
+	c.At = max(c.At, times.MillisOf(p.Now))
 	for _, b := range p.status.Backoffs {
 		if b.Cause != job.CausePreempted && !p.holdsBack(b, *c) {
 			continue
 		}
 		if b.Cause == job.CauseRejected {
-			c.Stuck, c.Wrong, c.At = true, true, job.MillisOf(p.Now)
+			c.Stuck, c.Wrong, c.At = true, true, times.MillisOf(p.Now)
 			c.Waits = b.Message + "; it is tried again when the rule or half of the rows have changed"
 			return
 		}
@@ -156,7 +161,7 @@ func (p *planner) schedule(c *Chore) {
 		}
 		c.notBefore(b.RetryAt.Time(), b.Message)
 		// A compaction loses for as long as others write, which is no fault.
-		if b.Cause == job.CausePermanent || b.Cause == job.CauseFailed && b.Failures >= attention && c.Mutation != job.MutationCompact {
+		if b.Cause == job.CausePermanent || b.Cause == job.CauseFailed && b.Failures >= attention && c.Mutation != mutation.Compact {
 			c.Wrong, c.Waits = true, b.Message
 		}
 	}
@@ -200,13 +205,13 @@ func (p *planner) paced(last time.Time, pause time.Duration) time.Time {
 	return last.Add(pause)
 }
 
-func (p *planner) last(m job.Mutation) time.Time { return p.Care.Last(m).Time() }
+func (p *planner) last(m mutation.Kind) time.Time { return p.Record.Last(m).Time() }
 
 // Overdue is by how much an index that is stale since a time lags more than a rule allows; 0 or less is on time. Only the
 // hours in which the rule lets work begin count.
-func Overdue(rule *job.Rule, staleSince, now time.Time) time.Duration {
-	if staleSince.IsZero() || !rule.Allows(job.MutationOptimize) {
+func Overdue(rule *rule.Rule, staleSince, now time.Time) time.Duration {
+	if staleSince.IsZero() || !rule.Allows(mutation.Optimize) {
 		return 0
 	}
-	return rule.OpenTime(staleSince, job.Later(now, staleSince)) - rule.MaxLag()
+	return rule.OpenTime(staleSince, times.Later(now, staleSince)) - rule.MaxLag()
 }

@@ -11,6 +11,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -26,11 +29,11 @@ func drawManifest(t *rapid.T, now time.Time) *lance.Dataset {
 		d.Fragments, d.Rows = append(d.Fragments, lance.Fragment{ID: id, Rows: rows, Bytes: 100 * rows}), d.Rows+rows
 	}
 	for _, name := range rapid.SliceOfDistinct(rapid.SampledFrom([]string{"id_idx", "vec_idx", "mine"}), rapid.ID).Draw(t, "indexes") {
-		x := lance.Index{Name: name, Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.New(), Bytes: 1e6}
+		x := lance.Index{Name: name, Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.New(), Bytes: 1e6}
 		x.Covers.AddRange(0, rapid.SampledFrom([]uint64{0, 1, 4, 60}).Draw(t, "covers"))
 		var set []string
 		if name != "id_idx" {
-			x.Type, x.FieldIDs, x.Metric = job.IndexIVFPQ, []int32{1}, rapid.SampledFrom([]lance.Metric{lance.L2, lance.Cosine}).Draw(t, "metric")
+			x.Type, x.FieldIDs, x.Metric = indextype.IVFPQ, []int32{1}, rapid.SampledFrom([]lance.Metric{lance.L2, lance.Cosine}).Draw(t, "metric")
 			set = []string{"metric=" + string(x.Metric)}
 		}
 		d.Indexes = append(d.Indexes, x)
@@ -41,9 +44,9 @@ func drawManifest(t *rapid.T, now time.Time) *lance.Dataset {
 
 func drawEnd(t *rapid.T, c Chore, now time.Time) *job.Record {
 	r := &job.Record{
-		Creator: job.ActorSystem, CreatedAt: job.MillisOf(now), Target: job.Target{IndexName: c.Index}, Spec: job.Spec{Mutation: c.Mutation},
-		Dispatch: job.Dispatch{StartedAt: job.MillisOf(now)}, State: rapid.SampledFrom([]job.State{job.StateCommitted, job.StateNotCommitted}).Draw(t, "end"),
-		Result: &job.Result{At: job.MillisOf(now), Work: job.Work{Amount: c.Rows}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1e6}}},
+		Creator: job.ActorSystem, CreatedAt: times.MillisOf(now), Target: job.Target{IndexName: c.Index}, Spec: job.Spec{Mutation: c.Mutation},
+		Dispatch: job.Dispatch{StartedAt: times.MillisOf(now)}, State: rapid.SampledFrom([]job.State{job.StateCommitted, job.StateNotCommitted}).Draw(t, "end"),
+		Result: &job.Result{At: times.MillisOf(now), Work: job.Work{Amount: c.Rows}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1e6}}},
 	}
 	if c.build != nil {
 		r.Spec.Column = c.build.Column
@@ -55,7 +58,7 @@ func drawEnd(t *rapid.T, c Chore, now time.Time) *job.Record {
 func TestPlansArePureAndSettle(t *testing.T) {
 	settings := job.NewLive().Settings()
 	rapid.Check(t, func(t *rapid.T) {
-		in := Input{Settings: settings, Level: job.CurrentLevel, Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Rule: &job.Rule{
+		in := Input{Settings: settings, Level: job.CurrentLevel, Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Rule: &rule.Rule{
 			Tables: "lake/t", Hours: rapid.SampledFrom([]string{"", "22:00-06:00"}).Draw(t, "hours"),
 			Never: rapid.SliceOfN(rapid.SampledFrom([]string{"OPTIMIZE", "REPLACE", "COMPACT", "CLEANUP"}), 0, 2).Draw(t, "never"),
 		}}
@@ -68,7 +71,7 @@ func TestPlansArePureAndSettle(t *testing.T) {
 			if after := fmt.Sprintf("%+v %+v", in.Status, in.Rule); after != before {
 				t.Fatalf("the input was %s, and is %s", before, after)
 			}
-			if _, err := journal.EncodeRecord(&job.Care{Status: plan.Status}); err != nil {
+			if _, err := journal.EncodeRecord(&job.TableRecord{Status: plan.Status}); err != nil {
 				t.Fatal(err)
 			}
 			in.Status = plan.Status

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -28,7 +30,7 @@ type IndexQuality struct {
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
 
 	// Goal is what a rebuild has to achieve: the target, a person's size bound, and whether the worker may choose.
-	Goal job.Goal `json:"-"`
+	Goal indextype.Goal `json:"-"`
 }
 
 // Recall returns the current one, if it is known.
@@ -60,9 +62,9 @@ func (q IndexQuality) Poor() string {
 
 // Qualities returns those of a table's indexes that have a measurement or a target. The rule and the status may be nil,
 // and the manifest need not be whole.
-func Qualities(rule *job.Rule, d *lance.Dataset, status *job.TableStatus) (list []IndexQuality) {
-	wanted := map[string]job.RuleIndex{}
-	for _, x := range cmp.Or(rule, &job.Rule{}).Indexes {
+func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list []IndexQuality) {
+	wanted := map[string]rule.Index{}
+	for _, x := range cmp.Or(r, &rule.Rule{}).Indexes {
 		if m, found := seek(forColumn(x, d), d, map[string]bool{}); found {
 			wanted[m.index.Name] = m.index
 		}
@@ -74,11 +76,11 @@ func Qualities(rule *job.Rule, d *lance.Dataset, status *job.TableStatus) (list 
 		}
 		q := IndexQuality{Index: st.Name, History: st.Quality.History}
 		if otherKind(st.Quality.Baseline, d.Indexes[i]) {
-			st.Quality.Goal = job.Goal{}
+			st.Quality.Goal = indextype.Goal{}
 		}
 		if holdsVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
-			q.Goal = job.Goal{Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize}
+			q.Goal = indextype.Goal{Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize}
 		}
 		if describes(st.Quality.OwnQueries, d, st.Name) {
 			q.OwnQueries = st.Quality.OwnQueries

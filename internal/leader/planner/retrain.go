@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -26,7 +28,7 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	_, known := q.Recall()
 	switch {
 	case p.report.Rows < health.FewRows:
-	case !p.measures(), !p.Rule.Allows(job.MutationCheck) && q.Low == "", q.Current != nil && !known:
+	case !p.measures(), !p.Rule.Allows(mutation.Check) && q.Low == "", q.Current != nil && !known:
 		return p.mostlyNew(st)
 	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):
 		return "its recall is low", "the index has " + q.Low
@@ -42,7 +44,7 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 
 func outgrewFlat(q job.Quality) bool {
 	first := q.Baseline
-	return q.Goal.Choose && first != nil && first.Type == string(job.IndexIVFFlat) && q.Newest().Rows >= max(flatOutgrown*first.Rows, flatRows)
+	return q.Goal.Choose && first != nil && first.Type == string(indextype.IVFFlat) && q.Newest().Rows >= max(flatOutgrown*first.Rows, flatRows)
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one
@@ -91,7 +93,7 @@ func (p *planner) changedMuch(st job.IndexStatus, rows, addedRows int64) bool {
 	return float64(p.changedSince(st, rows, addedRows)) >= muchChanged*float64(max(rows, p.report.Rows, 1))
 }
 
-func (p *planner) rejected(m job.Mutation, index string) bool {
+func (p *planner) rejected(m mutation.Kind, index string) bool {
 	return p.status.Backoff(m, index).Cause == job.CauseRejected
 }
 

@@ -7,6 +7,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -39,40 +43,40 @@ func (p *planner) despiteDamage(tasks []Chore) []Chore {
 		return nil
 	}
 	return slices.DeleteFunc(tasks, func(c Chore) bool {
-		return c.Mutation != job.MutationOptimize || slices.Contains(p.Loss.Indexes, c.Index)
+		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index)
 	})
 }
 
 // check stops a task that could leave the table worse off, or that admission would refuse.
 func (p *planner) check(c *Chore) {
-	if c.Mutation.Kind().ReadOnly {
+	if c.Mutation.Def().ReadOnly {
 		return
 	}
 	stop := func(why string) { c.Stuck, c.Wrong, c.Waits = true, true, why }
-	if err := p.nameable(c.Index); err != nil && c.Mutation != job.MutationOptimize {
+	if err := p.nameable(c.Index); err != nil && c.Mutation != mutation.Optimize {
 		stop(err.Error())
 		return
 	} else if err != nil {
 		c.scope = joinedOnly
 	}
-	types := []job.IndexType{c.kind}
+	types := []indextype.Type{c.kind}
 	for _, x := range p.report.Indexes {
-		if c.Mutation == job.MutationCompact || x.Name == c.Index && c.kind == "" {
+		if c.Mutation == mutation.Compact || x.Name == c.Index && c.kind == "" {
 			types = append(types, x.Type)
 		}
 	}
 	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind}
-	if c.Mutation == job.MutationReplace && p.index(c.Index).Set != nil {
+	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
-	have := job.TableFeatures(p.Manifest.ReaderFlags)
-	if c.Mutation == job.MutationOptimize {
+	have := readers.TableFeatures(p.Manifest.ReaderFlags)
+	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
 	if refusal := have.Check(p.reader, c.Mutation, types...); refusal != nil {
 		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
 		stop(refusal.Message + "; " + cure + p.otherCure(c))
-	} else if c.Mutation == job.MutationCreate && p.Care.Known().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
+	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
 			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
@@ -84,21 +88,21 @@ func (p *planner) check(c *Chore) {
 func (p *planner) otherCure(c *Chore) string {
 	column := p.index(c.Index).Column
 	switch {
-	case c.Mutation == job.MutationCompact:
+	case c.Mutation == mutation.Compact:
 		return ", or give the rule --never compact"
-	case c.Mutation == job.MutationOptimize && holdsVectors(p.Manifest, column):
+	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column):
 		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
 	case c.kind == "": // no new index
 		return ""
-	case job.LeavesChoice(string(c.build.Type), c.build.Properties()):
+	case indextype.LeavesChoice(string(c.build.Type), c.build.Properties()):
 		return ", or take the index out of the rule: no other type is safe either"
 	}
 	return ", or leave the choice of its type to the worker"
 }
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.
-func (p *planner) checkReader(m job.Mutation, types ...job.IndexType) *job.Refusal {
-	return job.TableFeatures(p.Manifest.ReaderFlags).Check(p.reader, m, types...)
+func (p *planner) checkReader(m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
+	return readers.TableFeatures(p.Manifest.ReaderFlags).Check(p.reader, m, types...)
 }
 
 // nameable says why no job can name an index.
@@ -106,9 +110,9 @@ func (p *planner) nameable(index string) error {
 	if index == "" {
 		return nil
 	}
-	if err := job.CheckIndexName(index); err != nil {
+	if err := indextype.CheckName(index); err != nil {
 		return err
 	}
-	_, _, err := p.Manifest.FindIndex(job.NormalizeIndexName(index))
+	_, _, err := p.Manifest.FindIndex(indextype.NormalizeName(index))
 	return err
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -88,14 +90,14 @@ func (a account) reserved() float64 {
 // lapsed reports whether the files that a charge stands for are gone, or have counted long enough. Its last commit came
 // neither after the end of its jobs nor after the table's last write.
 func (p *planner) lapsed(c job.Charge) bool {
-	committed := job.Later(c.First.Time(), job.Earlier(c.Last.Time(), p.Written))
+	committed := times.Later(c.First.Time(), times.Earlier(c.Last.Time(), p.Written))
 	return committed.Before(p.status.CleanedBefore.Time()) || c.Last < p.History.Created || p.expiry(c.Last).Before(p.Now)
 }
 
 // expiry is when a charge ends without a cleanup.
-func (p *planner) expiry(charged job.Millis) time.Time {
+func (p *planner) expiry(charged times.Millis) time.Time {
 	at := charged.Time().Add(time.Duration(p.Rule.Keeps()))
-	if p.Rule.Allows(job.MutationCleanup) {
+	if p.Rule.Allows(mutation.Cleanup) {
 		return at.Add(cleanupGrace)
 	}
 	return at
@@ -116,7 +118,7 @@ func (p *planner) roomToCompact() time.Time {
 	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
 		return time.Time{}
 	}
-	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, job.MillisOf(p.Now)))
+	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, times.MillisOf(p.Now)))
 }
 
 // roomToOptimize is roomToCompact for an index.

@@ -8,6 +8,10 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -18,26 +22,26 @@ type spent struct {
 	forecast      int64 // by the last one
 }
 
-func (s spent) waits(m job.Mutation) bool {
+func (s spent) waits(m mutation.Kind) bool {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
 		Fragments: []lance.Fragment{{Rows: 10_000, Bytes: 2e6}},
-		Indexes:   []lance.Index{{Name: "x", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), Bytes: 1e6}},
+		Indexes:   []lance.Index{{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), Bytes: 1e6}},
 	}
 	for id := range uint32(60) {
 		d.Fragments = append(d.Fragments, lance.Fragment{ID: id + 1, Rows: s.newRows / 60, Bytes: 1e4})
 	}
-	var status *job.TableStatus
+	var status *job.PlannerStatus
 	for _, bytes := range []int64{s.earlier, s.last} {
-		at := job.MillisOf(now.Add(-time.Hour))
-		status = status.After(&job.Record{State: job.StateCommitted, Spec: job.Spec{Mutation: job.MutationOptimize}, Dispatch: job.Dispatch{StartedAt: at}, Result: &job.Result{
+		at := times.MillisOf(now.Add(-time.Hour))
+		status = status.After(&job.Record{State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Optimize}, Dispatch: job.Dispatch{StartedAt: at}, Result: &job.Result{
 			At: at, Figures: job.Figures{
 				{Name: job.FigureBytesNextOptimize, Value: s.forecast}, {Name: job.FigureBytesReplaced, Value: bytes}, {Name: job.FigureBytesWritten, Value: bytes},
 			},
 		}}, time.Minute)
 	}
-	plan := For(Input{Rule: &job.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now})
+	plan := For(Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now})
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
 }
 
@@ -45,17 +49,17 @@ func (s spent) waits(m job.Mutation) bool {
 func TestWhatWaitsForSpace(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		mutation job.Mutation
+		mutation mutation.Kind
 		table    spent
 		waits    bool
 	}{
-		{"an index that is rewritten whole fits", job.MutationOptimize, spent{600, 5e5, 1e6, 1e6}, false},
-		{"it does not with many new rows", job.MutationOptimize, spent{3000, 5e5, 1e6, 1e6}, true},
-		{"nor after a job on a small index", job.MutationOptimize, spent{600, 2e6, 1e4, 1e6}, true},
-		{"a bulk load at most doubles the estimate", job.MutationOptimize, spent{90_000, 3e5, 3e5, 3e5}, false},
-		{"a small segment fits after a large merge", job.MutationOptimize, spent{600, 1e4, 2e6, 0}, false},
-		{"but not in compaction's part", job.MutationOptimize, spent{600, 1e4, 27e5, 0}, true},
-		{"a small compaction runs whatever optimize wrote", job.MutationCompact, spent{600, 5e6, 1e6, 1e6}, false},
+		{"an index that is rewritten whole fits", mutation.Optimize, spent{600, 5e5, 1e6, 1e6}, false},
+		{"it does not with many new rows", mutation.Optimize, spent{3000, 5e5, 1e6, 1e6}, true},
+		{"nor after a job on a small index", mutation.Optimize, spent{600, 2e6, 1e4, 1e6}, true},
+		{"a bulk load at most doubles the estimate", mutation.Optimize, spent{90_000, 3e5, 3e5, 3e5}, false},
+		{"a small segment fits after a large merge", mutation.Optimize, spent{600, 1e4, 2e6, 0}, false},
+		{"but not in compaction's part", mutation.Optimize, spent{600, 1e4, 27e5, 0}, true},
+		{"a small compaction runs whatever optimize wrote", mutation.Compact, spent{600, 5e6, 1e6, 1e6}, false},
 	} {
 		if got := c.table.waits(c.mutation); got != c.waits {
 			t.Errorf("%s: waits is %v", c.name, got)
@@ -65,9 +69,9 @@ func TestWhatWaitsForSpace(t *testing.T) {
 
 func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
 	plan := For(Input{
-		Rule: &job.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: job.Millis(4).Time(),
+		Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: times.Millis(4).Time(),
 		Manifest: &lance.Dataset{Version: 1}, Evidence: Evidence{History: lance.History{Created: 2}},
-		Status: &job.TableStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
+		Status: &job.PlannerStatus{Charges: []job.Charge{{First: 1, Last: 1, Written: 1}, {First: 3, Last: 3, Written: 1}}},
 	})
 	if charges := plan.Status.Charges; len(charges) != 1 || charges[0].Last != 3 {
 		t.Errorf("the charges are %+v", charges)
@@ -76,7 +80,7 @@ func TestATableThatIsCreatedAgainHasNoCharges(t *testing.T) {
 
 // The rule keeps an hour. A cleanup with that retention began at minute 100, and removed what was replaced before minute 40.
 func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
-	minute := func(n int) job.Millis { return job.MillisOf(time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC)) }
+	minute := func(n int) times.Millis { return times.MillisOf(time.Date(2026, 1, 1, 0, n, 0, 0, time.UTC)) }
 	for _, c := range []struct {
 		name                  string
 		began, ended, written int
@@ -90,18 +94,18 @@ func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
 		{"the cleanup kept more than the rule does now", 10, 20, 20, 168 * time.Hour, true, true},
 	} {
 		compaction := &job.Record{
-			Spec: job.Spec{Mutation: job.MutationCompact}, Dispatch: job.Dispatch{StartedAt: minute(c.began)},
+			Spec: job.Spec{Mutation: mutation.Compact}, Dispatch: job.Dispatch{StartedAt: minute(c.began)},
 			Result: &job.Result{At: minute(c.ended), Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
 		}
 		cleanup := &job.Record{
-			Spec: job.Spec{Mutation: job.MutationCleanup, OlderThan: job.Duration(c.olderThan)}, State: job.StateCommitted,
+			Spec: job.Spec{Mutation: mutation.Cleanup, OlderThan: times.Duration(c.olderThan)}, State: job.StateCommitted,
 			CreatedAt: minute(100), Result: &job.Result{At: minute(105)},
 		}
 		plan := For(Input{
-			Rule: &job.Rule{Tables: "lake/t", KeepVersions: job.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour)}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel,
 			Manifest: &lance.Dataset{Version: 9, Timestamp: minute(c.written).Time()}, Now: minute(110).Time(),
-			Care:   &job.Care{Newest: []job.CareJob{{Mutation: job.MutationCleanup, At: minute(105)}}},
-			Status: new(job.TableStatus).After(compaction, time.Minute).After(cleanup, time.Minute),
+			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: minute(105)}}},
+			Status: new(job.PlannerStatus).After(compaction, time.Minute).After(cleanup, time.Minute),
 		})
 		if lasts := len(plan.Status.Charges) > 0; lasts != c.lasts || len(plan.Tasks) > 0 != c.cleansAgain {
 			t.Errorf("%s: the charges are %+v, and the tasks %+v", c.name, plan.Status.Charges, plan.Tasks)

@@ -6,24 +6,29 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Chore is a task: something that a table needs, now or later. The API has released this name.
 type Chore struct {
-	Mutation job.Mutation `json:"mutation"`
-	Index    string       `json:"index,omitzero"`
-	Text     string       `json:"text" doc:"what will be done"`
-	Reason   string       `json:"reason,omitzero" doc:"why it is needed"`
-	At       job.Millis   `json:"at" doc:"when it is due"`
-	Waits    string       `json:"waits,omitzero" doc:"why it is not done yet"`
-	Stuck    bool         `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
-	Wrong    bool         `json:"wrong,omitzero" doc:"a person has to change something"`
+	Mutation mutation.Kind `json:"mutation"`
+	Index    string        `json:"index,omitzero"`
+	Text     string        `json:"text" doc:"what will be done"`
+	Reason   string        `json:"reason,omitzero" doc:"why it is needed"`
+	At       times.Millis  `json:"at" doc:"when it is due"`
+	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
+	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
+	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
 
-	Rows      int64        `json:"-"` // that wait for it
-	OlderThan job.Duration `json:"-"` // of a cleanup
+	Rows      int64          `json:"-"` // that wait for it
+	OlderThan times.Duration `json:"-"` // of a cleanup
 
-	build *job.RuleIndex // the definition of what it builds
-	kind  job.IndexType  // that a new index gets
+	build *rule.Index    // the definition of what it builds
+	kind  indextype.Type // that a new index gets
 	scope scope
 }
 
@@ -37,7 +42,7 @@ const (
 )
 
 // Due reports whether the task can begin.
-func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= job.MillisOf(now) }
+func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= times.MillisOf(now) }
 
 // Builds reports whether the task builds an index on a column.
 func (c *Chore) Builds(column string) bool {
@@ -46,19 +51,19 @@ func (c *Chore) Builds(column string) bool {
 
 // notBefore puts the task off.
 func (c *Chore) notBefore(at time.Time, why string) {
-	if job.MillisOf(at) <= c.At {
+	if times.MillisOf(at) <= c.At {
 		return
 	}
-	if c.At = job.MillisOf(at); !c.Wrong {
+	if c.At = times.MillisOf(at); !c.Wrong {
 		c.Waits = why
 	}
 }
 
 // Submission returns the request that does the task on a table.
-func (c *Chore) Submission(table job.Target, rule *job.Rule) job.Submission {
+func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
-		Origin: job.Origin{Rule: rule.Tables, Reason: job.SanitizeMessage(c.Reason)},
+		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)},
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""
@@ -74,7 +79,7 @@ func (c *Chore) Submission(table job.Target, rule *job.Rule) job.Submission {
 // indexes, which costs a single job.
 func Candidates(tasks []Chore, now time.Time) []Chore {
 	due := slices.DeleteFunc(slices.Clone(tasks), func(c Chore) bool { return !c.Due(now) })
-	first, all := -1, Chore{Mutation: job.MutationOptimize}
+	first, all := -1, Chore{Mutation: mutation.Optimize}
 	var reasons []string
 	for i, c := range due {
 		if c.scope == alone {

@@ -9,6 +9,12 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -28,7 +34,7 @@ type Journal interface {
 
 // Refresher makes one attempt at refreshing a job's table, within a bound of its own
 // and the context's. Its error carries no secret.
-type Refresher func(ctx context.Context, catalog *job.Catalog, rec *job.Record) error
+type Refresher func(ctx context.Context, catalog *catalog.Catalog, rec *job.Record) error
 
 // Config is what a Service needs; all but the logger.
 type Config struct {
@@ -58,7 +64,7 @@ const (
 // Service force releases jobs. It is safe for concurrent use.
 type Service struct {
 	cfg   Config
-	times times
+	times sendTimes
 }
 
 // New returns a Service.
@@ -66,7 +72,7 @@ func New(cfg Config) *Service {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Service{cfg: cfg, times: times{byJob: make(map[job.ID]moment)}}
+	return &Service{cfg: cfg, times: sendTimes{byJob: make(map[job.ID]moment)}}
 }
 
 // TermBegan must be called when this process leads a new term and has applied all that was journaled before. several
@@ -98,8 +104,8 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
 	case rec == nil:
-		return nil, &job.Refusal{
-			Code: job.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
+		return nil, &refuse.Refusal{
+			Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
 			Next: "list the jobs with: lancemaster job list; one that ended long ago may have been removed",
 		}
 	case rec.ForceRelease != nil:
@@ -111,7 +117,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 	if err := s.verify(ctx, rec); err != nil {
 		return nil, err
 	}
-	head := job.Header{At: job.Millis(s.cfg.Now().Add(s.wallOffset()).UnixMilli()), Actor: actor}
+	head := job.Header{At: times.Millis(s.cfg.Now().Add(s.wallOffset()).UnixMilli()), Actor: actor}
 	if rec.Orphaned() { // it ends as at its deadline, unless a report gets in first
 		ended, err := s.cfg.Journal.Propose(ctx, job.Complete{
 			Header: head, Identity: rec.Identity(), Code: job.CodeNoTrustedResult, Proof: job.ProofNone,
@@ -139,37 +145,37 @@ func (s *Service) check(rec *job.Record, expected *job.Revision, note string) er
 	}
 	switch {
 	case expected != nil && *expected != rec.Revision:
-		return &job.Refusal{
-			Code: job.CodeRevisionMismatch, Present: rec,
+		return &refuse.Refusal{
+			Code:    refuse.CodeRevisionMismatch,
 			Message: fmt.Sprintf("job %d was not force released: it is at revision %d, not %d", rec.ID, rec.Revision, *expected),
 			Next:    "look at what it is now, and ask again if it still is what you want",
 		}
 	case strings.TrimSpace(note) == "":
 		return invalidNote("is empty")
-	case len(note) > job.MaxNote:
-		return invalidNote(fmt.Sprintf("has %d bytes; at most %d are kept", len(note), job.MaxNote))
+	case len(note) > safetext.MaxNote:
+		return invalidNote(fmt.Sprintf("has %d bytes; at most %d are kept", len(note), safetext.MaxNote))
 	}
 	if wait := s.tooEarly(rec); wait > 0 {
 		wait = wait.Truncate(time.Second) + time.Second
-		return &job.Refusal{
-			Code: job.CodeTooEarly, Present: rec,
+		return &refuse.Refusal{
+			Code: refuse.CodeTooEarly,
 			Message: fmt.Sprintf("job %d was not force released: the master that sent it may still have been writing; %s are left of the time that this can take",
-				rec.ID, job.FormatDuration(wait)),
-			Next: "ask again in " + job.FormatDuration(wait),
+				rec.ID, times.FormatDuration(wait)),
+			Next: "ask again in " + times.FormatDuration(wait),
 		}
 	}
 	return nil
 }
 
 func invalidNote(why string) error {
-	return &job.Refusal{
-		Code: job.CodeInvalid, Message: "the note " + why,
+	return &refuse.Refusal{
+		Code: refuse.CodeInvalid, Message: "the note " + why,
 		Next: "give a note of 1 to 1024 bytes: why the job's worker is known to be gone",
 	}
 }
 
 // Wait is how long a master may still write to a backend after a job became RUNNING or was quarantined.
-func Wait(s job.Settings) time.Duration { return job.MaxSendWindow + s.RPCTimeout }
+func Wait(s settings.Settings) time.Duration { return settings.MaxSendWindow + s.RPCTimeout }
 
 func (s *Service) wallOffset() time.Duration {
 	if s.cfg.WallOffset == nil {
@@ -195,7 +201,7 @@ func (s *Service) ReleasableIn(rec *job.Record) time.Duration { return s.tooEarl
 
 // verify reads the dataset and refreshes the catalog, where they can be.
 func (s *Service) verify(ctx context.Context, rec *job.Record) error {
-	var catalog *job.Catalog
+	var catalog *catalog.Catalog
 	s.cfg.State.Read(func(live *job.Live) { catalog = live.Catalog(rec.Target.Catalog) })
 	if catalog == nil {
 		s.cfg.Logger.Warn("a job is force released without reading its table: its catalog is gone",
@@ -204,7 +210,7 @@ func (s *Service) verify(ctx context.Context, rec *job.Record) error {
 	}
 	ctx, cancel := withReserve(ctx)
 	defer cancel()
-	if job.LocatorScheme(rec.Target.Locator) == "file" {
+	if uri.Scheme(rec.Target.Locator) == "file" {
 		if err := s.read(ctx, rec); err != nil {
 			return err
 		}
@@ -214,15 +220,15 @@ func (s *Service) verify(ctx context.Context, rec *job.Record) error {
 	if err == nil {
 		return nil
 	}
-	reason, next := job.SanitizeMessage(err.Error()), "see to it that the refresher works"
+	reason, next := safetext.SanitizeMessage(err.Error()), "see to it that the refresher works"
 	if deadline, ok := ctx.Deadline(); ok && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		// The catalog may allow its refresher more than a request has.
-		had := job.FormatDuration(max(deadline.Sub(began), 0).Round(time.Millisecond))
+		had := times.FormatDuration(max(deadline.Sub(began), 0).Round(time.Millisecond))
 		reason = fmt.Sprintf("it was not done within the %s that a force release had for it, whatever the catalog allows", had)
 		next = "see to it that the refresher is done in that time"
 	}
-	return &job.Refusal{
-		Code:    job.CodeRefreshFailed,
+	return &refuse.Refusal{
+		Code:    refuse.CodeRefreshFailed,
 		Message: fmt.Sprintf("job %d was not force released: the refresher of catalog %q failed: %s", rec.ID, catalog.Name, reason),
 		Next:    next + ", or change the catalog's refresher, and ask again",
 	}
@@ -247,14 +253,14 @@ func (s *Service) read(ctx context.Context, rec *job.Record) error {
 	if err == nil || code == lance.DatasetMissing {
 		return nil
 	}
-	refusal := &job.Refusal{
-		Code:    job.CodeDatasetUnreadable,
+	refusal := &refuse.Refusal{
+		Code:    refuse.CodeDatasetUnreadable,
 		Message: fmt.Sprintf("job %d was not force released: its table cannot be read: %v", rec.ID, err),
 		Next:    "make sure that the leader can read the table, or that it is verifiably gone, and ask again",
 	}
 	switch {
 	case code == lance.ManifestDamaged:
-		refusal.Code = job.CodeDatasetDamaged
+		refusal.Code = refuse.CodeDatasetDamaged
 		refusal.Next = "repair or restore the table, or move it away, and ask again"
 	case errors.Is(err, ctx.Err()) && ctx.Err() != nil:
 		refusal.Message = fmt.Sprintf("job %d was not force released: its table could not be read in time", rec.ID)

@@ -11,7 +11,14 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -48,7 +55,7 @@ func newBench(t *testing.T) *bench {
 			b.did, b.ctx = append(b.did, "read "+table.Locator), ctx
 			return &lance.Dataset{Version: 3}, b.open
 		},
-		Refresh: func(ctx context.Context, catalog *job.Catalog, rec *job.Record) error {
+		Refresh: func(ctx context.Context, catalog *catalog.Catalog, rec *job.Record) error {
 			b.did, b.ctx = append(b.did, fmt.Sprintf("refresh %s for job %d", catalog.Name, rec.ID)), ctx
 			if b.during != nil {
 				b.during()
@@ -56,18 +63,18 @@ func newBench(t *testing.T) *bench {
 			return b.refresh
 		},
 	})
-	b.must(t, job.ChangeSettings{Header: b.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-	b.must(t, job.PutCatalog{Header: b.head(), Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	b.must(t, job.ChangeSettings{Header: b.head(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+	b.must(t, job.PutCatalog{Header: b.head(), Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	b.must(t, job.AddBackend{Header: b.head(), Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
 	b.unknown(t, "file:///data/t", "idx")
 	return b
 }
 
 func (b *bench) head() job.Header {
-	return job.Header{At: job.Millis(b.now.UnixMilli()), Actor: "test"}
+	return job.Header{At: times.Millis(b.now.UnixMilli()), Actor: "test"}
 }
 
-func (b *bench) apply(c job.Command) (job.Change, *job.Refusal) { return b.state.Apply(c) }
+func (b *bench) apply(c job.Command) (job.Change, *refuse.Refusal) { return b.state.Apply(c) }
 
 func (b *bench) must(t *testing.T, c job.Command) job.Answer {
 	t.Helper()
@@ -95,10 +102,10 @@ func (b *bench) admit(t *testing.T, locator, index string) *job.Record {
 	return b.must(t, job.Admit{
 		Header: b.head(),
 		Target: job.Target{
-			Catalog: "c", Store: job.LocatorScheme(locator), Database: "d", Table: "t", Provider: job.Provider, Locator: locator,
+			Catalog: "c", Store: uri.Scheme(locator), Database: "d", Table: "t", Provider: job.Provider, Locator: locator,
 			IndexName: index, IndexKey: index,
 		},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Hour)},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Hour)},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest},
 	}).Job
 }
@@ -137,9 +144,9 @@ func (b *bench) wantDid(t *testing.T, want ...string) {
 	}
 }
 
-func wantCode(t *testing.T, err error, code job.Code) *job.Refusal {
+func wantCode(t *testing.T, err error, code refuse.Code) *refuse.Refusal {
 	t.Helper()
-	refusal, ok := job.AsRefusal(err)
+	refusal, ok := refuse.As(err)
 	if !ok || refusal.Code != code {
 		t.Fatalf("the error is %v, want %s", err, code)
 	}
@@ -173,7 +180,7 @@ func TestForceRelease(t *testing.T) {
 // Each refusal comes before whatever follows it in the order, however much else is
 // wrong, and nothing is released.
 func TestOrder(t *testing.T) {
-	long := strings.Repeat("n", job.MaxNote+1)
+	long := strings.Repeat("n", safetext.MaxNote+1)
 	stale := job.Revision(1)
 	for _, c := range []struct {
 		name     string
@@ -181,34 +188,34 @@ func TestOrder(t *testing.T) {
 		id       job.ID
 		expected *job.Revision
 		note     string
-		code     job.Code
+		code     refuse.Code
 		did      []string
 	}{
-		{name: "no such job", id: 9, code: job.CodeNotFound},
-		{name: "not UNKNOWN", id: 2, code: job.CodeWrongState, spoil: func(t *testing.T, b *bench) { b.running(t, "file:///data/t", "other") }},
-		{name: "another revision", id: 1, expected: &stale, code: job.CodeRevisionMismatch},
-		{name: "no note", id: 1, code: job.CodeInvalid},
-		{name: "a blank note", id: 1, note: " \t", code: job.CodeInvalid},
-		{name: "a long note", id: 1, note: long, code: job.CodeInvalid},
-		{name: "too early", id: 1, note: "n", code: job.CodeTooEarly, spoil: func(_ *testing.T, b *bench) { b.now = b.now.Add(-time.Second) }},
+		{name: "no such job", id: 9, code: refuse.CodeNotFound},
+		{name: "not UNKNOWN", id: 2, code: refuse.CodeWrongState, spoil: func(t *testing.T, b *bench) { b.running(t, "file:///data/t", "other") }},
+		{name: "another revision", id: 1, expected: &stale, code: refuse.CodeRevisionMismatch},
+		{name: "no note", id: 1, code: refuse.CodeInvalid},
+		{name: "a blank note", id: 1, note: " \t", code: refuse.CodeInvalid},
+		{name: "a long note", id: 1, note: long, code: refuse.CodeInvalid},
+		{name: "too early", id: 1, note: "n", code: refuse.CodeTooEarly, spoil: func(_ *testing.T, b *bench) { b.now = b.now.Add(-time.Second) }},
 		{
-			name: "no dataset to read", id: 1, note: "n", code: job.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
+			name: "no dataset to read", id: 1, note: "n", code: refuse.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
 			spoil: func(_ *testing.T, b *bench) { b.open = &lance.Error{Code: lance.Unreadable, Reason: "a disk"} },
 		},
 		{
-			name: "an unknown format", id: 1, note: "n", code: job.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
+			name: "an unknown format", id: 1, note: "n", code: refuse.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
 			spoil: func(_ *testing.T, b *bench) { b.open = &lance.Error{Code: lance.Unsupported, Reason: "new"} },
 		},
 		{
-			name: "a damaged dataset", id: 1, note: "n", code: job.CodeDatasetDamaged, did: []string{"read file:///data/t"},
+			name: "a damaged dataset", id: 1, note: "n", code: refuse.CodeDatasetDamaged, did: []string{"read file:///data/t"},
 			spoil: func(_ *testing.T, b *bench) { b.open = &lance.Error{Code: lance.ManifestDamaged, Reason: "short"} },
 		},
 		{
-			name: "a fault without a name", id: 1, note: "n", code: job.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
+			name: "a fault without a name", id: 1, note: "n", code: refuse.CodeDatasetUnreadable, did: []string{"read file:///data/t"},
 			spoil: func(_ *testing.T, b *bench) { b.open = errors.New("what is this") },
 		},
 		{
-			name: "the refresher fails", id: 1, note: "n", code: job.CodeRefreshFailed, did: []string{"read file:///data/t", "refresh c for job 1"},
+			name: "the refresher fails", id: 1, note: "n", code: refuse.CodeRefreshFailed, did: []string{"read file:///data/t", "refresh c for job 1"},
 			spoil: func(_ *testing.T, b *bench) { b.refresh = errors.New("HTTP 503") },
 		},
 	} {
@@ -216,7 +223,7 @@ func TestOrder(t *testing.T) {
 			b := newBench(t)
 			b.now = b.now.Add(wait)
 			// All that comes later would be refused too.
-			if c.code != job.CodeRefreshFailed && c.did == nil {
+			if c.code != refuse.CodeRefreshFailed && c.did == nil {
 				b.open = errors.New("not asked for")
 			}
 			if c.spoil != nil {
@@ -224,14 +231,10 @@ func TestOrder(t *testing.T) {
 			}
 			b.did = nil
 			_, err := b.ForceRelease(t.Context(), "ada", c.id, c.expected, c.note)
-			refusal := wantCode(t, err, c.code)
+			wantCode(t, err, c.code)
 			b.wantDid(t, c.did...)
 			if rec := b.state.Job(1); rec.ForceRelease != nil || !rec.HoldsFence() || !rec.HoldsSlot() {
 				t.Errorf("something was released: %+v", rec)
-			}
-			aboutItsState := slices.Contains([]job.Code{job.CodeWrongState, job.CodeRevisionMismatch, job.CodeTooEarly}, c.code)
-			if aboutItsState && (refusal.Present == nil || refusal.Present.ID != c.id) {
-				t.Errorf("the refusal does not show the job as it is: %+v", refusal)
 			}
 		})
 	}
@@ -296,9 +299,9 @@ func TestOvertaken(t *testing.T) {
 		b.must(t, job.RecordLateResult{Header: b.head(), Identity: identity(rec), Code: job.CodeNativeOK, Proof: job.ProofChildReaped})
 	}
 	_, err := b.ask(1, "gone")
-	refusal := wantCode(t, err, job.CodeRevisionMismatch)
-	if p := refusal.Present; p == nil || len(p.LateResults) != 1 || !p.HoldsFence() {
-		t.Errorf("the loser is shown %+v", p)
+	wantCode(t, err, refuse.CodeRevisionMismatch)
+	if now := b.state.Job(1); len(now.LateResults) != 1 || !now.HoldsFence() {
+		t.Errorf("the refused release left %+v", now)
 	}
 	b.during = nil
 	if _, err := b.ask(1, "gone"); err != nil {
@@ -314,7 +317,7 @@ func TestBoundedByTheRequest(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), minute)
 	defer cancel()
 	_, err := b.ForceRelease(ctx, "ada", 1, nil, "n")
-	_ = wantCode(t, err, job.CodeRefreshFailed)
+	_ = wantCode(t, err, refuse.CodeRefreshFailed)
 	whole, _ := ctx.Deadline()
 	if given, ok := b.ctx.Deadline(); !ok || !given.Before(whole) {
 		t.Errorf("the refresher has until %v, the request until %v", given, whole)
@@ -333,7 +336,7 @@ func TestRefresherSlowerThanTheRequest(t *testing.T) {
 		ctx, cancel := context.WithDeadline(t.Context(), b.now.Add(minute))
 		defer cancel()
 		_, err := b.ForceRelease(ctx, "ada", 1, nil, "n")
-		refusal := wantCode(t, err, job.CodeRefreshFailed)
+		refusal := wantCode(t, err, refuse.CodeRefreshFailed)
 		if !strings.Contains(refusal.Message, "not done within the 55s") || !strings.Contains(refusal.Next, "done in that time") {
 			t.Errorf("%s; next: %s", refusal.Message, refusal.Next)
 		}

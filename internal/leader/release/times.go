@@ -7,9 +7,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
-// times remembers, on the monotonic clock, since when jobs could have been sent. It
+// sendTimes remembers, on the monotonic clock, since when jobs could have been sent. It
 // holds open jobs only.
-type times struct {
+type sendTimes struct {
 	mu    sync.Mutex
 	byJob map[job.ID]moment
 	// termBegan is when this process last began to lead several masters. It is zero if it never did, or if there is no
@@ -33,7 +33,7 @@ const pruneAt = 256
 
 // applied keeps the moment at which jobs became RUNNING, and forgets those of jobs
 // that hold no name any more.
-func (t *times) applied(changes []job.JobChange, now time.Time) {
+func (t *sendTimes) applied(changes []job.JobChange, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range changes {
@@ -49,7 +49,7 @@ func (t *times) applied(changes []job.JobChange, now time.Time) {
 }
 
 // prune forgets the moments of jobs that hold no name, once there are many.
-func (t *times) prune(holds func(job.ID) bool) {
+func (t *sendTimes) prune(holds func(job.ID) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.byJob) < max(pruneAt, t.pruned) {
@@ -64,7 +64,7 @@ func (t *times) prune(holds func(job.ID) bool) {
 }
 
 // began must be called when a term begins. several says that other masters may have led the one before.
-func (t *times) began(now time.Time, several bool) {
+func (t *sendTimes) began(now time.Time, several bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.termBegan = time.Time{}
@@ -77,7 +77,7 @@ func (t *times) began(now time.Time, several bool) {
 // journaled that, only the time since this term began counts: that master's clock may have been wrong by hours. A
 // single master believes the wall clock, which is offset ahead of now's. If that clock cannot be right, the time counts
 // from the first request.
-func (t *times) since(rec *job.Record, now time.Time, offset time.Duration, agrees bool) time.Duration {
+func (t *sendTimes) since(rec *job.Record, now time.Time, offset time.Duration, agrees bool) time.Duration {
 	last := max(rec.Dispatch.StartedAt, rec.QuarantinedAt)
 	wall := now.Add(offset).Sub(time.UnixMilli(int64(last))) // the wall clock: UnixMilli has no other
 	quarantined := rec.QuarantinedAt > rec.Dispatch.StartedAt

@@ -7,12 +7,15 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-func (b *bench) tooEarly(t *testing.T, id job.ID) *job.Refusal {
+func (b *bench) tooEarly(t *testing.T, id job.ID) *refuse.Refusal {
 	t.Helper()
 	_, err := b.ask(id, "n")
-	return wantCode(t, err, job.CodeTooEarly)
+	return wantCode(t, err, refuse.CodeTooEarly)
 }
 
 func TestTooEarly(t *testing.T) {
@@ -37,7 +40,7 @@ func TestTooEarlyBySetting(t *testing.T) {
 	b := newBench(t)
 	b.now = b.now.Add(11 * time.Second)
 	_ = b.tooEarly(t, 1)
-	b.must(t, job.ChangeSettings{Header: b.head(), Values: []job.SettingValue{{Name: "backend.rpc_timeout", Value: "1s"}}})
+	b.must(t, job.ChangeSettings{Header: b.head(), Values: []settings.Value{{Name: "backend.rpc_timeout", Value: "1s"}}})
 	if _, err := b.ask(1, "n"); err != nil {
 		t.Error(err)
 	}
@@ -75,7 +78,7 @@ func TestSteppedClock(t *testing.T) {
 	old := b.now.Add(-time.Hour)
 	r := b.admit(t, "file:///data/t", "stepped")
 	command := b.markRunning(r)
-	command.At, command.DeadlineAt = job.Millis(old.UnixMilli()), job.Millis(b.now.UnixMilli())
+	command.At, command.DeadlineAt = times.Millis(old.UnixMilli()), times.Millis(b.now.UnixMilli())
 	change, refusal := b.apply(command)
 	if refusal != nil {
 		t.Fatal(refusal)

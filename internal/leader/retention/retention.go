@@ -19,6 +19,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Proposer journals a command.
@@ -31,7 +33,7 @@ type Reader interface {
 	Read(func(*job.Live))
 	// Closed lists up to limit jobs that are not open and were closed before a time,
 	// the one closed longest ago first.
-	Closed(before job.Millis, limit int) ([]job.ID, error)
+	Closed(before times.Millis, limit int) ([]job.ID, error)
 }
 
 // ClockAgreement tells whether this master's wall clock agrees with a reachable
@@ -140,7 +142,7 @@ func (s *Service) rest(ctx context.Context) {
 	}
 }
 
-func (s *Service) settings() (out job.Settings) {
+func (s *Service) settings() (out settings.Settings) {
 	s.cfg.Reader.Read(func(l *job.Live) { out = l.Settings() })
 	return out
 }
@@ -167,7 +169,7 @@ func (s *Service) sweep(ctx context.Context) error {
 
 func (s *Service) removeBatch(ctx context.Context) (int, error) {
 	now := s.cfg.Now()
-	before := job.Millis(now.Add(-s.settings().RetentionKeep).UnixMilli())
+	before := times.Millis(now.Add(-s.settings().RetentionKeep).UnixMilli())
 	due, err := s.cfg.Reader.Closed(before, 1)
 	if err != nil || len(due) == 0 {
 		return 0, err
@@ -177,7 +179,7 @@ func (s *Service) removeBatch(ctx context.Context) (int, error) {
 			" see that it does, and that they can reach each other")
 	}
 	answer, err := s.cfg.Proposer.Propose(ctx, job.RemoveResolved{
-		Header: job.Header{At: job.Millis(now.UnixMilli()), Actor: job.ActorSystem}, Before: before, Limit: batch,
+		Header: job.Header{At: times.Millis(now.UnixMilli()), Actor: job.ActorSystem}, Before: before, Limit: batch,
 	})
 	if err != nil {
 		return 0, err

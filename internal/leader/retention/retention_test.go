@@ -16,7 +16,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/retention"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -33,18 +37,18 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{state: jobtest.Formed(), agrees: true}
-	w.must(t, job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{
+	w.must(t, job.ChangeSettings{Header: w.head(), Values: []settings.Value{
 		{Name: "admission.enabled", Value: "true"},
 		{Name: "admission.max_unresolved_global", Value: "100000"},
 		{Name: "admission.max_unresolved_per_catalog", Value: "100000"},
 		{Name: "admission.max_unresolved_per_table", Value: "100000"},
 	}})
-	w.must(t, job.PutCatalog{Header: w.head(), Catalog: job.Catalog{Name: "lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	w.must(t, job.PutCatalog{Header: w.head(), Catalog: catalog.Catalog{Name: "lake", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	return w
 }
 
 func (w *world) head() job.Header {
-	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: "test"}
+	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: "test"}
 }
 
 func (w *world) must(t *testing.T, c job.Command) job.Answer {
@@ -73,13 +77,13 @@ func (w *world) admit(t *testing.T) *job.Record {
 	return w.must(t, job.Admit{
 		Header:   w.head(),
 		Target:   job.Target{Catalog: "lake", Store: "s3", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/t.lance", IndexName: name, IndexKey: name},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Second)},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Second)},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}).Job
 }
 
 func (w *world) Read(f func(*job.Live)) { w.mu.Lock(); defer w.mu.Unlock(); f(w.state.Live) }
-func (w *world) Closed(before job.Millis, limit int) ([]job.ID, error) {
+func (w *world) Closed(before times.Millis, limit int) ([]job.ID, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.state.Closed(before, limit), nil
@@ -254,7 +258,7 @@ func TestAShorterIntervalCountsSoon(t *testing.T) {
 		set := func(name, value string) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.must(t, job.ChangeSettings{Header: w.head(), Values: []job.SettingValue{{Name: name, Value: value}}})
+			w.must(t, job.ChangeSettings{Header: w.head(), Values: []settings.Value{{Name: name, Value: value}}})
 		}
 		set("retention.interval", "168h")
 		set("retention.keep", "1h")

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -19,7 +21,7 @@ const remoteReuse = 10 * time.Minute
 // a tag stops it. replaces says that the job takes files out of the newest version.
 func (g *Guard) CheckCommit(ctx context.Context, table job.Target, replaces bool) error {
 	fresh := freshness{asked: time.Now(), slack: time.Hour}
-	if job.LocatorScheme(table.Locator) != "file" {
+	if uri.Scheme(table.Locator) != "file" {
 		fresh.asked = fresh.asked.Add(-remoteReuse)
 	}
 	found, _ := g.clones(ctx, table, fresh) // a place that cannot be read should not stop all maintenance
@@ -44,14 +46,14 @@ func (g *Guard) checkTagged(ctx context.Context, table job.Target, clones []lanc
 	}
 	versions, err := g.tables.Untagged(ctx, table, clones, newestStays)
 	if err != nil && ctx.Err() == nil {
-		return &job.Refusal{Code: job.CodeInUse, Message: "what clones use of the table is not known: " + err.Error()}
+		return &refuse.Refusal{Code: refuse.CodeInUse, Message: "what clones use of the table is not known: " + err.Error()}
 	}
 	if len(versions) == 0 {
 		return err
 	}
 	version := slices.Min(versions)
-	return &job.Refusal{
-		Code: job.CodeInUse,
+	return &refuse.Refusal{
+		Code: refuse.CodeInUse,
 		Message: fmt.Sprintf("%s version %d, which has no tag, so the table's own automatic cleanup (lance.auto_cleanup)"+
 			" could delete its files within or after this job", user, version),
 		Next: fmt.Sprintf(`tag it: table.tags.create("cloned-%d", %[1]d)`, version),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -97,7 +98,7 @@ func (g *Guard) neededByJobs(table job.Target, at time.Time) (int64, error) {
 			return 0, err
 		}
 		for _, r := range page.Jobs {
-			if r.NeedsHistory(job.Millis(at.UnixMilli())) {
+			if r.NeedsHistory(times.Millis(at.UnixMilli())) {
 				oldest = min(oldest, r.Snapshot.DatasetVersion)
 			}
 		}

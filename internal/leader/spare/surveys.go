@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -44,18 +45,18 @@ func (s *survey) serves(f freshness) bool {
 
 type surveys struct {
 	mu sync.Mutex
-	of map[*job.Catalog]*survey // a changed catalog is another one
+	of map[*catalog.Catalog]*survey // a changed catalog is another one
 }
 
 // get returns the survey of a catalog, and forgets those of catalogs that are gone.
-func (s *surveys) get(c *job.Catalog, all []*job.Catalog) *survey {
+func (s *surveys) get(c *catalog.Catalog, all []*catalog.Catalog) *survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.of == nil {
-		s.of = map[*job.Catalog]*survey{}
+		s.of = map[*catalog.Catalog]*survey{}
 	}
 	if s.of[c] == nil {
-		maps.DeleteFunc(s.of, func(old *job.Catalog, _ *survey) bool { return !slices.Contains(all, old) })
+		maps.DeleteFunc(s.of, func(old *catalog.Catalog, _ *survey) bool { return !slices.Contains(all, old) })
 		s.of[c] = &survey{turn: make(chan struct{}, 1)}
 	}
 	return s.of[c]
@@ -64,14 +65,14 @@ func (s *surveys) get(c *job.Catalog, all []*job.Catalog) *survey {
 // clones returns the clones in all catalogs. It also fails if something in the table's store cannot be read. Clones in other
 // stores are rare, and an outage there should not stop all cleanups.
 func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (clones []lance.Clone, err error) {
-	var all []*job.Catalog
+	var all []*catalog.Catalog
 	g.state.Read(func(l *job.Live) { all = l.Catalogs() })
 	for _, c := range all {
 		if c.Root == "" {
 			continue
 		}
 		found := g.search(ctx, c, g.surveys.get(c, all), fresh)
-		if found.Doubt != nil && job.StoreFor(c, c.Root) == table.Store {
+		if found.Doubt != nil && catalog.StoreFor(c, c.Root) == table.Store {
 			err = fmt.Errorf("catalog %s may have a clone of this table in a place that cannot be read: %w; let the master read it, move it out of the catalog, or remove the catalog", c.Name, found.Doubt)
 		}
 		clones = append(clones, found.Clones...)
@@ -79,7 +80,7 @@ func (g *Guard) clones(ctx context.Context, table job.Target, fresh freshness) (
 	return clones, cmp.Or(ctx.Err(), err)
 }
 
-func (g *Guard) search(ctx context.Context, c *job.Catalog, s *survey, fresh freshness) lance.Survey {
+func (g *Guard) search(ctx context.Context, c *catalog.Catalog, s *survey, fresh freshness) lance.Survey {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()

@@ -7,6 +7,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -23,10 +27,10 @@ type Found struct {
 }
 
 // Under sets a table aside if it may go by several names, and some rules would take away a protection that it has by one.
-func (f Found) Under(rules []*job.Rule, catalogs []*job.Catalog) Found {
+func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
 	names := f.links
 	if first := lance.Lineage(f.Locator); f.Alias != "" && first != "" && first != f.Alias { // it was renamed
-		names = append(slices.Clip(names), job.TableName(catalogs, first))
+		names = append(slices.Clip(names), catalog.TableName(catalogs, first))
 	}
 	if lost := job.Unprotected(rules, catalogs, f.Target, names, f.Doubt != ""); lost != "" && f.Aside == "" {
 		f.Aside = strings.TrimPrefix(f.Doubt+"; "+lost, "; ")
@@ -37,7 +41,7 @@ func (f Found) Under(rules []*job.Rule, catalogs []*job.Catalog) Found {
 // Finder finds what a caller calls a table; see [Reader.Find].
 type Finder func(ctx context.Context, table, in string) (Found, error)
 
-func (r *Reader) catalogs() (all []*job.Catalog) {
+func (r *Reader) catalogs() (all []*catalog.Catalog) {
 	r.state.Read(func(l *job.Live) { all = l.Catalogs() })
 	return all
 }
@@ -47,12 +51,12 @@ func (r *Reader) catalogs() (all []*job.Catalog) {
 // one of package lance.
 func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 	var locator string
-	var refusal *job.Refusal
-	r.state.Read(func(l *job.Live) { locator, refusal = job.Locate(l, table) })
+	var refusal *refuse.Refusal
+	r.state.Read(func(l *job.Live) { locator, refusal = catalog.Locate(l, table) })
 	if refusal != nil {
 		return Found{}, refusal
 	}
-	all, named := r.catalogs(), !job.IsAddress(table)
+	all, named := r.catalogs(), !uri.IsAddress(table)
 	t := lance.Table{Locator: locator}
 	var err error
 	if named {
@@ -68,7 +72,7 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		if t, err = r.look(ctx, all, home, r.whole.Describe); err != nil {
 			return Found{}, err
 		}
-		if home != locator && job.CatalogAbove(all, home) != nil {
+		if home != locator && catalog.Above(all, home) != nil {
 			in = "" // it is about the address as it was given
 		}
 	}
@@ -84,7 +88,7 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 }
 
 // resolve finds the table of a name. A suffix on it is optional, unless a table has that as a part of its name.
-func (r *Reader) resolve(ctx context.Context, all []*job.Catalog, locator string, suffixed bool) (lance.Table, error) {
+func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator string, suffixed bool) (lance.Table, error) {
 	if suffixed {
 		if t, err := r.look(ctx, all, locator+lance.Suffix, r.whole.Resolve); err == nil && !t.Missing {
 			return t, nil
@@ -97,9 +101,9 @@ func (r *Reader) resolve(ctx context.Context, all []*job.Catalog, locator string
 
 // look asks the store about a locator, if that is below a catalog's root.
 func (r *Reader) look(
-	ctx context.Context, all []*job.Catalog, locator string, ask func(ctx context.Context, root, locator string, options map[string]string) (lance.Table, error),
+	ctx context.Context, all []*catalog.Catalog, locator string, ask func(ctx context.Context, root, locator string, options map[string]string) (lance.Table, error),
 ) (lance.Table, error) {
-	c := job.CatalogAbove(all, locator)
+	c := catalog.Above(all, locator)
 	if c == nil {
 		return lance.Table{Locator: locator}, nil
 	}
@@ -117,29 +121,29 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort
 		return nil, err
 	}
 	root := below.Locator
-	if c != nil && c.Root != "" && job.Within(below.Locator, c.Root) {
+	if c != nil && c.Root != "" && uri.Within(below.Locator, c.Root) {
 		root = c.Root
 	}
 	listed, err := r.whole.List(ctx, root, below.Locator, options, effort)
 	all := r.catalogs()
 	homeOf := r.homes(ctx, all, below.Locator)
 	// Catalogs of an earlier release may spell one store in two ways.
-	respelled := slices.ContainsFunc(all, func(other *job.Catalog) bool {
-		spelled := job.LocatorScheme(other.Root)
-		return spelled != job.LocatorScheme(root) && spelled != "file" && spelled != ""
+	respelled := slices.ContainsFunc(all, func(other *catalog.Catalog) bool {
+		spelled := uri.Scheme(other.Root)
+		return spelled != uri.Scheme(root) && spelled != "file" && spelled != ""
 	})
 	found := make([]Found, 0, len(listed))
 	for _, t := range listed {
 		home, links := homeOf(t)
 		f := Found{Target: job.TargetAs(all, t.Locator, t.Alias), Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, links: links}
 		if respelled {
-			home = job.Respell(all, home)
+			home = catalog.Respell(all, home)
 		}
 		switch {
 		case c != nil && t.Locator == c.Root:
 			f.Catalog, f.Aside = c.Name, "it is the root of its catalog, and so has no name; make the folder around it the root"
 		case home != t.Locator && (t.Aside == "" || t.Link):
-			f.Aside, f.Duplicate = fmt.Sprintf("it is another name of %s, which rules go by", job.TableName(all, home)), t.Aside == ""
+			f.Aside, f.Duplicate = fmt.Sprintf("it is another name of %s, which rules go by", catalog.TableName(all, home)), t.Aside == ""
 		}
 		found = append(found, f)
 	}

@@ -8,7 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -37,8 +41,8 @@ func TestEachTableHasOneLocator(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := state{jobtest.Formed()}
-	for i, c := range []job.Catalog{{Name: "old", Root: top + "/current"}, {Name: "new", Root: top + "/db"}, {Name: "other", Root: top + "/other"}} {
-		if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: job.Millis(1 + i), Actor: "ann"}, Catalog: c}); refusal != nil {
+	for i, c := range []catalog.Catalog{{Name: "old", Root: top + "/current"}, {Name: "new", Root: top + "/db"}, {Name: "other", Root: top + "/other"}} {
+		if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: times.Millis(1 + i), Actor: "ann"}, Catalog: c}); refusal != nil {
 			t.Fatal(refusal)
 		}
 	}
@@ -57,11 +61,11 @@ func TestEachTableHasOneLocator(t *testing.T) {
 			}
 		}
 	}
-	if found, err := reader.Find(t.Context(), top+"/door.lance", ""); !job.IsCode(err, job.CodeNotFound) {
+	if found, err := reader.Find(t.Context(), top+"/door.lance", ""); !refuse.Is(err, refuse.CodeNotFound) {
 		t.Errorf("a table in no catalog is %s: %v", found.Locator, err)
 	}
 	linked, _ := reader.Find(t.Context(), "old/z", "")
-	if rules := []*job.Rule{{Tables: "old/**"}, {Tables: "old/big", Never: []string{"CLEANUP"}}}; linked.Under(rules, s.Catalogs()).Aside == "" {
+	if rules := []*rule.Rule{{Tables: "old/**"}, {Tables: "old/big", Never: []string{"CLEANUP"}}}; linked.Under(rules, s.Catalogs()).Aside == "" {
 		t.Error("a table loses the protection that it has by another link")
 	}
 	var ruled int
@@ -81,14 +85,14 @@ func TestEachTableHasOneLocator(t *testing.T) {
 }
 
 func TestARenameTakesNoProtectionAway(t *testing.T) {
-	catalogs := []*job.Catalog{{Name: "lake", Root: "s3://b"}}
+	catalogs := []*catalog.Catalog{{Name: "lake", Root: "s3://b"}}
 	const alias = "s3://b/shop/after.lance"
 	renamed := tables.Found{Target: job.TargetAs(catalogs, "s3://b/0123abcd_shop$before", alias), Alias: alias}
-	rules := []*job.Rule{{Tables: "lake/**"}, {Tables: "lake/shop/before", Never: []string{"CLEANUP"}}}
+	rules := []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/shop/before", Never: []string{"CLEANUP"}}}
 	if renamed.Under(rules, catalogs).Aside == "" {
 		t.Error("the wide rule counts for it")
 	}
-	if why := renamed.Under(append(rules, &job.Rule{Tables: "lake/shop/after"}), catalogs).Aside; why != "" {
+	if why := renamed.Under(append(rules, &rule.Rule{Tables: "lake/shop/after"}), catalogs).Aside; why != "" {
 		t.Errorf("under a rule of its own: %s", why)
 	}
 }

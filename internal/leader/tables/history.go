@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -74,7 +75,7 @@ func (r *Reader) Held(ctx context.Context, table job.Target) (lance.Handles, err
 }
 
 // Clones finds the clones in a catalog; see [lance.Reader.Clones].
-func (r *Reader) Clones(ctx context.Context, c *job.Catalog) lance.Survey {
+func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog) lance.Survey {
 	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})
 	if err != nil {
 		return lance.Survey{Doubt: err}

@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -31,7 +32,7 @@ type door struct{ locator, actual string }
 
 // through returns the locator by which a real one is reached through the door, if it is.
 func (d door) through(actual string) (string, bool) {
-	return d.locator + strings.TrimPrefix(actual, d.actual), d.actual != "" && job.Within(actual, d.actual)
+	return d.locator + strings.TrimPrefix(actual, d.actual), d.actual != "" && uri.Within(actual, d.actual)
 }
 
 type link struct {
@@ -48,7 +49,7 @@ type links struct {
 
 // realLocator follows all links. It is empty for what is not there, or not local.
 func realLocator(ctx context.Context, locator string) string {
-	path, local := job.LocalPath(locator)
+	path, local := uri.LocalPath(locator)
 	if !local {
 		return ""
 	}
@@ -57,7 +58,7 @@ func realLocator(ctx context.Context, locator string) string {
 	done := make(chan string, 1)
 	go func() {
 		path, _ := filepath.EvalSymlinks(path) // empty if it fails
-		actual, _ := job.NormalizeLocator("file://" + job.EscapePath(path))
+		actual, _ := uri.Normalize("file://" + uri.EscapePath(path))
 		done <- actual
 	}()
 	select {
@@ -70,7 +71,7 @@ func realLocator(ctx context.Context, locator string) string {
 
 // homes returns what tells the home of each table that a listing of a folder has found, and its names by other links.
 // It asks the disk only about links.
-func (r *Reader) homes(ctx context.Context, all []*job.Catalog, folder string) func(lance.Table) (home string, names []string) {
+func (r *Reader) homes(ctx context.Context, all []*catalog.Catalog, folder string) func(lance.Table) (home string, names []string) {
 	listed := door{realLocator(ctx, folder), folder} // the other way round
 	roots := sync.OnceValue(func() (doors []door) {
 		for _, c := range all {
@@ -96,7 +97,7 @@ func (r *Reader) homes(ctx context.Context, all []*job.Catalog, folder string) f
 		if best >= 0 {
 			return home, nil
 		}
-		if job.CatalogAbove(all, t.Locator) != nil {
+		if catalog.Above(all, t.Locator) != nil {
 			home = t.Locator // its link may be newer than what is remembered
 		}
 		return r.oldestLink(ctx, all, actual, home)
@@ -105,12 +106,12 @@ func (r *Reader) homes(ctx context.Context, all []*job.Catalog, folder string) f
 
 // oldestLink returns the locator by which the oldest link in a catalog leads to a real one, and the names by all links. The
 // caller may know of one.
-func (r *Reader) oldestLink(ctx context.Context, all []*job.Catalog, actual, known string) (home string, names []string) {
+func (r *Reader) oldestLink(ctx context.Context, all []*catalog.Catalog, actual, known string) (home string, names []string) {
 	var oldest time.Time
 	for _, c := range all {
 		for _, l := range r.linksIn(ctx, c.Root) {
 			if locator, leads := l.through(actual); leads {
-				if names = append(names, job.TableName(all, locator)); home == "" || cmp.Or(l.made.Compare(oldest), cmp.Compare(locator, home)) < 0 {
+				if names = append(names, catalog.TableName(all, locator)); home == "" || cmp.Or(l.made.Compare(oldest), cmp.Compare(locator, home)) < 0 {
 					home, oldest = locator, l.made
 				}
 			}
@@ -121,7 +122,7 @@ func (r *Reader) oldestLink(ctx context.Context, all []*job.Catalog, actual, kno
 
 // linksIn lists the links that lead out of a root.
 func (r *Reader) linksIn(ctx context.Context, root string) []link {
-	if job.LocatorScheme(root) != "file" {
+	if uri.Scheme(root) != "file" {
 		return nil
 	}
 	r.links.mu.Lock()
@@ -133,7 +134,7 @@ func (r *Reader) linksIn(ctx context.Context, root string) []link {
 	if !known {
 		found, _ := r.whole.List(ctx, root, root, nil, lance.Effort{Trust: func(string) bool { return true }}) // a rule's listing reports it
 		for _, t := range found {
-			if path, _ := job.LocalPath(t.Locator); t.Link {
+			if path, _ := uri.LocalPath(t.Locator); t.Link {
 				if info, err := os.Lstat(path); err == nil {
 					doors = append(doors, link{door{t.Locator, realLocator(ctx, t.Locator)}, info.ModTime()})
 				}

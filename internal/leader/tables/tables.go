@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
@@ -41,14 +43,14 @@ func New(state State, resolver dispatch.Resolver) *Reader {
 // Open reads the latest version of the table at a target's locator. Its errors are those of package lance. If a catalog
 // has no such table, the error names similar ones.
 func (r *Reader) Open(ctx context.Context, table job.Target) (*lance.Dataset, error) {
-	catalog, options, err := r.options(ctx, table)
+	cat, options, err := r.options(ctx, table)
 	if err != nil {
 		return nil, err
 	}
 	d, err := r.datasets.Open(ctx, table.Locator, options)
 	missing, ok := errors.AsType[*lance.Error](err)
-	if ok && missing.Code == lance.DatasetMissing && catalog != nil && job.CatalogAbove([]*job.Catalog{catalog}, table.Locator) != nil {
-		if near := r.datasets.Near(ctx, catalog.Root, table.Locator, options); len(near) > 0 {
+	if ok && missing.Code == lance.DatasetMissing && cat != nil && catalog.Above([]*catalog.Catalog{cat}, table.Locator) != nil {
+		if near := r.datasets.Near(ctx, cat.Root, table.Locator, options); len(near) > 0 {
 			missing.Reason += "; the nearest names are " + strings.Join(near, ", ")
 		}
 	}
@@ -97,7 +99,7 @@ func (r *Reader) ForWorker(ctx context.Context, locator string, options map[stri
 }
 
 // Try tries the access to a catalog's root; see [lance.Reader.Try].
-func (r *Reader) Try(ctx context.Context, catalog *job.Catalog) (remark string, err error) {
+func (r *Reader) Try(ctx context.Context, catalog *catalog.Catalog) (remark string, err error) {
 	within, cancel := context.WithTimeout(ctx, secretTime)
 	defer cancel()
 	options, err := dispatch.StorageOptions(within, r.resolver, catalog)
@@ -111,9 +113,9 @@ func (r *Reader) Try(ctx context.Context, catalog *job.Catalog) (remark string, 
 }
 
 // options returns a target's catalog, and what opens its tables.
-func (r *Reader) options(ctx context.Context, table job.Target) (catalog *job.Catalog, options map[string]string, err error) {
+func (r *Reader) options(ctx context.Context, table job.Target) (catalog *catalog.Catalog, options map[string]string, err error) {
 	r.state.Read(func(l *job.Live) { catalog = l.Catalog(table.Catalog) })
-	if job.LocatorScheme(table.Locator) == "file" {
+	if uri.Scheme(table.Locator) == "file" {
 		return catalog, nil, nil
 	}
 	if catalog == nil {

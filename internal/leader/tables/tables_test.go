@@ -11,6 +11,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -43,9 +44,9 @@ func TestOpensWithTheCatalogsOptions(t *testing.T) {
 	}
 
 	s := state{jobtest.Formed()}
-	if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: job.Catalog{
-		Name: "lake", Root: "s3://lake/db", Refresher: job.Refresher{Kind: job.RefresherNone},
-		Options: []job.Option{
+	if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: catalog.Catalog{
+		Name: "lake", Root: "s3://lake/db", Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
+		Options: []catalog.Option{
 			{Key: "allow_http", Value: "true"}, {Key: "aws_access_key_id", Value: "ann"},
 			{Key: "aws_secret_access_key", Ref: "env:LAKE_SECRET"}, {Key: "endpoint", Value: server.URL},
 		},
@@ -82,8 +83,8 @@ func TestAWrongNameInAFolder(t *testing.T) {
 	}
 	s := state{jobtest.Formed()}
 	for name, at := range map[string]string{"local": root, "other": "/other"} {
-		if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: job.Catalog{
-			Name: name, Root: "file://" + at, Refresher: job.Refresher{Kind: job.RefresherNone},
+		if _, refusal := s.Apply(job.PutCatalog{Header: job.Header{At: 1, Actor: "ann"}, Catalog: catalog.Catalog{
+			Name: name, Root: "file://" + at, Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
 		}}); refusal != nil {
 			t.Fatal(refusal)
 		}

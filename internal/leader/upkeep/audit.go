@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // An audit lists a table's files, to find those that are missing. In an object store it costs up to five requests.
@@ -78,7 +78,7 @@ func (r *run) startAudits(text string) (done []chan struct{}) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(oldest, t, func(a, b *table) int {
-			return job.Later(a.cache.audited, a.askedAudit).Compare(job.Later(b.cache.audited, b.askedAudit))
+			return times.Later(a.cache.audited, a.askedAudit).Compare(times.Later(b.cache.audited, b.askedAudit))
 		})
 		if at < askedAudits {
 			oldest = slices.Insert(oldest[:min(len(oldest), askedAudits-1)], at, t)

@@ -16,7 +16,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -43,12 +45,12 @@ func (w *world) fleet(tables int, took time.Duration) {
 		w.write(fmt.Sprint("t", n), 100_000)
 		w.locked(func() {
 			d := w.tables[fmt.Sprintf("s3://lake/t%d.lance", n)]
-			d.Indexes = []lance.Index{{Name: "vec_idx", Type: job.IndexIVFPQ, Metric: lance.L2, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)}}
+			d.Indexes = []lance.Index{{Name: "vec_idx", Type: indextype.IVFPQ, Metric: lance.L2, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)}}
 			w.commit(d)
 		})
 	}
 	w.wait(2 * day)
-	w.keep(job.Rule{Tables: "lake/**"})
+	w.keep(rule.Rule{Tables: "lake/**"})
 	w.wait(time.Hour)
 }
 
@@ -115,6 +117,6 @@ func TestBenchDay(t *testing.T) {
 		hourly := float64(tables) * 24 * (lance.List.Price() + lance.Get.Price())
 		fmt.Printf("figure:\tpolling %d tables for a day, 1 %% busy\t%.2f USD: %.0f HEAD, %.0f GET, %.0f LIST\t%.2f USD to open each hourly\tunder 10 USD\n",
 			tables, usd, requests[lance.Head], requests[lance.Get], requests[lance.List], hourly)
-		fmt.Printf("figure:\tthe longest lag on that day, with 2 failovers\t%s\t1h by the rule\twithin the rule\n", job.FormatDuration(worst))
+		fmt.Printf("figure:\tthe longest lag on that day, with 2 failovers\t%s\t1h by the rule\twithin the rule\n", times.FormatDuration(worst))
 	})
 }

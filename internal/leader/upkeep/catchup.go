@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 const (
@@ -25,18 +28,18 @@ const (
 // CatchUp asks for all that is pending for the tables in a folder, and for how far that is. It is sent again until the answer
 // says done. A new leader takes it up where the last one stopped.
 type CatchUp struct {
-	Folder string     `json:"folder" doc:"a URI or an absolute path"`
-	Since  job.Millis `json:"since,omitzero" doc:"of the first answer; missing: the catch-up begins now"`
-	Seen   []job.ID   `json:"seen,omitzero" doc:"the ended jobs of the last answer, which are then not sent again"`
-	Last   bool       `json:"last,omitzero" doc:"end it, also if it is not done"`
+	Folder string       `json:"folder" doc:"a URI or an absolute path"`
+	Since  times.Millis `json:"since,omitzero" doc:"of the first answer; missing: the catch-up begins now"`
+	Seen   []job.ID     `json:"seen,omitzero" doc:"the ended jobs of the last answer, which are then not sent again"`
+	Last   bool         `json:"last,omitzero" doc:"end it, also if it is not done"`
 }
 
 // Backlog is how far a catch-up is.
 type Backlog struct {
-	Since  job.Millis `json:"since"`
-	Done   bool       `json:"done"`
-	Tables int        `json:"tables" doc:"under a rule, as far as they were found"`
-	Left   int        `json:"tables_left" doc:"that are still to be read, or have work"`
+	Since  times.Millis `json:"since"`
+	Done   bool         `json:"done"`
+	Tables int          `json:"tables" doc:"under a rule, as far as they were found"`
+	Left   int          `json:"tables_left" doc:"that are still to be read, or have work"`
 	// Work says that a worker is needed.
 	Work   bool   `json:"work" doc:"a job is due, or has not ended"`
 	Halted string `json:"halted,omitzero" doc:"why no work begins anywhere"`
@@ -48,7 +51,7 @@ type Backlog struct {
 
 type catchUpKey struct {
 	folder string
-	since  job.Millis
+	since  times.Millis
 }
 
 // catchUp is one that goes on. run.mu guards it.
@@ -62,7 +65,7 @@ type catchUp struct {
 }
 
 func (c *catchUp) covers(t *table) bool {
-	return job.Within(t.locator, c.folder) || job.Within(t.place(), c.folder)
+	return uri.Within(t.locator, c.folder) || uri.Within(t.place(), c.folder)
 }
 
 // CatchUp begins one, or says how far it is. The folder is a locator.
@@ -83,7 +86,7 @@ func (s *Service) CatchUp(ask CatchUp) (Backlog, error) {
 				report.Warnings = append(report.Warnings, g.text)
 			}
 		}
-		report.Skipped = slices.DeleteFunc(skipped, func(s Skipped) bool { return !job.Within(s.Locator, ask.Folder) })
+		report.Skipped = slices.DeleteFunc(skipped, func(s Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
 	}
 	return out, err
 }
@@ -93,11 +96,11 @@ func (r *run) catchUp(ask CatchUp) (Backlog, error) {
 	defer r.mu.Unlock()
 	now := r.cfg.Now()
 	maps.DeleteFunc(r.catchUps, func(_ catchUpKey, c *catchUp) bool { return now.Sub(c.heard) > catchUpLease })
-	key := catchUpKey{ask.Folder, min(cmp.Or(ask.Since, job.MillisOf(now)), job.MillisOf(now))}
+	key := catchUpKey{ask.Folder, min(cmp.Or(ask.Since, times.MillisOf(now)), times.MillisOf(now))}
 	c := r.catchUps[key]
 	if c == nil {
 		if len(r.catchUps) >= maxCatchUps {
-			return Backlog{}, &job.Refusal{Code: job.CodeQuotaGlobal, Message: "too many runs go on at once", Next: "try again when one has ended"}
+			return Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Next: "try again when one has ended"}
 		}
 		c = r.beginCatchUp(key, now)
 	}
@@ -136,14 +139,14 @@ func (r *run) beginCatchUp(key catchUpKey, now time.Time) *catchUp {
 
 func (r *run) concerns(c *catchUp, rec *job.Record) bool {
 	t := r.tables[rec.Target.Locator]
-	return job.Within(rec.Target.Locator, c.folder) || t != nil && c.covers(t)
+	return uri.Within(rec.Target.Locator, c.folder) || t != nil && c.covers(t)
 }
 
 // catchingUp returns since when a catch-up is about a table, or zero.
 func (r *run) catchingUp(t *table) (since time.Time) {
 	for _, c := range r.catchUps {
 		if c.covers(t) && t.caughtUp.Before(c.began) && r.cfg.Now().Sub(c.heard) <= catchUpLease {
-			since = job.Later(since, c.since.Time())
+			since = times.Later(since, c.since.Time())
 		}
 	}
 	return since
@@ -224,7 +227,7 @@ func (c *catchUp) waitsFor(t *table) bool {
 	return t.events.outdated || len(t.ready) > 0 || !t.outlook.nextTask(t.cache.read).After(soon)
 }
 
-func overlap(a, b string) bool { return job.Within(a, b) || job.Within(b, a) }
+func overlap(a, b string) bool { return uri.Within(a, b) || uri.Within(b, a) }
 
 // listing reports whether tables may still be found in a folder.
 func (r *run) listing(folder string) bool {

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // catchUp is a run in a folder. each is called between its questions. It returns the jobs that it was told of, by kind and table.
@@ -54,7 +57,7 @@ func TestACatchUpDoesWhatIsPendingAndNoMore(t *testing.T) {
 			w.onDemand = onDemand
 			w.restart()
 			w.fill(60)
-			w.keep(job.Rule{Tables: "lake/**", Indexes: []job.RuleIndex{{Column: "id"}}})
+			w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
 			w.expectRun("s3://lake", map[string]int{"create t": 1, "compact t": 1})
 			w.expectRun("s3://lake", map[string]int{})
 			for range 2 { // neither the lag nor the pause between two jobs counts
@@ -70,10 +73,10 @@ func TestACatchUpDoesWhatIsPendingAndNoMore(t *testing.T) {
 }
 
 func TestACatchUpKeepsToTheRule(t *testing.T) {
-	for says, change := range map[string]func(*job.Rule){
-		"the rule allows a lag of":  func(r *job.Rule) { r.Lag = job.Duration(day) },
-		"never optimize":            func(r *job.Rule) { r.Never = append(r.Never, "OPTIMIZE") },
-		"work may begin in the hou": func(r *job.Rule) { r.Hours = "12:00-13:00" },
+	for says, change := range map[string]func(*rule.Rule){
+		"the rule allows a lag of":  func(r *rule.Rule) { r.Lag = times.Duration(day) },
+		"never optimize":            func(r *rule.Rule) { r.Never = append(r.Never, "OPTIMIZE") },
+		"work may begin in the hou": func(r *rule.Rule) { r.Hours = "12:00-13:00" },
 	} {
 		play(t, func(w *world) {
 			rule := indexing("lake/**", "id")
@@ -157,7 +160,7 @@ func TestADailyCatchUpCleansUpDaily(t *testing.T) {
 		w.onDemand = true
 		w.restart()
 		w.fill(2)
-		w.keep(job.Rule{Tables: "lake/**", KeepVersions: job.Duration(day)})
+		w.keep(rule.Rule{Tables: "lake/**", KeepVersions: times.Duration(day)})
 		cleanups := 0
 		for range 6 {
 			w.wait(day - 10*time.Minute)
@@ -189,7 +192,7 @@ func TestACatchUpWarnsOfAPoorIndexAndOfAMissingColumn(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
-		w.foreign(job.IndexIVFPQ)
+		w.foreign(indextype.IVFPQ)
 		w.write("other", 1000)
 		w.locked(func() { w.tables["s3://lake/other.lance"].Fields[1].Name = "embedding" })
 		w.keep(indexing("lake/*", "vec"))

@@ -9,6 +9,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -16,23 +19,23 @@ import (
 func TestANewBuildKeepsTheMetric(t *testing.T) {
 	for _, c := range []struct {
 		name string // of the index that is there
-		rule job.RuleIndex
+		rule rule.Index
 		want []string
 	}{
-		{"mine", job.RuleIndex{Column: "vec"}, []string{"IVF_HNSW_PQ", "cosine", `"num_sub_vectors":"8"`}},
-		{"vec_idx", job.RuleIndex{Column: "vec", Type: job.IndexIVFSQ}, []string{"IVF_SQ", "cosine"}},
-		{"vec_idx", job.RuleIndex{Column: "vec", Set: []string{"metric=dot"}}, []string{"IVF_HNSW_PQ", "dot"}},
+		{"mine", rule.Index{Column: "vec"}, []string{"IVF_HNSW_PQ", "cosine", `"num_sub_vectors":"8"`}},
+		{"vec_idx", rule.Index{Column: "vec", Type: indextype.IVFSQ}, []string{"IVF_SQ", "cosine"}},
+		{"vec_idx", rule.Index{Column: "vec", Set: []string{"metric=dot"}}, []string{"IVF_HNSW_PQ", "dot"}},
 	} {
 		play(t, func(w *world) {
 			w.write("t", 1000)
 			w.index(lance.Index{
-				Name: c.name, Type: job.IndexIVFHNSWPQ, FieldIDs: []int32{1}, Metric: "cosine", NumBits: 8, NumSubVectors: 8, Covers: roaring.BitmapOf(0),
+				Name: c.name, Type: indextype.IVFHNSWPQ, FieldIDs: []int32{1}, Metric: "cosine", NumBits: 8, NumSubVectors: 8, Covers: roaring.BitmapOf(0),
 			})
 			w.write("t", 2000)
-			w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{c.rule}})
+			w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{c.rule}})
 			w.wait(hour)
 			built := "nothing"
-			if i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == job.MutationReplace }); i >= 0 {
+			if i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == mutation.Replace }); i >= 0 {
 				built = string(w.done[i].Spec.IndexType) + w.done[i].Spec.PropertiesJSON
 			}
 			for _, want := range c.want {
@@ -50,7 +53,7 @@ func TestWhatACompactionLeftOut(t *testing.T) {
 		wear := func(d *lance.Dataset) { d.Fragments[len(d.Fragments)-1].Deleted = 500 }
 		w.write("t", 1000)
 		w.edit(wear)
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 		w.wait(w.took / 2)
 		w.write("t", 1000)
 		w.edit(wear)
@@ -70,7 +73,7 @@ func TestUnknownCoverage(t *testing.T) {
 		w.index(lance.Index{Name: "id_idx", Covers: roaring.BitmapOf(0)})
 		w.index(lance.Index{Name: "__lance_frag_reuse", Covers: roaring.New()})
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeNotFound, job.Work{} }
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 		for range 3 {
 			w.wait(24 * hour)
 			if jobs := w.jobs(); jobs["optimize t"] != 1 {
@@ -86,7 +89,7 @@ func TestFewRowsRaiseNoAlert(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 100)
 		w.index(lance.Index{Name: "vec_idx", Covers: roaring.New()})
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(24 * hour)
 		if late := w.service.List(Query{Limit: 1}).Summary.Late; late != 0 {
 			t.Errorf("%d tables are late", late)
@@ -100,7 +103,7 @@ func TestWhatKeepsFailingNeedsAPerson(t *testing.T) {
 		w.write("t", 1000)
 		w.write("t", 1000)
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{Amount: 5} }
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(8 * 24 * hour)
 		if jobs, told := w.jobs(), w.worst().Undone(); jobs["cleanup t"] > 8 || !strings.Contains(told, "failed: told") {
 			t.Errorf("the jobs were %v, and a person is told %q", jobs, told)
@@ -112,8 +115,8 @@ func TestWhatKeepsFailingNeedsAPerson(t *testing.T) {
 func TestAPlanOutsideTheHours(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		rule := job.Rule{Tables: "lake/t", Hours: "22:00-23:00", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "other"}}}
-		plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
+		r := rule.Rule{Tables: "lake/t", Hours: "22:00-23:00", Indexes: []rule.Index{{Column: "id"}, {Column: "other"}}}
+		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
 		if err != nil || len(plan.Work) != 2 || !strings.Contains(plan.Work[0].Waits, "22:00") || !strings.Contains(plan.Work[1].Waits, "no column") {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -63,7 +66,7 @@ func (r *run) discover(now time.Time) (next time.Time) {
 		switch {
 		case l.busy: // it wakes the loop when it is done
 		case l.at.After(now):
-			next = job.Earlier(next, l.at)
+			next = times.Earlier(next, l.at)
 		case r.known(folder.Locator): // the folder is a table, and known
 			if l.at, l.complete, l.requests = now.Add(listPause(folder.Locator)), true, 0; !l.repeats {
 				delete(r.listings, folder)
@@ -165,9 +168,9 @@ func (r *run) adopt(p places, now time.Time) {
 // listAgain lists what a folder has in common with those of the rules.
 func (r *run) listAgain(folder string, standing []job.Target) {
 	for _, f := range standing {
-		if job.Within(folder, f.Locator) {
+		if uri.Within(folder, f.Locator) {
 			r.listSoon(job.Target{Catalog: f.Catalog, Locator: folder})
-		} else if job.Within(f.Locator, folder) {
+		} else if uri.Within(f.Locator, folder) {
 			r.listSoon(f)
 		}
 	}
@@ -186,9 +189,9 @@ func (r *run) tablesIn(folder string, p places) (list []*table) {
 		return []*table{t}
 	}
 	for name, c := range r.catalogs {
-		if root := p.catalog(name).Root; job.Within(folder, root) || job.Within(root, folder) {
+		if root := p.catalog(name).Root; uri.Within(folder, root) || uri.Within(root, folder) {
 			for t := range c.tables {
-				if job.Within(t.locator, folder) || job.Within(t.place(), folder) {
+				if uri.Within(t.locator, folder) || uri.Within(t.place(), folder) {
 					list = append(list, t)
 				}
 			}
@@ -248,8 +251,8 @@ func (r *run) list(folder job.Target, l *listing) {
 	if !l.repeats && !l.at.IsZero() && r.listings[folder] == l {
 		delete(r.listings, folder)
 		for outer, standing := range r.listings { // it says so until its own next time
-			if standing.repeats && outer.Catalog == folder.Catalog && job.Within(folder.Locator, outer.Locator) {
-				standing.skipped = slices.DeleteFunc(standing.skipped, func(s Skipped) bool { return job.Within(s.Locator, folder.Locator) })
+			if standing.repeats && outer.Catalog == folder.Catalog && uri.Within(folder.Locator, outer.Locator) {
+				standing.skipped = slices.DeleteFunc(standing.skipped, func(s Skipped) bool { return uri.Within(s.Locator, folder.Locator) })
 				standing.skipped = append(standing.skipped, l.skipped...)
 			}
 		}
@@ -281,10 +284,10 @@ func (r *run) add(found []tables.Found, complete bool) {
 		if rule == nil || r.ctx.Err() != nil {
 			continue
 		}
-		care, _ := r.cfg.State.Care(target.TableKey()) // its poll reports an error
+		stored, _ := r.cfg.State.TableRecord(target.TableKey()) // its poll reports an error
 		now := r.cfg.Now()
 		r.mu.Lock()
-		if t := r.admit(f.Locator, f.Alias, now); t != nil && active(care, now.Add(-rule.MaxLag())) {
+		if t := r.admit(f.Locator, f.Alias, now); t != nil && active(stored, now.Add(-rule.MaxLag())) {
 			r.hurry(t)
 		}
 		r.mu.Unlock()
@@ -301,15 +304,15 @@ func (r *run) dropUnregistered(folder job.Target, found []tables.Found) {
 		}
 	}
 	for _, t := range r.byName {
-		if t.alias != "" && !listed[t.locator] && t.catalog.name == folder.Catalog && job.Within(t.alias, folder.Locator) {
+		if t.alias != "" && !listed[t.locator] && t.catalog.name == folder.Catalog && uri.Within(t.alias, folder.Locator) {
 			r.drop(t)
 		}
 	}
 }
 
-func active(care *job.Care, since time.Time) bool {
-	return care.Last(job.MutationOptimize) > job.MillisOf(since) ||
-		slices.ContainsFunc(care.State().Clone().Indexes, func(x job.IndexStatus) bool { return x.StaleSince != 0 })
+func active(stored *job.TableRecord, since time.Time) bool {
+	return stored.Last(mutation.Optimize) > times.MillisOf(since) ||
+		slices.ContainsFunc(stored.PlannerStatus().Clone().Indexes, func(x job.IndexStatus) bool { return x.StaleSince != 0 })
 }
 
 // admit starts to watch a table, if it is new and has a rule.

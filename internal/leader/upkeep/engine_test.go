@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -43,7 +45,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	name := rec.Target.IndexName
 	old := slices.IndexFunc(d.Indexes, func(x lance.Index) bool { return x.Name == name })
 	switch {
-	case rec.Spec.Mutation == job.MutationCheck:
+	case rec.Spec.Mutation == mutation.Check:
 		m := e.measure(d.Indexes[old], e.now(d.Indexes[old], d), d)
 		if e.checks, m.Wrong = e.checks+1, e.wrong; rec.Spec.Queries != "" {
 			m.Recall = new(e.own)
@@ -60,8 +62,8 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	}
 	rec, goal := rec.Clone(), rec.Spec.Goal
 	if goal.Choose {
-		if rec.Spec.IndexType = job.IndexIVFRQ; d.Rows < 5000 {
-			rec.Spec.IndexType = job.IndexIVFFlat
+		if rec.Spec.IndexType = indextype.IVFRQ; d.Rows < 5000 {
+			rec.Spec.IndexType = indextype.IVFFlat
 		}
 	}
 	recall := e.fresh(rec.Spec.IndexType)
@@ -74,8 +76,8 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	return rec, measured
 }
 
-func (e *engine) fresh(kind job.IndexType) float64 {
-	if kind == job.IndexIVFPQ {
+func (e *engine) fresh(kind indextype.Type) float64 {
+	if kind == indextype.IVFPQ {
 		return min(e.best, 0.7)
 	}
 	return e.best

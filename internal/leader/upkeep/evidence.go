@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -21,7 +22,7 @@ const (
 
 // historyDue reports whether to read who wrote the table. Between two readings, admission finds a new old writer.
 func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
-	d, facts := v.input.Manifest, v.input.Care.Known()
+	d, facts := v.input.Manifest, v.input.Record.SafetyFacts()
 	replaced := slices.ContainsFunc(facts.Writers, func(w job.Writer) bool { // perhaps, by a newer one
 		return d.Timestamp.After(w.At.Time()) && v.began.Sub(w.At.Time()) >= job.WriterMemory
 	})
@@ -58,11 +59,11 @@ func (v *visit) inspect(files, history bool) (err error) {
 // supplement finds out what a plan needs and no manifest says.
 func (v *visit) supplement() (err error) {
 	v.readSegments()
-	if v.input.Care.Last(job.MutationCleanup) != 0 {
+	if v.input.Record.Last(mutation.Cleanup) != 0 {
 		v.OnlyVersion = false
 		return nil
 	}
-	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !v.rule.Allows(job.MutationCleanup) {
+	if v.version <= 1 || !v.FirstWritten.IsZero() || v.OnlyVersion || !v.rule.Allows(mutation.Cleanup) {
 		return nil
 	}
 	if v.FirstWritten, err = v.written(1); err != nil || !v.FirstWritten.IsZero() {
@@ -138,7 +139,7 @@ func (v *visit) noticeOthers(previous cache, plan planner.Plan) {
 	if now.Fragments < before.Fragments-1 && float64(now.Rows) > 0.9*float64(before.Rows) {
 		v.note("compacts it")
 	}
-	if v.read.Sub(v.polled) < youngVersion && v.read.Sub(v.input.Care.Last(job.MutationCleanup).Time()) > 2*youngVersion {
+	if v.read.Sub(v.polled) < youngVersion && v.read.Sub(v.input.Record.Last(mutation.Cleanup).Time()) > 2*youngVersion {
 		if at, err := v.written(previous.version); err == nil && at.IsZero() {
 			v.note("removes versions that are less than an hour old, which can make jobs fail")
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // GainsPeriod is how far back the totals of all tables reach.
@@ -42,11 +44,11 @@ func (t *Tally) Add(r *job.Record) {
 		return
 	}
 	switch m, amount := r.Spec.Mutation, r.Result.Work.Amount; {
-	case m == job.MutationOptimize:
+	case m == mutation.Optimize:
 		t.sums.Rows += amount
-	case m == job.MutationCompact:
+	case m == mutation.Compact:
 		t.sums.Fragments += amount
-	case m == job.MutationCleanup:
+	case m == mutation.Cleanup:
 		t.sums.Freed += amount
 	case r.State != job.StateCommitted:
 		return
@@ -59,7 +61,7 @@ func (t *Tally) Add(r *job.Record) {
 }
 
 // addTable counts what the journal keeps of a table's jobs since a time.
-func (t *Tally) addTable(c *job.Care, since job.Millis) {
+func (t *Tally) addTable(c *job.TableRecord, since times.Millis) {
 	for _, d := range c.Days {
 		if d.Day >= since {
 			t.sums.Rows, t.sums.Fragments, t.sums.Freed = t.sums.Rows+d.Rows, t.sums.Fragments+d.Fragments, t.sums.Freed+d.Freed
@@ -114,9 +116,9 @@ func (s *Service) Gains(ctx context.Context) (Gains, error) {
 
 func (s *Service) tally(ctx context.Context) (Gains, error) {
 	var t Tally
-	since := job.MillisOf(s.cfg.Now().Add(-GainsPeriod))
+	since := times.MillisOf(s.cfg.Now().Add(-GainsPeriod))
 	for after := (job.TableKey{}); ; {
-		page, err := s.cfg.State.CaresAfter(after, sweepPage)
+		page, err := s.cfg.State.TableRecordsAfter(after, sweepPage)
 		for _, c := range page {
 			after = job.TableKey{Store: c.Store, Locator: c.Locator}
 			t.addTable(c, since)

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -19,26 +22,26 @@ type Skipped struct {
 }
 
 // SkippedOf says why a table is set aside.
-func SkippedOf(catalogs []*job.Catalog, f tables.Found) Skipped {
+func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
 	return Skipped{f.FullName(catalogs), f.Locator, f.Aside}
 }
 
 // concerns reports whether one of some rules may be meant for what is set aside. The name of that is often not known: it
 // may be a folder, or no longer registered. So a pattern for its catalog is enough.
-func (p places) concerns(rules []*job.Rule, f tables.Found) bool {
+func (p places) concerns(rules []*rule.Rule, f tables.Found) bool {
 	return job.RuleOf(rules, p.catalogs, f.Target) != nil ||
-		slices.ContainsFunc(rules, func(r *job.Rule) bool { return r.Pattern() && strings.HasPrefix(r.Tables, f.Catalog+"/") })
+		slices.ContainsFunc(rules, func(r *rule.Rule) bool { return r.Pattern() && strings.HasPrefix(r.Tables, f.Catalog+"/") })
 }
 
 // noTable says that a rule matches none, and which of the tables of its catalog it may mean.
-func noTable(rule *job.Rule, names []string) string {
+func noTable(rule *rule.Rule, names []string) string {
 	text := fmt.Sprintf("the rule for %s matches no table", rule.Tables)
 	folder := strings.TrimSuffix(rule.Tables, "/*") + "/"
 	switch {
 	case slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, folder) }):
 		return text + "; for the tables in that folder and below, write " + folder + "**"
 	case len(names) > 0:
-		return text + "; the nearest name is " + job.Nearest(rule.Tables, names)
+		return text + "; the nearest name is " + safetext.Nearest(rule.Tables, names)
 	}
 	return text
 }
@@ -49,7 +52,7 @@ type coverage struct {
 	columns map[string]bool // paths
 }
 
-func (c *coverage) add(rule *job.Rule, d *lance.Dataset) {
+func (c *coverage) add(rule *rule.Rule, d *lance.Dataset) {
 	for _, x := range rule.Indexes {
 		if _, err := d.Column(x.Column); lance.CodeOf(err) != lance.ColumnMissing {
 			put(&c.found, x.Column, true)
@@ -61,10 +64,10 @@ func (c *coverage) add(rule *job.Rule, d *lance.Dataset) {
 }
 
 // gaps names the columns of a rule that none of its tables has.
-func (c *coverage) gaps(rule *job.Rule) (texts []string) {
+func (c *coverage) gaps(rule *rule.Rule) (texts []string) {
 	for _, x := range rule.Indexes {
 		if !c.found[x.Column] && len(c.columns) > 0 {
-			nearest := job.Nearest(x.Column, slices.Collect(maps.Keys(c.columns)))
+			nearest := safetext.Nearest(x.Column, slices.Collect(maps.Keys(c.columns)))
 			texts = append(texts, fmt.Sprintf("no table under the rule for %s has a column %q; the nearest name is %q", rule.Tables, x.Column, nearest))
 		}
 	}
@@ -81,7 +84,7 @@ type gap struct {
 func (r *run) gaps() (warnings []gap, skipped []Skipped) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count, lacking := map[*job.Rule]int{}, map[*job.Rule]map[string]int{}
+	count, lacking := map[*rule.Rule]int{}, map[*rule.Rule]map[string]int{}
 	for _, t := range r.tables {
 		if t.absent {
 			continue
@@ -97,12 +100,12 @@ func (r *run) gaps() (warnings []gap, skipped []Skipped) {
 	for folder, l := range r.listings {
 		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete
 		if skipped = append(skipped, l.skipped...); l.failure != "" {
-			skipped = append(skipped, Skipped{job.TableName(r.places.catalogs, folder.Locator), folder.Locator, "not all tables could be found: " + l.failure})
+			skipped = append(skipped, Skipped{catalog.TableName(r.places.catalogs, folder.Locator), folder.Locator, "not all tables could be found: " + l.failure})
 		}
 	}
 	for _, rule := range r.places.rules {
 		folder := r.places.folder(rule).Locator
-		see := "; see: lancemaster keep " + job.Quoted(rule.Tables) + " --dry-run"
+		see := "; see: lancemaster keep " + safetext.Quoted(rule.Tables) + " --dry-run"
 		if count[rule] == 0 && !pending[r.places.folder(rule).Catalog] {
 			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " applies to no table" + see, false})
 		}
@@ -117,7 +120,7 @@ func (r *run) gaps() (warnings []gap, skipped []Skipped) {
 }
 
 // lacks returns the columns that a rule names and a table does not have.
-func lacks(rule *job.Rule, d *lance.Dataset) (columns []string) {
+func lacks(rule *rule.Rule, d *lance.Dataset) (columns []string) {
 	for _, x := range rule.Indexes {
 		if _, err := d.Column(x.Column); lance.CodeOf(err) == lance.ColumnMissing && !slices.Contains(columns, x.Column) {
 			columns = append(columns, x.Column)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -66,10 +66,10 @@ func TestATableThatIsCreatedAgainInAnotherFolderGetsItsIndexesBack(t *testing.T)
 			create("0123abcd_shop$t")
 			w.locked(func() {
 				w.tables["s3://lake/0123abcd_shop$t"].Indexes = []lance.Index{{
-					Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Type: job.IndexIVFFlat, Metric: "cosine", Covers: roaring.BitmapOf(0),
+					Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Type: indextype.IVFFlat, Metric: "cosine", Covers: roaring.BitmapOf(0),
 				}}
 			})
-			w.inFile = lance.Definition{Type: job.IndexIVFFlat, Set: []string{"metric=cosine"}}
+			w.inFile = lance.Definition{Type: indextype.IVFFlat, Set: []string{"metric=cosine"}}
 			w.keep(indexing("lake/**", "vec"))
 			w.wait(hour)
 			w.locked(func() { clear(w.tables) })

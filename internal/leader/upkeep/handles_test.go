@@ -8,12 +8,17 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
 // withAppIndex makes a table that needs a compaction and an optimize, and whose history shows builds of its index.
-func (w *world) withAppIndex(kind job.IndexType, builds int, doubtful bool) {
+func (w *world) withAppIndex(kind indextype.Type, builds int, doubtful bool) {
 	w.write("t", 1000)
 	w.index(lance.Index{Name: "theirs", Type: kind, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 	for range builds {
@@ -29,7 +34,7 @@ func (w *world) appBuilds(doubtful bool) {
 		if doubtful {
 			list = &w.history.DoubtfulBuilds
 		}
-		*list = append(*list, job.AppBuild{Key: "theirs", At: job.MillisOf(time.Now())})
+		*list = append(*list, job.AppBuild{Key: "theirs", At: times.MillisOf(time.Now())})
 	})
 }
 
@@ -37,7 +42,9 @@ func (w *world) writeSmallFragments() {
 	for range health.SmallFragments {
 		w.write("t", 10)
 	}
-	w.locked(func() { w.history.Writers = []job.Writer{{Version: job.CurrentLance, At: job.MillisOf(time.Now())}} })
+	w.locked(func() {
+		w.history.Writers = []job.Writer{{Version: readers.CurrentLance, At: times.MillisOf(time.Now())}}
+	})
 }
 
 func (w *world) expectMaintenance(after time.Duration, compacts, optimizes bool) {
@@ -50,13 +57,13 @@ func (w *world) expectMaintenance(after time.Duration, compacts, optimizes bool)
 
 func TestWhichIndexesAreLeftToTheApplication(t *testing.T) {
 	for _, c := range []struct {
-		kind   job.IndexType
+		kind   indextype.Type
 		builds int
 		left   bool
-	}{{job.IndexInverted, 1, false}, {job.IndexInverted, 2, true}, {job.IndexBTree, 2, false}, {job.IndexBTree, 3, true}} {
+	}{{indextype.Inverted, 1, false}, {indextype.Inverted, 2, true}, {indextype.BTree, 2, false}, {indextype.BTree, 3, true}} {
 		play(t, func(w *world) {
-			w.withAppIndex(c.kind, c.builds, c.kind == job.IndexBTree)
-			w.keep(job.Rule{Tables: "lake/t"})
+			w.withAppIndex(c.kind, c.builds, c.kind == indextype.BTree)
+			w.keep(rule.Rule{Tables: "lake/t"})
 			w.expectMaintenance(3*hour, !c.left, !c.left)
 			shown := w.show("t")
 			if shown.Condition != Healthy || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
@@ -68,8 +75,8 @@ func TestWhichIndexesAreLeftToTheApplication(t *testing.T) {
 
 func TestAnIndexIsLeftAloneUntilTheApplicationStopsReplacingIt(t *testing.T) {
 	play(t, func(w *world) {
-		w.withAppIndex(job.IndexInverted, 2, false)
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.withAppIndex(indextype.Inverted, 2, false)
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(hour)
 		w.locked(func() { w.history.Builds = nil }) // a cleanup has removed those versions
 		w.restart()
@@ -81,8 +88,8 @@ func TestAnIndexIsLeftAloneUntilTheApplicationStopsReplacingIt(t *testing.T) {
 
 func TestWithFreshHandlesSuchATableIsCompacted(t *testing.T) {
 	play(t, func(w *world) {
-		w.withAppIndex(job.IndexInverted, 2, false)
-		w.keep(job.Rule{Tables: "lake/t", FreshHandles: true})
+		w.withAppIndex(indextype.Inverted, 2, false)
+		w.keep(rule.Rule{Tables: "lake/t", FreshHandles: true})
 		w.expectMaintenance(3*hour, true, false)
 	})
 }
@@ -90,12 +97,12 @@ func TestWithFreshHandlesSuchATableIsCompacted(t *testing.T) {
 func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
 	for _, fresh := range []bool{false, true} {
 		play(t, func(w *world) {
-			w.withAppIndex(job.IndexInverted, 0, false)
+			w.withAppIndex(indextype.Inverted, 0, false)
 			w.edit(func(d *lance.Dataset) {
 				d.Fields[1].Name, d.Indexes[0].Name = "vector", "payload_idx"
 				d.Fields = append(d.Fields, lance.Field{ID: 2, ParentID: lance.TopLevel, Name: "payload", LogicalType: "string"})
 			})
-			w.keep(job.Rule{Tables: "lake/t", FreshHandles: fresh})
+			w.keep(rule.Rule{Tables: "lake/t", FreshHandles: fresh})
 			w.expectMaintenance(3*hour, fresh, fresh)
 		})
 	}
@@ -103,15 +110,15 @@ func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
 
 func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
 	play(t, func(w *world) {
-		w.withAppIndex(job.IndexBTree, 1, true)
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.withAppIndex(indextype.BTree, 1, true)
+		w.keep(rule.Rule{Tables: "lake/t"})
 		for range 5 {
 			w.wait(hour)
 			if jobs := w.jobs(); jobs["optimize t"] == 0 {
 				t.Fatalf("the jobs are %v", jobs)
 			}
-			care, _ := w.Care(job.TargetIn(w.service.current().places.catalogs, "s3://lake/t.lance").TableKey())
-			merge := job.AppBuild{Key: "theirs", At: care.Last(job.MutationOptimize) + 1000} // by a clock that is ahead
+			stored, _ := w.TableRecord(job.TargetIn(w.service.current().places.catalogs, "s3://lake/t.lance").TableKey())
+			merge := job.AppBuild{Key: "theirs", At: stored.Last(mutation.Optimize) + 1000} // by a clock that is ahead
 			w.locked(func() { w.history.DoubtfulBuilds = append(w.history.DoubtfulBuilds, merge) })
 			w.restart()
 			w.write("t", 1000)
@@ -121,9 +128,9 @@ func TestOurOwnOptimizesAreNoBuildsOfTheApplication(t *testing.T) {
 
 func TestOptimizesFromBeforeTheJournalAreNoBuildsOfTheApplication(t *testing.T) {
 	play(t, func(w *world) {
-		w.withAppIndex(job.IndexBTree, 3, true)
+		w.withAppIndex(indextype.BTree, 3, true)
 		w.wait(2 * hour)
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.expectMaintenance(hour, true, true)
 	})
 }
@@ -131,12 +138,12 @@ func TestOptimizesFromBeforeTheJournalAreNoBuildsOfTheApplication(t *testing.T) 
 func TestAnOptimizeThatWouldDoubleDistancesIsNotTried(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.index(lance.Index{Name: "vec_idx", Type: job.IndexIVFPQ, Metric: lance.Cosine, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "vec_idx", Type: indextype.IVFPQ, Metric: lance.Cosine, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
 		w.edit(func(d *lance.Dataset) {
-			d.Define("vec_idx", lance.Definition{Type: job.IndexIVFPQ, Set: []string{"metric=cosine"}})
+			d.Define("vec_idx", lance.Definition{Type: indextype.IVFPQ, Set: []string{"metric=cosine"}})
 		})
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", OldestReader: job.Lance(9, 0)})
+		w.keep(rule.Rule{Tables: "lake/t", OldestReader: readers.Lance(9, 0)})
 		w.expect(hour, "optimize t", 0)
 		if why := w.show("t").Undone(); !strings.HasSuffix(why, "--replace --recall 0.95") {
 			t.Errorf("the table says %q", why)
@@ -147,7 +154,7 @@ func TestAnOptimizeThatWouldDoubleDistancesIsNotTried(t *testing.T) {
 func TestFreshHandlesReleaseVersionsAtOnce(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		rule := job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)}
+		rule := rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)}
 		w.keep(rule)
 		w.expect(48*hour, "cleanup t", 1)
 		rule.FreshHandles = true

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -29,7 +30,7 @@ func (l *lineages) add(key job.TableKey) {
 // load reads all statuses, once in a term.
 func (l *lineages) load(state State) error {
 	for after := (job.TableKey{}); !l.loaded; {
-		page, err := state.CaresAfter(after, 1000)
+		page, err := state.TableRecordsAfter(after, 1000)
 		if err != nil {
 			return err
 		}
@@ -44,7 +45,7 @@ func (l *lineages) load(state State) error {
 }
 
 // inherit returns a table's own status, or that of its latest predecessor if it has none.
-func (r *run) inherit(key job.TableKey, own *job.TableStatus) (*job.TableStatus, error) {
+func (r *run) inherit(key job.TableKey, own *job.PlannerStatus) (*job.PlannerStatus, error) {
 	lineage := job.TableKey{Store: key.Store, Locator: lance.Lineage(key.Locator)}
 	if lineage.Locator == "" {
 		return own, nil
@@ -59,17 +60,17 @@ func (r *run) inherit(key job.TableKey, own *job.TableStatus) (*job.TableStatus,
 	if err := l.load(r.cfg.State); err != nil {
 		return nil, err
 	}
-	var latest *job.TableStatus
-	now := job.MillisOf(r.cfg.Now())
+	var latest *job.PlannerStatus
+	now := times.MillisOf(r.cfg.Now())
 	for _, locator := range slices.Clone(l.folders[lineage]) {
-		care, err := r.cfg.State.Care(job.TableKey{Store: key.Store, Locator: locator})
+		stored, err := r.cfg.State.TableRecord(job.TableKey{Store: key.Store, Locator: locator})
 		if err != nil {
 			return nil, err
 		}
-		if s := care.State(); s == nil { // it was forgotten
+		if s := stored.PlannerStatus(); s == nil { // it was forgotten
 			l.folders[lineage] = slices.DeleteFunc(l.folders[lineage], func(other string) bool { return other == locator })
 		} else if latest == nil || cmp.Or(s.GoneAt, now) >= latest.GoneAt {
-			latest = &job.TableStatus{Indexes: s.Clone().Indexes, GoneAt: cmp.Or(s.GoneAt, now)}
+			latest = &job.PlannerStatus{Indexes: s.Clone().Indexes, GoneAt: cmp.Or(s.GoneAt, now)}
 		}
 	}
 	return latest, nil

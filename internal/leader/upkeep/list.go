@@ -56,8 +56,8 @@ func (s *Service) List(q Query) Listing {
 	}
 	out.Skipped = slices.DeleteFunc(skipped, func(s Skipped) bool { return !mentions(s.Table, q.Search) })
 	for _, t := range page {
-		care, _ := s.cfg.State.Care(job.TargetIn(p.catalogs, t.locator).TableKey()) // the list does without it
-		out.Tables = append(out.Tables, t.view(care, cmp.Or(care.State(), t.volatile), s.cfg.Now(), out.Summary.Halted))
+		stored, _ := s.cfg.State.TableRecord(job.TargetIn(p.catalogs, t.locator).TableKey()) // the list does without it
+		out.Tables = append(out.Tables, t.view(stored, cmp.Or(stored.PlannerStatus(), t.volatile), s.cfg.Now(), out.Summary.Halted))
 	}
 	return out
 }

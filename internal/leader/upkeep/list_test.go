@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 func names(l Listing) string {
@@ -23,7 +25,7 @@ func TestTablesAreSearchedSortedAndFiltered(t *testing.T) {
 			w.write(name, rows)
 		}
 		w.keep(indexing("lake/kept/*", "id"))
-		w.keep(job.Rule{Tables: "lake/wrong", Indexes: []job.RuleIndex{{Column: "id", Type: job.IndexIVFPQ}}})
+		w.keep(rule.Rule{Tables: "lake/wrong", Indexes: []rule.Index{{Column: "id", Type: indextype.IVFPQ}}})
 		w.wait(hour)
 		w.write("kept/mid", 7)
 		w.wait(12 * time.Minute)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -53,10 +54,10 @@ func (p Plan) Overridden() (patterns []string) {
 
 // PlannedCleanup is what the next cleanup of a table would remove.
 type PlannedCleanup struct {
-	Table string     `json:"table"`
-	Rule  string     `json:"rule"`
-	Never []string   `json:"never,omitzero" doc:"what that rule forbids"`
-	At    job.Millis `json:"at" doc:"when it is due"`
+	Table string       `json:"table"`
+	Rule  string       `json:"rule"`
+	Never []string     `json:"never,omitzero" doc:"what that rule forbids"`
+	At    times.Millis `json:"at" doc:"when it is due"`
 	lance.Expiry
 	Error string `json:"error,omitzero" doc:"why it was not counted"`
 

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -31,7 +32,7 @@ func newMetrics() *metrics {
 			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that ended while this master led, by kind and result.",
 		}, []string{"mutation", "result"}),
 	}
-	for _, mutation := range []job.Mutation{job.MutationOptimize, job.MutationCompact, job.MutationCleanup, job.MutationCheck} {
+	for _, mutation := range []mutation.Kind{mutation.Optimize, mutation.Compact, mutation.Cleanup, mutation.Check} {
 		m.jobs.WithLabelValues(mutation.String(), "ok")
 		m.jobs.WithLabelValues(mutation.String(), "failed")
 	}
@@ -50,7 +51,7 @@ func (m *metrics) ended(r *job.Record) {
 		result = "ok"
 	}
 	m.jobs.WithLabelValues(r.Spec.Mutation.String(), result).Inc()
-	if r.Spec.Mutation == job.MutationCleanup && r.Result != nil {
+	if r.Spec.Mutation == mutation.Cleanup && r.Result != nil {
 		m.freed.Add(float64(r.Result.Work.Amount))
 	}
 }

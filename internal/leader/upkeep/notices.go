@@ -7,6 +7,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -20,7 +24,7 @@ func (r *run) notified(locators []string) (ruled int) {
 		if t := cmp.Or(r.tables[locator], r.byName[locator]); t == nil {
 			unknown = append(unknown, locator)
 		} else {
-			r.pollBy(t, job.Later(now, t.polled.Add(soonestPoll)))
+			r.pollBy(t, times.Later(now, t.polled.Add(soonestPoll)))
 			ruled++
 		}
 	}
@@ -31,8 +35,8 @@ func (r *run) notified(locators []string) (ruled int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, locator := range plain { // only a listing tells its name
-		c := job.CatalogAbove(p.catalogs, locator)
-		hasRules := slices.ContainsFunc(p.rules, func(rule *job.Rule) bool { return strings.HasPrefix(rule.Tables, c.Name+"/") })
+		c := catalog.Above(p.catalogs, locator)
+		hasRules := slices.ContainsFunc(p.rules, func(rule *rule.Rule) bool { return strings.HasPrefix(rule.Tables, c.Name+"/") })
 		if hasRules && len(r.noticed) < maxAbsent && r.noticed[locator].IsZero() {
 			put(&r.noticed, locator, now)
 			r.listSoon(job.Target{Catalog: c.Name, Locator: locator})
@@ -60,17 +64,17 @@ func (p places) listable(locator string) bool {
 	if !local(locator) {
 		return true
 	}
-	top, _ := job.LocalPath(root)
+	top, _ := uri.LocalPath(root)
 	top, _ = filepath.EvalSymlinks(top) // empty if it fails
-	path, _ := job.LocalPath(locator)
+	path, _ := uri.LocalPath(locator)
 	path, err := filepath.EvalSymlinks(path)
-	return err == nil && path == top+job.UnescapePath(below)
+	return err == nil && path == top+uri.UnescapePath(below)
 }
 
 // inTable reports whether a dataset is in no catalog, or is a part of something else: a branch, a worker's scratch table, a
 // namespace's registry. Its commits cause notices, too.
 func (r *run) inTable(p places, locator string) bool {
-	c := job.CatalogAbove(p.catalogs, locator)
+	c := catalog.Above(p.catalogs, locator)
 	if c == nil {
 		return true
 	}

@@ -6,14 +6,18 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // places are what says which tables there are, and how they are to be.
 type places struct {
-	rules    []*job.Rule
-	catalogs []*job.Catalog
-	settings job.Settings
+	rules    []*rule.Rule
+	catalogs []*catalog.Catalog
+	settings settings.Settings
 	level    int32
 }
 
@@ -22,7 +26,7 @@ func placesOf(l *job.Live) places {
 }
 
 // ruled returns a table's name and the rule that counts for it, or nil. For the alias, see [lance.Table].
-func (p places) ruled(locator, alias string) (target job.Target, name string, rule *job.Rule) {
+func (p places) ruled(locator, alias string) (target job.Target, name string, rule *rule.Rule) {
 	target = job.TargetAs(p.catalogs, locator, alias)
 	if name = target.FullName(p.catalogs); name != locator {
 		rule = job.RuleOf(p.rules, p.catalogs, target)
@@ -31,16 +35,16 @@ func (p places) ruled(locator, alias string) (target job.Target, name string, ru
 }
 
 // catalog returns an empty one if there is none of the name.
-func (p places) catalog(name string) *job.Catalog {
-	if i, found := slices.BinarySearchFunc(p.catalogs, name, func(c *job.Catalog, name string) int { return cmp.Compare(c.Name, name) }); found {
+func (p places) catalog(name string) *catalog.Catalog {
+	if i, found := slices.BinarySearchFunc(p.catalogs, name, func(c *catalog.Catalog, name string) int { return cmp.Compare(c.Name, name) }); found {
 		return p.catalogs[i]
 	}
-	return &job.Catalog{}
+	return &catalog.Catalog{}
 }
 
 // folder returns the place below which the tables of a rule are, or would be if namespaces were folders.
 // Its locator is empty if the catalog has no root.
-func (p places) folder(rule *job.Rule) job.Target {
+func (p places) folder(rule *rule.Rule) job.Target {
 	name, rest, _ := strings.Cut(rule.Tables, "/")
 	at, parts := p.catalog(name).Root, strings.Split(rest, "/")
 	for n, part := range parts {
@@ -50,13 +54,13 @@ func (p places) folder(rule *job.Rule) job.Target {
 		if n == len(parts)-1 {
 			part += lance.Suffix
 		}
-		at = job.Below(at, part)
+		at = uri.Below(at, part)
 	}
 	return job.Target{Catalog: name, Locator: at}
 }
 
 // folders are those of some rules, none inside another of its catalog.
-func (p places) folders(rules []*job.Rule) (outer []job.Target) {
+func (p places) folders(rules []*rule.Rule) (outer []job.Target) {
 	var list []job.Target
 	for _, rule := range rules {
 		if f := p.folder(rule); f.Locator != "" {
@@ -67,7 +71,7 @@ func (p places) folders(rules []*job.Rule) (outer []job.Target) {
 		return cmp.Or(cmp.Compare(a.Catalog, b.Catalog), cmp.Compare(a.Locator+"/", b.Locator+"/"))
 	})
 	for _, f := range list {
-		if n := len(outer); n == 0 || outer[n-1].Catalog != f.Catalog || !job.Within(f.Locator, outer[n-1].Locator) {
+		if n := len(outer); n == 0 || outer[n-1].Catalog != f.Catalog || !uri.Within(f.Locator, outer[n-1].Locator) {
 			outer = append(outer, f)
 		}
 	}

@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -18,7 +22,7 @@ type visit struct {
 	run    *run // nil: a person has asked, so nothing waits for the budget of requests
 	table  *table
 	target job.Target
-	rule   *job.Rule
+	rule   *rule.Rule
 	places places
 	began  time.Time
 	fleet  fleet
@@ -32,13 +36,13 @@ type visit struct {
 	catchUp  time.Time // see planner.Evidence
 	wasDue   bool      // a task has been waiting for its turn
 	unused   int64
-	volatile *job.TableStatus
+	volatile *job.PlannerStatus
 
 	input    planner.Input
 	revision int64 // of the status that the journal has
 }
 
-func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rule *job.Rule) *visit {
+func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rule *rule.Rule) *visit {
 	return &visit{Service: s, ctx: ctx, target: target, rule: rule, places: p, began: s.cfg.Now()}
 }
 
@@ -62,7 +66,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	previous := v.cache
 	err := v.open()
 	if lance.CodeOf(err) == lance.DatasetMissing && v.places.level >= 2 {
-		_ = v.run.noteGone(v.target.TableKey(), v.input.Care) // else the sweep does
+		_ = v.run.noteGone(v.target.TableKey(), v.input.Record) // else the sweep does
 	}
 	if err != nil {
 		return nil, err
@@ -85,10 +89,10 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 func (v *visit) open() (err error) {
 	in := &v.input
 	*in = planner.Input{Table: v.target.FullName(v.places.catalogs), Rule: v.rule, Settings: v.places.settings, Level: v.places.level}
-	if in.Care, err = v.cfg.State.Care(v.target.TableKey()); err != nil {
+	if in.Record, err = v.cfg.State.TableRecord(v.target.TableKey()); err != nil {
 		return err
 	}
-	if in.Status = in.Care.State(); in.Level < 2 {
+	if in.Status = in.Record.PlannerStatus(); in.Level < 2 {
 		in.Status = v.volatile
 	}
 	if v.run != nil && in.Level >= 2 && v.target.Name != "" {
@@ -114,7 +118,7 @@ func (v *visit) take(d *lance.Dataset) {
 	if d.Timestamp.Before(now) {
 		v.Written = d.Timestamp
 	} else if v.version != d.Version { // the writer's clock is ahead
-		v.Written = job.Earlier(cmp.Or(d.Stored, now), now)
+		v.Written = times.Earlier(cmp.Or(d.Stored, now), now)
 	}
 	if v.Retained.IsZero() && v.rule.DefaultRetention() {
 		v.Retained = now
@@ -135,8 +139,8 @@ func (v *visit) plan() planner.Plan {
 // store journals a transition. While an optimize is under way it waits: the job's end credits the indexes with their rows,
 // and must find them as they were.
 func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
-	note := job.NoteTable{Retained: v.rule.DefaultRetention() && v.version > 1 && v.input.Care.Known().RetainedSince == 0}
-	if facts := v.input.Care.Known(); v.inspected.Equal(v.began) {
+	note := job.NoteTable{Retained: v.rule.DefaultRetention() && v.version > 1 && v.input.Record.SafetyFacts().RetainedSince == 0}
+	if facts := v.input.Record.SafetyFacts(); v.inspected.Equal(v.began) {
 		note.Writers = v.History.Recent(facts.Writers, v.read)
 		note.SetWriters = !facts.Remembers(note.Writers)
 		// Cleanup removes the versions that tell of the builds. A running optimize may look like one.
@@ -161,7 +165,7 @@ func (v *visit) optimizing() (found bool) {
 	v.cfg.State.Read(func(l *job.Live) {
 		key := v.target.TableKey()
 		found = l.UnresolvedAtTable(key) > 0 && slices.ContainsFunc(l.Running(), func(r *job.Record) bool {
-			return r.Spec.Mutation == job.MutationOptimize && r.HoldsSlot() && r.Target.TableKey() == key
+			return r.Spec.Mutation == mutation.Optimize && r.HoldsSlot() && r.Target.TableKey() == key
 		})
 	})
 	return found
@@ -178,7 +182,7 @@ func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if note.Status.Rev() != t.volatile.Rev()+1 {
-		return &job.Refusal{Code: job.CodeRevisionMismatch}
+		return &refuse.Refusal{Code: refuse.CodeRevisionMismatch}
 	}
 	t.volatile = note.Status
 	return nil
@@ -187,7 +191,7 @@ func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) 
 func (r *run) note(key job.TableKey, note job.NoteTable) error {
 	ctx, cancel := context.WithTimeout(r.ctx, idle)
 	defer cancel()
-	note.Header, note.Store, note.Locator = job.Header{At: job.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
+	note.Header, note.Store, note.Locator = job.Header{At: times.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
 	_, err := r.cfg.Propose(ctx, note)
 	return err
 }

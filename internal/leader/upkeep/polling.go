@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -28,7 +31,7 @@ const (
 var never = time.Unix(1<<40, 0)
 
 // startPolls starts those of a catalog that are due.
-func (r *run) startPolls(c *catalog, now time.Time) (next time.Time) {
+func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 	for t := c.next(now); t != nil && c.polling < atOnce; t = c.next(now) {
 		if t.pollAt.After(now) && !t.events.urgent {
 			return t.pollAt
@@ -77,7 +80,7 @@ func (o *outlook) nextTask(after time.Time) time.Time {
 	next := never
 	for _, c := range o.tasks {
 		if !c.Stuck && !c.Due(after) {
-			next = job.Earlier(next, c.At.Time())
+			next = times.Earlier(next, c.At.Time())
 		}
 	}
 	return next
@@ -89,7 +92,7 @@ func (v *visit) probe() (changed bool, err error) {
 	next, err := v.written(v.version + 1)
 	if err != nil || !next.IsZero() {
 		if next.After(v.ChangedAt) && v.ChangedAt.Equal(v.polled) {
-			v.ChangedAt = job.Earlier(next, v.began)
+			v.ChangedAt = times.Earlier(next, v.began)
 		}
 		return true, err
 	}
@@ -110,7 +113,7 @@ func (v *visit) written(version int64) (time.Time, error) {
 func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 	now := r.cfg.Now()
 	switch {
-	case job.IsCode(err, job.CodeRevisionMismatch): // a job has ended meanwhile
+	case refuse.Is(err, refuse.CodeRevisionMismatch): // a job has ended meanwhile
 		t.events.add(v.events)
 		r.hurry(t)
 	case err != nil:
@@ -135,13 +138,13 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.locator))%1000)
 		}
 		if !t.events.outdated { // a notice that came during the poll
-			t.pollAt = job.Later(t.pollAt, now.Add(min(soonestPoll, pause)))
+			t.pollAt = times.Later(t.pollAt, now.Add(min(soonestPoll, pause)))
 		}
 		next := now.Add(pause)
 		if t.local() && pause >= soonestPoll { // waking up costs more than such a poll, so many share one instant
 			next = next.Round(soonestPoll / 2)
 		}
-		r.pollBy(t, job.Earlier(next, t.outlook.nextTask(v.read)))
+		r.pollBy(t, times.Earlier(next, t.outlook.nextTask(v.read)))
 		r.offer(t)
 	}
 }
@@ -175,7 +178,7 @@ func (e *events) add(o events) {
 
 // pace is the time between two polls. In an object store, where they cost money, it also grows with the time for which the
 // table has been under its rule: no job could follow sooner than the interval anyway.
-func (t *table) pace(s job.Settings, now time.Time) time.Duration {
+func (t *table) pace(s settings.Settings, now time.Time) time.Duration {
 	pause, most := now.Sub(t.cache.Written)/quietParts, min(latestLocalPoll, t.rule.MaxLag()/2)
 	if !t.local() {
 		most = min(latestPoll, t.rule.MaxLag()/2)
@@ -183,7 +186,7 @@ func (t *table) pace(s job.Settings, now time.Time) time.Duration {
 		if t.cache.version == 1 {
 			created = cmp.Or(created, t.cache.Written)
 		}
-		watched := now.Sub(job.Later(t.rule.UpdatedAt.Time(), created))
+		watched := now.Sub(times.Later(t.rule.UpdatedAt.Time(), created))
 		pause = max(pause, min(watched/quietParts, s.UpkeepInterval/2, most/2))
 	}
 	return min(max(pause, soonestPoll), most)

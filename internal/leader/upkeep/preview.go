@@ -10,6 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
@@ -55,12 +61,12 @@ const fewTables = 100
 
 // Plan says what would change and which jobs would follow at once if rules were applied. With prune it also lists the
 // indexes that no rule names, so that they can be dropped.
-func (s *Service) Plan(ctx context.Context, rules []job.Rule, prune bool) (Plan, error) {
+func (s *Service) Plan(ctx context.Context, rules []rule.Rule, prune bool) (Plan, error) {
 	return s.plan(ctx, rules, asking{prune: prune})
 }
 
 // PlanCatchUp is Plan for rules that a CatchUp follows.
-func (s *Service) PlanCatchUp(ctx context.Context, rules []job.Rule) (Plan, error) {
+func (s *Service) PlanCatchUp(ctx context.Context, rules []rule.Rule) (Plan, error) {
 	return s.plan(ctx, rules, asking{catchUp: s.cfg.Now()})
 }
 
@@ -69,9 +75,9 @@ type asking struct {
 	catchUp time.Time
 }
 
-func (s *Service) plan(ctx context.Context, rules []job.Rule, ask asking) (Plan, error) {
+func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (Plan, error) {
 	var p places
-	var refusal *job.Refusal
+	var refusal *refuse.Refusal
 	out := Plan{Rules: []job.RuleChange{}, Work: []PlannedJob{}, Failed: []UnreadTable{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		p, out.Halted = placesOf(l), s.halted(l)
@@ -81,15 +87,15 @@ func (s *Service) plan(ctx context.Context, rules []job.Rule, ask asking) (Plan,
 		return out, refusal
 	}
 	before := p
-	var given []*job.Rule
-	for _, rule := range rules {
-		checked, _ := job.CheckRule(rule)
-		checked.UpdatedAt = job.MillisOf(s.cfg.Now())
-		if i := slices.IndexFunc(before.rules, func(r *job.Rule) bool { return job.SameRule(r, &checked) }); i >= 0 {
+	var given []*rule.Rule
+	for _, ru := range rules {
+		checked, _ := rule.Check(ru)
+		checked.UpdatedAt = times.MillisOf(s.cfg.Now())
+		if i := slices.IndexFunc(before.rules, func(r *rule.Rule) bool { return rule.Same(r, &checked) }); i >= 0 {
 			checked = *before.rules[i]
 		}
 		given = append(given, &checked)
-		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *job.Rule) bool { return r.Tables == checked.Tables })
+		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *rule.Rule) bool { return r.Tables == checked.Tables })
 	}
 	p.rules = append(p.rules, given...)
 	found := s.gather(ctx, p, given, &out)
@@ -109,13 +115,13 @@ func (s *Service) plan(ctx context.Context, rules []job.Rule, ask asking) (Plan,
 }
 
 // gather lists the tables under some rules, and says what else it finds, or fails to.
-func (s *Service) gather(ctx context.Context, p places, given []*job.Rule, out *Plan) (found []tables.Found) {
+func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out *Plan) (found []tables.Found) {
 	unmatched := slices.Clone(given)
 	for _, place := range p.folders(given) {
 		below, err := s.cfg.Tables.List(ctx, place, lance.Thorough())
 		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || place.Locator == p.catalog(place.Catalog).Root) {
 			out.Failed = append(out.Failed, UnreadTable{place.Locator, err.Error()})
-			unmatched = slices.DeleteFunc(unmatched, func(r *job.Rule) bool { return p.folder(r).Catalog == place.Catalog })
+			unmatched = slices.DeleteFunc(unmatched, func(r *rule.Rule) bool { return p.folder(r).Catalog == place.Catalog })
 		}
 		for _, f := range below {
 			if f.Catalog != place.Catalog {
@@ -133,7 +139,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*job.Rule, out *
 			case job.RuleOf(given, p.catalogs, f.Target) != nil:
 				out.Others++
 			}
-			unmatched = slices.DeleteFunc(unmatched, func(r *job.Rule) bool { return job.RuleOf([]*job.Rule{r}, p.catalogs, f.Target) != nil })
+			unmatched = slices.DeleteFunc(unmatched, func(r *rule.Rule) bool { return job.RuleOf([]*rule.Rule{r}, p.catalogs, f.Target) != nil })
 		}
 	}
 	names := map[string][]string{} // by catalog
@@ -148,7 +154,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*job.Rule, out *
 }
 
 // namesIn returns those of a catalog's tables, as far as they can be found cheaply.
-func (s *Service) namesIn(ctx context.Context, p places, c *job.Catalog) (names []string) {
+func (s *Service) namesIn(ctx context.Context, p places, c *catalog.Catalog) (names []string) {
 	all, _ := s.cfg.Tables.List(ctx, job.Target{Catalog: c.Name, Locator: c.Root}, lance.Effort{Trust: func(at string) bool { return !local(at) }})
 	for _, f := range all {
 		if f.Aside == "" {
@@ -159,15 +165,15 @@ func (s *Service) namesIn(ctx context.Context, p places, c *job.Catalog) (names 
 }
 
 // expense orders mutations by what they cost. Drops come first, since they take something away.
-func expense(m job.Mutation) int {
-	return slices.Index([]job.Mutation{
-		job.MutationCleanup, job.MutationCheck, job.MutationOptimize, job.MutationCompact, job.MutationCreate, job.MutationReplace, job.MutationDrop,
+func expense(m mutation.Kind) int {
+	return slices.Index([]mutation.Kind{
+		mutation.Cleanup, mutation.Check, mutation.Optimize, mutation.Compact, mutation.Create, mutation.Replace, mutation.Drop,
 	}, m)
 }
 
 // foresee reads the tables and adds what would be done as soon as work may begin.
-func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *Plan) map[*job.Rule]*coverage {
-	columns := map[*job.Rule]*coverage{}
+func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *Plan) map[*rule.Rule]*coverage {
+	columns := map[*rule.Rule]*coverage{}
 	var mu sync.Mutex
 	var reading errgroup.Group
 	reading.SetLimit(atOnce)
@@ -202,7 +208,7 @@ func (v *visit) addTo(p *Plan, name string, plan planner.Plan) {
 		p.Blocked = append(p.Blocked, UnreadTable{name, plan.Blocked})
 	}
 	for _, c := range plan.Tasks {
-		if c.Mutation == job.MutationCleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
+		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
 			spec := job.Spec{OlderThan: c.OlderThan, FreshHandles: v.rule.FreshHandles}
 			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, spec: spec})
 		}
@@ -229,9 +235,9 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 			continue
 		}
 		s := c.Submission(v.target, v.rule)
-		s.DryRun, s.OldestReader = true, cmp.Or(plan.OldestReader, job.CurrentLance)
+		s.DryRun, s.OldestReader = true, cmp.Or(plan.OldestReader, readers.CurrentLance)
 		_, err := v.cfg.Submit(v.ctx, s)
-		if refusal, refused := job.AsRefusal(err); refused && !passing(refusal) && !overtaken(refusal) {
+		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
 			plan.Tasks[i].Stuck, plan.Tasks[i].Wrong, plan.Tasks[i].Waits = true, true, refusal.Error()
 		}
 	}
@@ -242,9 +248,9 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 func (s *Service) drops(target job.Target, indexes []string) (list []planner.Chore) {
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range indexes {
-			c := planner.Chore{Mutation: job.MutationDrop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
+			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
 			target.IndexName, target.IndexKey = name, job.FenceName(c.Mutation, name)
-			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(refusal.Holder).Creator != job.ActorSystem {
+			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
 				c.Stuck, c.Waits = true, refusal.Message // a drop on its way, mostly
 			}
 			list = append(list, c)

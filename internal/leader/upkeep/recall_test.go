@@ -10,11 +10,15 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-func aiming(recall float64, columns ...string) job.Rule {
+func aiming(recall float64, columns ...string) rule.Rule {
 	r := indexing("lake/t", columns...)
 	for i := range r.Indexes {
 		r.Indexes[i].Recall = recall
@@ -55,7 +59,7 @@ func (w *world) roll(days int) (lowest float64) {
 }
 
 // foreign puts an index that somebody else has built in the place of those of the table t.
-func (w *world) foreign(kind job.IndexType) {
+func (w *world) foreign(kind indextype.Type) {
 	w.edit(func(d *lance.Dataset) {
 		covers := roaring.New()
 		covers.AddRange(0, uint64(len(d.Fragments)))
@@ -79,7 +83,7 @@ func (w *world) builds() (specs []job.Spec) {
 func TestADriftingTableKeepsItsTarget(t *testing.T) {
 	for name, c := range map[string]struct {
 		asked  *job.Submission
-		rule   job.Rule
+		rule   rule.Rule
 		target float64
 		chosen bool
 	}{
@@ -108,7 +112,7 @@ func TestADriftingTableKeepsItsTarget(t *testing.T) {
 			if len(builds) < fewest || len(builds) > int(0.2*3/(0.98-c.target)) {
 				t.Fatalf("with a target %s there were %d builds", name, len(builds))
 			}
-			if b := builds[len(builds)-1]; b.Goal != (job.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != job.IndexIVFSQ {
+			if b := builds[len(builds)-1]; b.Goal != (indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != indextype.IVFSQ {
 				t.Errorf("with a target %s the last build was %+v", name, b)
 			}
 			if q := w.quality(); q.Target != c.target || len(q.History) != job.MaxSamples || q.Low != "" {
@@ -143,7 +147,7 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 		play(t, func(w *world) {
 			e := measuring(w)
 			w.fill(20)
-			w.foreign(job.IndexIVFPQ)
+			w.foreign(indextype.IVFPQ)
 			e.trained["vec_idx"], e.drift = 20_000, 0.2
 			w.keep(indexing("lake/t", rule))
 			w.wait(hour)
@@ -156,7 +160,7 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 				if told := w.worst().Problems; len(builds) > 0 || len(told) != 1 || !strings.Contains(told[0], "recall 0.600, down from 0.700") {
 					t.Errorf("an index that the rule does not name got %+v, and a person is told %q", builds, told)
 				}
-			} else if len(builds) != 2 || builds[1].IndexType != job.IndexIVFPQ || builds[1].Goal != (job.Goal{NoWorse: true}) {
+			} else if len(builds) != 2 || builds[1].IndexType != indextype.IVFPQ || builds[1].Goal != (indextype.Goal{NoWorse: true}) {
 				t.Errorf("the builds were %+v", builds)
 			}
 		})
@@ -164,14 +168,14 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 }
 
 func TestAPoorIndexIsShownAndLeftAlone(t *testing.T) {
-	for kind, cure := range map[job.IndexType]string{
-		"":             "run: lancemaster index create lake/t vec --replace --recall 0.95",
-		job.IndexIVFPQ: "take its type and parameters out of the rule for lake/t, and give it --recall 0.95",
+	for kind, cure := range map[indextype.Type]string{
+		"":              "run: lancemaster index create lake/t vec --replace --recall 0.95",
+		indextype.IVFPQ: "take its type and parameters out of the rule for lake/t, and give it --recall 0.95",
 	} {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(20)
-			w.foreign(job.IndexIVFPQ)
+			w.foreign(indextype.IVFPQ)
 			rule := aiming(0, "vec")
 			rule.Indexes[0].Type = kind
 			w.keep(rule)
@@ -214,7 +218,7 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 			}
 			optimized := map[string]int{}
 			for _, r := range w.done {
-				if r.Spec.Mutation == job.MutationOptimize {
+				if r.Spec.Mutation == mutation.Optimize {
 					optimized[r.Target.IndexName]++
 				}
 			}
@@ -228,13 +232,13 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 func TestAPreviewNamesWhatBlocksATable(t *testing.T) {
 	play(t, func(w *world) {
 		w.fill(20)
-		w.foreign(job.IndexIVFSQ)
+		w.foreign(indextype.IVFSQ)
 		for says, loss := range map[string]lance.Loss{
 			"restore from a backup": {Files: 1, Example: "data/a.lance"},
 			"rebuild it with: lancemaster index create lake/t vec --replace": {Indexes: []string{"vec_idx"}},
 		} {
 			w.loss = loss
-			if p, err := w.service.Plan(w.t.Context(), []job.Rule{aiming(0)}, false); err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0].Error, says) {
+			if p, err := w.service.Plan(w.t.Context(), []rule.Rule{aiming(0)}, false); err != nil || len(p.Blocked) != 1 || !strings.Contains(p.Blocked[0].Error, says) {
 				t.Errorf("got %+v, %v", p, err)
 			}
 		}
@@ -245,12 +249,12 @@ func TestANewTargetLeadsToOneRebuild(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
-		w.foreign(job.IndexIVFPQ)
+		w.foreign(indextype.IVFPQ)
 		w.keep(aiming(0, "vec"))
 		w.expect(day, "replace t", 0)
 		w.keep(aiming(0.95, "vec"))
 		w.expect(10*day, "replace t", 1)
-		if v := w.show("t"); v.Health.Indexes[0].Type != job.IndexIVFRQ || len(v.Problems)+len(v.Next) > 0 {
+		if v := w.show("t"); v.Health.Indexes[0].Type != indextype.IVFRQ || len(v.Problems)+len(v.Next) > 0 {
 			t.Errorf("the table is %+v", v)
 		}
 	})
@@ -261,7 +265,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 		play(t, func(w *world) {
 			measuring(w)
 			if w.fill(20); kind == "replace t" {
-				w.foreign(job.IndexIVFSQ)
+				w.foreign(indextype.IVFSQ)
 			}
 			w.keep(aiming(0.999, "vec"))
 			w.expect(hour, kind, 1)
@@ -333,7 +337,7 @@ func TestACheckThatMeasuresNothingMakesNoLoop(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w).mute = true
 		w.fill(20)
-		w.foreign(job.IndexIVFSQ)
+		w.foreign(indextype.IVFSQ)
 		w.keep(aiming(0.95, "vec"))
 		w.expect(3*day-hour, "check t", 3)
 	})
@@ -353,7 +357,7 @@ func TestAPersonsTargetLastsUntilTheyBuildAnotherIndex(t *testing.T) {
 			{job.Submission{Recall: 0.8}, 0.8},
 			{job.Submission{IndexType: "ivf_sq"}, 0},
 		} {
-			step.asked.Mutation, step.asked.Column = job.MutationReplace, "vec"
+			step.asked.Mutation, step.asked.Column = mutation.Replace, "vec"
 			if w.ask(step.asked); w.quality().Target != step.want {
 				t.Errorf("after %+v the target is %v", step.asked, w.quality().Target)
 			}
@@ -366,32 +370,32 @@ func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, again job.Submission
 		rule         float64
-		want         job.Goal
+		want         indextype.Goal
 	}{
-		"plain":            {first: job.Submission{Recall: 0.97}, want: job.Goal{Recall: 0.97}},
-		"by default":       {want: job.Goal{Recall: 0.95}},
-		"of the rule":      {rule: 0.96, want: job.Goal{Recall: 0.96}},
-		"the same metric":  {again: job.Submission{Properties: map[string]string{"metric": "L2"}}, want: job.Goal{Recall: 0.95}},
-		"another metric":   {job.Submission{Recall: 0.97, MaxSize: 9}, job.Submission{Properties: dot}, 0, job.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
-		"of a named type":  {job.Submission{Recall: 0.97, IndexType: "ivf_sq"}, job.Submission{Properties: dot}, 0, job.Goal{Recall: 0.97}},
-		"only a new bound": {job.Submission{Recall: 0.97}, job.Submission{MaxSize: 9}, 0, job.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+		"plain":            {first: job.Submission{Recall: 0.97}, want: indextype.Goal{Recall: 0.97}},
+		"by default":       {want: indextype.Goal{Recall: 0.95}},
+		"of the rule":      {rule: 0.96, want: indextype.Goal{Recall: 0.96}},
+		"the same metric":  {again: job.Submission{Properties: map[string]string{"metric": "L2"}}, want: indextype.Goal{Recall: 0.95}},
+		"another metric":   {job.Submission{Recall: 0.97, MaxSize: 9}, job.Submission{Properties: dot}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
+		"of a named type":  {job.Submission{Recall: 0.97, IndexType: "ivf_sq"}, job.Submission{Properties: dot}, 0, indextype.Goal{Recall: 0.97}},
+		"only a new bound": {job.Submission{Recall: 0.97}, job.Submission{MaxSize: 9}, 0, indextype.Goal{Choose: true, Recall: 0.97, MaxSize: 9}},
 	} {
 		play(t, func(w *world) {
 			measuring(w)
 			w.fill(20)
-			c.first.Column, c.again.Column, c.again.Mutation, c.want.Inherited = "vec", "vec", job.MutationReplace, true
+			c.first.Column, c.again.Column, c.again.Mutation, c.want.Inherited = "vec", "vec", mutation.Replace, true
 			if w.ask(c.first); c.rule != 0 {
 				w.keep(aiming(c.rule, "vec"))
 			}
 			w.ask(c.again)
-			i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == job.MutationReplace })
+			i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == mutation.Replace })
 			if got, q := w.done[i].Spec.Goal, w.quality(); got != c.want || q.Target != c.want.Recall || q.Current.Job < w.done[i].ID {
 				t.Errorf("%s: the goal was %+v, and the quality is %+v", name, got, q)
 			}
-			if w.keep(aiming(0, "vec")); c.rule != 0 && w.quality().Target != job.DefaultRecall {
+			if w.keep(aiming(0, "vec")); c.rule != 0 && w.quality().Target != indextype.DefaultRecall {
 				t.Errorf("the target of a rule has outlasted it: %+v", w.quality())
 			}
-			named := job.Submission{Actor: "ann", Table: "lake/t", Mutation: job.MutationReplace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
+			named := job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_pq", DryRun: true}
 			if out, err := w.submit(w.t.Context(), named); err != nil || out.Job.Spec.Goal.Binding() || !strings.Contains(out.Detail, "need not meet") {
 				t.Errorf("%s: with a type got %+v, %v", name, out, err)
 			}
@@ -404,7 +408,7 @@ func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
 	for reason, millisPerRow := range map[string]float64{"a query takes": 0.001, "was chosen for 1000 rows": 0} {
 		play(t, func(w *world) {
 			measuring(w).times = func(m job.Measurement) (float64, float64) {
-				if m.Type == string(job.IndexIVFFlat) {
+				if m.Type == string(indextype.IVFFlat) {
 					return 1 + millisPerRow*float64(m.Rows), float64(m.Rows) / 500
 				}
 				return 5, float64(m.Rows) / 500
@@ -414,7 +418,7 @@ func TestAnIndexForFewRowsIsChosenAgain(t *testing.T) {
 				w.write("t", 1000)
 				w.wait(2 * hour)
 			}
-			if builds := w.builds(); len(builds) != 2 || !strings.Contains(builds[1].Origin.Reason, reason) || w.quality().Current.Type != string(job.IndexIVFRQ) {
+			if builds := w.builds(); len(builds) != 2 || !strings.Contains(builds[1].Origin.Reason, reason) || w.quality().Current.Type != string(indextype.IVFRQ) {
 				t.Errorf("the builds were %+v", builds)
 			}
 		})
@@ -431,7 +435,7 @@ func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 		w.wait(day)
 		builds := w.builds()
-		if len(builds) != 1 || builds[0].Goal != (job.Goal{Choose: true, Recall: 0.9}) || builds[0].Properties()["metric"] != "dot" {
+		if len(builds) != 1 || builds[0].Goal != (indextype.Goal{Choose: true, Recall: 0.9}) || builds[0].Properties()["metric"] != "dot" {
 			t.Errorf("the builds were %+v", builds)
 		}
 		if q := w.show("t").QualityOf("mine"); q.Target != 0.9 || q.Current == nil {
@@ -457,7 +461,7 @@ func TestAWrongIndexIsRebuiltOnce(t *testing.T) {
 	play(t, func(w *world) {
 		e := measuring(w)
 		w.fill(20)
-		w.foreign(job.IndexIVFSQ)
+		w.foreign(indextype.IVFSQ)
 		e.wrong = "a row is found twice"
 		rule := aiming(0)
 		rule.Never = append(rule.Never, "REPLACE")
@@ -480,7 +484,7 @@ func TestACallersQueriesSteerNothing(t *testing.T) {
 		w.fill(20)
 		w.keep(aiming(0.95, "vec"))
 		w.wait(hour)
-		w.ask(job.Submission{Mutation: job.MutationCheck, Queries: [][]float32{make([]float32, 32)}})
+		w.ask(job.Submission{Mutation: mutation.Check, Queries: [][]float32{make([]float32, 32)}})
 		w.expect(day, "replace t", 0)
 		if q := w.quality(); *q.Current.Recall != 0.98 || *q.OwnQueries.Recall != 0.5 || q.Low != "" {
 			t.Errorf("the quality is %+v", q)
@@ -489,7 +493,7 @@ func TestACallersQueriesSteerNothing(t *testing.T) {
 }
 
 func TestAMeasurementEndsWithItsIndex(t *testing.T) {
-	for _, kind := range []job.IndexType{job.IndexIVFRQ, job.IndexIVFPQ} {
+	for _, kind := range []indextype.Type{indextype.IVFRQ, indextype.IVFPQ} {
 		for _, ruled := range []bool{false, true} {
 			play(t, func(w *world) {
 				measuring(w)
@@ -498,17 +502,17 @@ func TestAMeasurementEndsWithItsIndex(t *testing.T) {
 					w.keep(aiming(0))
 				}
 				w.wait(90 * day)
-				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
+				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 				w.write("t", 10)
-				w.ask(job.Submission{Mutation: job.MutationOptimize})
+				w.ask(job.Submission{Mutation: mutation.Optimize})
 				if q := w.quality(); q.Current == nil || q.Target != 0.9 {
 					t.Errorf("after an optimize the quality is %+v", q)
 				}
 				w.foreign(kind)
-				if q := w.quality(); q.Current != nil || len(q.History) == 0 || (q.Target == 0) != (kind == job.IndexIVFPQ) {
+				if q := w.quality(); q.Current != nil || len(q.History) == 0 || (q.Target == 0) != (kind == indextype.IVFPQ) {
 					t.Errorf("after somebody else has built an %s the quality is %+v", kind, q)
 				}
-				if w.wait(40 * day); (w.quality().Current != nil) != ruled || (len(w.state.Cares()) > 0) != ruled || len(w.builds()) > 0 {
+				if w.wait(40 * day); (w.quality().Current != nil) != ruled || (len(w.state.TableRecords()) > 0) != ruled || len(w.builds()) > 0 {
 					t.Errorf("later the quality of the %s is %+v, after the builds %+v", kind, w.quality(), w.builds())
 				}
 			})

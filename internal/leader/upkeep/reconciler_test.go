@@ -11,6 +11,13 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -18,14 +25,14 @@ import (
 
 const day = 24 * hour
 
-func indexing(tables string, columns ...string) job.Rule {
-	r := job.Rule{Tables: tables, Never: []string{"CLEANUP", "COMPACT"}}
+func indexing(tables string, columns ...string) rule.Rule {
+	r := rule.Rule{Tables: tables, Never: []string{"CLEANUP", "COMPACT"}}
 	r.AskFor(columns)
 	return r
 }
 
 func (w *world) set(name, value string) {
-	w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: name, Value: value}}})
+	w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: name, Value: value}}})
 }
 
 func (w *world) running() (list []*job.Record) {
@@ -50,16 +57,16 @@ func TestEachIndexCountsItsOwnRows(t *testing.T) {
 	for _, level := range []int32{1, job.CurrentLevel} {
 		playAt(t, level, func(w *world) {
 			w.write("t", 1000)
-			w.index(lance.Index{Name: "id_idx", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+			w.index(lance.Index{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 			for range 60 {
 				w.write("t", 20)
 			}
-			rule := indexing("lake/t", "vec")
-			w.keep(job.Rule{Tables: rule.Tables, Indexes: rule.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
+			r := indexing("lake/t", "vec")
+			w.keep(rule.Rule{Tables: r.Tables, Indexes: r.Indexes, Never: []string{"CLEANUP", "COMPACT", "OPTIMIZE"}})
 			w.wait(hour)
 			w.write("t", 200)
 			w.reporting = hour // so that a poll sees the commit before the journal hears of it
-			w.keep(rule)       // one job indexes the old rows of one index, and the new ones of both
+			w.keep(r)          // one job indexes the old rows of one index, and the new ones of both
 			w.wait(2 * day)
 			if jobs := w.jobs(); !maps.Equal(jobs, map[string]int{"create t": 1, "optimize t": 1}) {
 				t.Errorf("at level %d the jobs were %v", level, jobs)
@@ -88,13 +95,13 @@ func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
 					w.write("t", int64(1500*(month+1)))
 				}
 				w.wait(30 * day)
-				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
+				w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 				w.restart()
 			}
 			if jobs := w.jobs(); jobs["replace t"] != want {
 				t.Errorf("for a table that %s the jobs were %v", name, jobs)
 			}
-			if w.show("t").Done.Last(job.MutationOptimize) == 0 {
+			if w.show("t").Done.Last(mutation.Optimize) == 0 {
 				t.Errorf("for a table that %s the last optimize went with its job", name)
 			}
 		})
@@ -108,7 +115,7 @@ func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
 		w.expect(hour, "create t", 1)
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
 		w.write("t", 1000)
-		written := job.MillisOf(time.Now())
+		written := times.MillisOf(time.Now())
 		for range 24 * 12 {
 			w.wait(5 * time.Minute)
 			w.restart()
@@ -121,12 +128,12 @@ func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
 		if since := v.Behind["id_idx"]; since > written || written-since > 30*60*1000 || v.Status.Backoffs[0].Failures != 8 || v.Undone() == "" {
 			t.Errorf("the table is %+v with %+v", v, v.Status)
 		}
-		if behind := w.service.Behind(); len(behind) != 1 || behind[0].Overdue < job.Duration(23*hour) {
+		if behind := w.service.Behind(); len(behind) != 1 || behind[0].Overdue < times.Duration(23*hour) {
 			t.Errorf("behind: %+v", behind)
 		}
 		w.outcome = nil
 		rule := indexing("lake/t", "id")
-		rule.Lag = job.Duration(2 * hour)
+		rule.Lag = times.Duration(2 * hour)
 		w.keep(rule) // a changed rule may be the cure
 		w.expect(time.Minute, "optimize t", 1)
 	})
@@ -162,9 +169,9 @@ func TestALongBuildHoldsUpNoOtherTable(t *testing.T) {
 func TestAnIndexComesBackAsItWas(t *testing.T) {
 	vector := lance.Index{Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}}
 	tuned := vector
-	tuned.Type, tuned.Metric = job.IndexIVFHNSWPQ, "cosine"
+	tuned.Type, tuned.Metric = indextype.IVFHNSWPQ, "cosine"
 	hamming := vector
-	hamming.Type, hamming.Metric = job.IndexIVFFlat, "hamming"
+	hamming.Type, hamming.Metric = indextype.IVFFlat, "hamming"
 	for _, c := range []struct {
 		has    lance.Index
 		inFile lance.Definition
@@ -172,7 +179,7 @@ func TestAnIndexComesBackAsItWas(t *testing.T) {
 		want   []string // in the job, or in why there is none
 	}{
 		{has: tuned, want: []string{"mine IVF_HNSW_PQ", `"metric":"cosine"`, `"m":"11"`, `"num_sub_vectors":"8"`, "lake/t: index mine is gone"}},
-		{has: vector, inFile: lance.Definition{Type: job.IndexIVFSQ, Set: []string{"metric=dot"}}, want: []string{"IVF_SQ", `"metric":"dot"`}},
+		{has: vector, inFile: lance.Definition{Type: indextype.IVFSQ, Set: []string{"metric=dot"}}, want: []string{"IVF_SQ", `"metric":"dot"`}},
 		{has: vector, want: []string{"the metric that it had is not known"}},
 		{has: vector, set: []string{"metric=dot"}, want: []string{`"metric":"dot"`}},
 		{has: hamming, want: []string{"it had metric=hamming"}},
@@ -187,7 +194,7 @@ func TestAnIndexComesBackAsItWas(t *testing.T) {
 				c.has.Covers, w.inFile, w.parameters = roaring.BitmapOf(0), c.inFile, []string{"m=11", "num_bits=4", "num_sub_vectors=8"}
 				w.index(c.has)
 				rule := indexing("lake/t", "vec")
-				rule.Indexes[0].Set, rule.Lag = c.set, job.Duration(10*time.Minute)
+				rule.Indexes[0].Set, rule.Lag = c.set, times.Duration(10*time.Minute)
 				w.keep(rule)
 				w.wait(day)
 				lose(w)
@@ -215,8 +222,8 @@ func TestAStatusIsKeptAsLongAsItsTable(t *testing.T) {
 		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/unruled"}})
 		for _, want := range []int{3, 1} {
 			w.wait(20 * day)
-			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
-			if kept := w.state.Cares(); len(kept) != want || kept[want/2].Locator != "s3://lake/stays.lance" {
+			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
+			if kept := w.state.TableRecords(); len(kept) != want || kept[want/2].Locator != "s3://lake/stays.lance" {
 				t.Fatalf("%d statuses are kept, want %d", len(kept), want)
 			}
 		}
@@ -250,11 +257,11 @@ func TestACancelledOptimizeStaysCancelled(t *testing.T) {
 func TestOneFailingIndexHoldsUpNoOther(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 10_000)
-		rule := indexing("lake/t")
+		ru := indexing("lake/t")
 		for i := range 12 {
-			rule.Indexes = append(rule.Indexes, job.RuleIndex{Column: "id", Name: fmt.Sprint("id", i)})
+			ru.Indexes = append(ru.Indexes, rule.Index{Column: "id", Name: fmt.Sprint("id", i)})
 		}
-		w.keep(rule)
+		w.keep(ru)
 		w.wait(hour)
 		w.said, w.outcome = job.OutcomeDamaged, func(r *job.Record) (job.ResultCode, job.Work) {
 			if name := r.Target.IndexName; name == "" || name == "id5" {
@@ -283,7 +290,7 @@ func TestNothingIsOverdueWhenTheHoursBegin(t *testing.T) {
 		w.write("t", 1000)
 		w.wait(14*hour + time.Minute)
 		for _, want := range []time.Duration{0, 7 * hour, 9*hour + time.Minute} { // at 22:01, at 11:01, and at 00:01
-			if got := w.service.List(Query{Limit: 1}).Summary.Overdue; got != job.Duration(want) {
+			if got := w.service.List(Query{Limit: 1}).Summary.Overdue; got != times.Duration(want) {
 				t.Errorf("at %s the table is %s overdue, want %s", time.Now().UTC().Format(time.Kitchen), got, want)
 			}
 			w.wait(13 * hour)
@@ -301,7 +308,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 		w.wait(2*hour + 2*time.Minute)
 		catalog := func(name, root string) func() {
 			return func() {
-				w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: name, Root: root, Refresher: job.Refresher{Kind: job.RefresherNone}}})
+				w.must(job.PutCatalog{Header: w.head("ops"), Catalog: catalog.Catalog{Name: name, Root: root, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 			}
 		}
 		notice := func(name string) func() {
@@ -332,7 +339,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 
 func TestAStoreThatHangsHoldsUpNoOther(t *testing.T) {
 	play(t, func(w *world) {
-		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "slow", Root: "s3://lake/slow", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: catalog.Catalog{Name: "slow", Root: "s3://lake/slow", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 		for n := range 2000 {
 			w.write(fmt.Sprint("slow/t", n), 1000)
 		}
@@ -354,15 +361,15 @@ func TestAStoreThatHangsHoldsUpNoOther(t *testing.T) {
 // What admission would refuse is said beforehand, and never submitted.
 func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 	play(t, func(w *world) {
-		long := strings.Repeat("x", job.MaxIndexName+1)
+		long := strings.Repeat("x", indextype.MaxIndexName+1)
 		w.write("t", 1000)
-		w.index(lance.Index{Name: long, Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: long, Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.write("t", 1000)
 		w.keep(indexing("lake/t", "id"))
 		w.expect(hour, "optimize t", 1) // of all indexes, since none can name that one
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 		w.expect(hour, "create t", 1) // under the default name
-		w.index(lance.Index{Name: "ID_IDX", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0, 1)})
+		w.index(lance.Index{Name: "ID_IDX", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0, 1)})
 		w.keep(indexing("lake/t", "id:bitmap"))
 		w.expect(hour, "replace t", 0)
 		if v := w.worst(); len(v.Status.Backoffs) > 0 || !strings.Contains(v.Undone(), "differ only in case") {
@@ -373,12 +380,12 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		w.write("t", 1000)
 		w.write("t", 1000)
 		w.history.AutoCleanup, w.cloned = true, true
-		rule := indexing("lake/t", "id")
-		plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
+		r := indexing("lake/t", "id")
+		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
 		if err != nil || len(plan.Work) != 1 || !plan.Work[0].Stuck {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
-		w.keep(rule)
+		w.keep(r)
 		w.expect(time.Minute, "create t", 0)
 		for _, v := range []TableHealth{w.worst(), w.show("t")} {
 			if !strings.Contains(v.Undone(), "a clone") {
@@ -392,14 +399,14 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 func TestAllViewsAgree(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.index(lance.Index{Name: "id_idx", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "id_idx", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		for range 60 {
 			w.write("t", 20)
 		}
 		w.set("upkeep.paused", "true")
-		rule := job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec"}}, Never: []string{"CLEANUP"}}
-		plan, _ := w.service.Plan(w.t.Context(), []job.Rule{rule}, false)
-		w.keep(rule)
+		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, Never: []string{"CLEANUP"}}
+		plan, _ := w.service.Plan(w.t.Context(), []rule.Rule{r}, false)
+		w.keep(r)
 		w.wait(time.Minute)
 		var planned []planner.Chore
 		for _, p := range plan.Work {
@@ -454,7 +461,7 @@ func TestReadingAllTablesHoldsUpNoOther(t *testing.T) {
 		}
 		w.write("busy", 100_000)
 		busy := indexing("lake/busy", "vec")
-		busy.Lag = job.Duration(10 * time.Minute)
+		busy.Lag = times.Duration(10 * time.Minute)
 		w.keep(indexing("lake/**"))
 		w.keep(busy)
 		w.wait(day)
@@ -473,17 +480,17 @@ func TestReadingAllTablesHoldsUpNoOther(t *testing.T) {
 func TestAnIndexWithoutItsFilesHoldsUpNoOther(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 10_000)
-		rule := indexing("lake/t", "id", "vec")
-		w.keep(rule)
+		r := indexing("lake/t", "id", "vec")
+		w.keep(r)
 		w.expect(hour, "create t", 2)
 		w.loss = lance.Loss{Indexes: []string{"vec_idx"}}
 		w.write("t", 1000)
-		rule.Never, rule.KeepVersions = nil, job.Duration(hour)
-		if plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, false); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {
+		r.Never, r.KeepVersions = nil, times.Duration(hour)
+		if plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, false); err != nil || len(plan.Work) != 1 || plan.Work[0].Index != "id_idx" {
 			t.Errorf("the plan is %+v, %v", plan.Work, err)
 		}
 		w.show("t")
-		w.keep(rule)
+		w.keep(r)
 		w.wait(day)
 		if v, jobs := w.worst(), w.jobs(); len(jobs) != 1 || len(v.Behind) != 1 || !strings.Contains(v.Blocked, "vec_idx") {
 			t.Errorf("after %v the table is %+v", jobs, v)
@@ -494,7 +501,7 @@ func TestAnIndexWithoutItsFilesHoldsUpNoOther(t *testing.T) {
 func TestAnIndexThatDoesNotComeBackIsNoted(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.index(lance.Index{Name: "mine", Type: job.IndexBTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "mine", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.keep(indexing("lake/t", "vec"))
 		w.wait(hour)
 		w.recreate(0)
@@ -519,11 +526,11 @@ func TestNoPlanOutlivesAJob(t *testing.T) {
 		if len(w.running()) > 0 {
 			t.Error("the job was ordered again during its backoff")
 		}
-		care := w.state.Cares()[0]
+		stored := w.state.TableRecords()[0]
 		_, err := w.Propose(t.Context(), job.NoteTable{
-			Header: w.head(job.ActorSystem), Store: care.Store, Locator: care.Locator, Status: &job.TableStatus{Revision: care.Status.Revision},
+			Header: w.head(job.ActorSystem), Store: stored.Store, Locator: stored.Locator, Status: &job.PlannerStatus{Revision: stored.Status.Revision},
 		})
-		if !job.IsCode(err, job.CodeRevisionMismatch) {
+		if !refuse.Is(err, refuse.CodeRevisionMismatch) {
 			t.Errorf("a status from before the job's end is answered with %v", err)
 		}
 	})

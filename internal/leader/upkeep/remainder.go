@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -67,7 +68,7 @@ func (m *Remainder) add(t *table, unfinished bool, now time.Time) {
 		m.Attention = append(m.Attention, UnreadTable{t.name, "its jobs could not be submitted; the master's log says why"})
 		return
 	case poor != "": // nobody has asked for more, so the run does not fail
-		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.name, poor, job.DefaultRecall))
+		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.name, poor, indextype.DefaultRecall))
 	}
 	for _, task := range t.outlook.tasks {
 		if trouble == task.Text+": "+task.Waits {
@@ -84,5 +85,5 @@ func (m *Remainder) add(t *table, unfinished bool, now time.Time) {
 
 // isPutOff reports whether a person would miss a task. The next cleanup and the next check are always ahead.
 func isPutOff(c planner.Chore, now time.Time) bool {
-	return !c.Due(now) && c.Mutation != job.MutationCheck && (c.Mutation != job.MutationCleanup || c.Waits != "")
+	return !c.Due(now) && c.Mutation != mutation.Check && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }

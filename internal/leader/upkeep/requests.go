@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -75,7 +75,7 @@ func daily(every time.Duration) float64 {
 }
 
 // poll adds a table. Each poll is two HEAD requests. One that finds a change also reads the manifest: a LIST and a GET.
-func (e *estimate) poll(t *table, s job.Settings, tables int, now time.Time) {
+func (e *estimate) poll(t *table, s settings.Settings, tables int, now time.Time) {
 	pace := t.pace(s, now)
 	polls, reads := daily(pace), daily(readEvery)
 	if t.local() {

@@ -29,8 +29,8 @@ type run struct {
 
 	mu       sync.Mutex // comes before the state's lock
 	places   places
-	tables   map[string]*table   // by locator
-	catalogs map[string]*catalog // that have or had tables
+	tables   map[string]*table        // by locator
+	catalogs map[string]*catalogQueue // that have or had tables
 	catchUps map[catchUpKey]*catchUp
 	discovery
 	scheduling
@@ -39,7 +39,7 @@ type run struct {
 func newRun(ctx context.Context, s *Service) *run {
 	r := &run{
 		Service: s, budget: rate.NewLimiter(1, atOnce), asked: newAsked(), discoverer: newSignal(), scheduler: newSignal(),
-		tables: map[string]*table{}, catalogs: map[string]*catalog{},
+		tables: map[string]*table{}, catalogs: map[string]*catalogQueue{},
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	return r

@@ -10,6 +10,12 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -32,7 +38,7 @@ func (w *world) withOldHistory() {
 func TestTheFirstCleanupWaitsADayAcrossRestarts(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		w.keep(job.Rule{Tables: "lake/**"})
+		w.keep(rule.Rule{Tables: "lake/**"})
 		w.expect(12*hour, "cleanup t", 0)
 		w.restart()
 		w.expect(11*hour, "cleanup t", 0)
@@ -42,8 +48,8 @@ func TestTheFirstCleanupWaitsADayAcrossRestarts(t *testing.T) {
 
 func TestATableThatJoinsAnOldRuleWaitsItsOwnDay(t *testing.T) {
 	play(t, func(w *world) {
-		w.keep(job.Rule{Tables: "lake/**"})
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/**"})
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 		w.withOldHistory()
 		w.must(job.ChangeRules{Header: w.head("ann"), Remove: []string{"lake/t"}})
 		w.expect(23*hour, "cleanup t", 0)
@@ -54,9 +60,9 @@ func TestATableThatJoinsAnOldRuleWaitsItsOwnDay(t *testing.T) {
 func TestAChosenRetentionAppliesAtOnce(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.wait(time.Minute)
-		if len(w.done) != 1 || w.done[0].Spec.OlderThan != job.Duration(hour) {
+		if len(w.done) != 1 || w.done[0].Spec.OlderThan != times.Duration(hour) {
 			t.Errorf("the jobs are %v", w.jobs())
 		}
 	})
@@ -66,7 +72,7 @@ func TestATableWithMissingFilesIsLeftAlone(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
 		w.loss = lance.Loss{Files: 1, Example: "data/a.lance"}
-		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.expect(hour, "cleanup t", 0)
 		if v := w.worst(); !strings.Contains(v.Blocked, "data/a.lance") {
 			t.Errorf("the table is %+v", v)
@@ -129,10 +135,10 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 	play(t, func(w *world) {
 		erase := func(d *lance.Dataset) { d.Indexes = nil }
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}})
 		for range 3 { // an overwrite takes the indexes along, which is no fault
 			w.expect(hour, "create t", 1)
-			w.history.Overwritten = job.MillisOf(time.Now())
+			w.history.Overwritten = times.MillisOf(time.Now())
 			w.edit(erase)
 		}
 		for range 2 {
@@ -140,24 +146,24 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 			w.edit(erase)
 			w.restart()
 		}
-		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 		w.expect(48*hour, "create t", 0)
 		if why := w.worst().Undone(); !strings.Contains(why, "vanished twice") {
 			t.Errorf("the table says %q", why)
 		}
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, OldestReader: job.Lance(11, 0)})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, OldestReader: readers.Lance(11, 0)})
 		w.expect(hour, "create t", 1)
 	})
 }
 
 func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 	play(t, func(w *world) {
-		writeWith := func(v job.LanceVersion) {
-			w.history.Writers = []job.Writer{{Version: v, At: job.MillisOf(time.Now())}}
+		writeWith := func(v readers.LanceVersion) {
+			w.history.Writers = []job.Writer{{Version: v, At: times.MillisOf(time.Now())}}
 			w.write("t", 1000)
 		}
-		writeWith(job.Lance(7, 0))
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec", Type: job.IndexIVFRQ}}})
+		writeWith(readers.Lance(7, 0))
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFRQ}}})
 		w.expect(time.Minute, "create t", 0)
 		if why := w.worst().Undone(); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0)") {
 			t.Errorf("the table says %q", why)
@@ -169,9 +175,9 @@ func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 		w.tables = away
 		w.restart()
 		w.expect(2*job.WriterMemory, "create t", 0)
-		writeWith(job.Lance(7, 0))
+		writeWith(readers.Lance(7, 0))
 		w.wait(hour)
-		writeWith(job.CurrentLance)
+		writeWith(readers.CurrentLance)
 		w.expect(job.WriterMemory-2*hour, "create t", 0)
 		w.expect(4*hour, "create t", 1)
 	})
@@ -182,14 +188,14 @@ func TestWhatAManifestDoesNotSayIsLeftToTheWorker(t *testing.T) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "vec_idx", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
 		w.index(lance.Index{Name: "id_idx", TypeURL: "/lance.table.FutureIndexDetails", FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec", Type: job.IndexIVFPQ, Set: []string{"metric=cosine"}}}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFPQ, Set: []string{"metric=cosine"}}}})
 		w.expect(hour, "replace t", 0)
-		replace := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: job.MutationReplace, DryRun: true}
+		replace := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true}
 		if out, err := w.submit(w.t.Context(), replace); err != nil || out.Job.Spec.PropertiesJSON != "{}" || !out.Job.Spec.NeedsProtocol() {
 			t.Errorf("the rebuild of the vector index is %+v, %v", out.Job, err)
 		}
 		replace.Column = "id"
-		if _, err := w.submit(w.t.Context(), replace); !job.IsCode(err, job.CodeIndexExists) {
+		if _, err := w.submit(w.t.Context(), replace); !refuse.Is(err, refuse.CodeIndexExists) {
 			t.Errorf("the rebuild of an index of an unknown type ends with %v", err)
 		}
 	})
@@ -203,9 +209,9 @@ func TestJobsThatWaitForANewerWorkerTakeNoSlots(t *testing.T) {
 				w.write(name, 10)
 			}
 		}
-		w.keep(job.Rule{Tables: "lake/old*", OldestReader: job.Lance(3, 0)})
+		w.keep(rule.Rule{Tables: "lake/old*", OldestReader: readers.Lance(3, 0)})
 		w.wait(hour)
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.expect(hour, "compact t", 1)
 	})
 }
@@ -214,13 +220,13 @@ func TestSearchIndexesAreNeitherShadowedNorTurnedIntoOthers(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "mine", TypeURL: "/lance.table.VectorIndexDetails", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
-		w.index(lance.Index{Name: "id_idx", Type: job.IndexInverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id", Type: job.IndexBTree}}})
+		w.index(lance.Index{Name: "id_idx", Type: indextype.Inverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id", Type: indextype.BTree}}})
 		w.expect(hour, "replace t", 0)
 		if why := w.worst().Undone(); !strings.Contains(why, "a name of its own") {
 			t.Errorf("the table says %q", why)
 		}
-		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: job.MutationReplace, DryRun: true})
+		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true})
 		if err != nil || out.Job.Target.IndexName != "mine" {
 			t.Errorf("the rebuild is %+v, %v", out.Job, err)
 		}
@@ -232,7 +238,7 @@ func TestAVersionThatExpiresDuringACleanupGetsAnother(t *testing.T) {
 		w.write("t", 10)
 		w.wait(w.took / 2)
 		w.write("t", 10)
-		w.keep(job.Rule{Tables: "lake/t", KeepVersions: job.Duration(hour)})
+		w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
 		w.expect(5*hour, "cleanup t", 2)
 	})
 }
@@ -240,12 +246,12 @@ func TestAVersionThatExpiresDuringACleanupGetsAnother(t *testing.T) {
 func TestACleanupThatIsAllowedAgainWaitsADay(t *testing.T) {
 	play(t, func(w *world) {
 		w.withOldHistory()
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.expect(25*hour, "cleanup t", 1)
-		w.keep(job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
 		w.withOldHistory()
-		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		w.expect(23*hour, "cleanup t", 0)
 		w.expect(2*hour, "cleanup t", 1)
 	})
@@ -255,10 +261,10 @@ func TestACleanupThatIsAllowedAgainWaitsADay(t *testing.T) {
 func TestARebuildOfAnIndexThatIsGoneKeepsItsMetric(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.index(lance.Index{Name: "vec_idx", Type: job.IndexIVFFlat, Metric: "cosine", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "vec_idx", Type: indextype.IVFFlat, Metric: "cosine", FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
 		submit := w.submit
 		w.submit = func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error) {
-			if s.Mutation == job.MutationReplace {
+			if s.Mutation == mutation.Replace {
 				w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 			}
 			return submit(ctx, s)
@@ -282,7 +288,7 @@ func TestARebuildOfAnIndexThatIsGoneKeepsItsMetric(t *testing.T) {
 func TestAWritersClockEndsNoBackoff(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.history.Overwritten = job.MillisOf(time.Now().Add(8 * hour))
+		w.history.Overwritten = times.MillisOf(time.Now().Add(8 * hour))
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{} }
 		w.keep(indexing("lake/t", "id"))
 		w.expect(hour, "create t", 3) // after 0, 10 and 30 minutes
@@ -294,7 +300,7 @@ func TestASubmissionThatKeepsFailingSlowsDown(t *testing.T) {
 		var tries int
 		w.submit = func(context.Context, job.Submission) (job.SubmissionOutcome, error) {
 			w.locked(func() { tries++ })
-			return job.SubmissionOutcome{}, &job.Refusal{Code: job.CodeDatasetUnreadable}
+			return job.SubmissionOutcome{}, &refuse.Refusal{Code: refuse.CodeDatasetUnreadable}
 		}
 		w.restart()
 		w.write("t", 1000)
@@ -314,7 +320,7 @@ func TestARebuildEndsTheBackoffOfItsIndex(t *testing.T) {
 		w.write("t", 1000)
 		w.wait(day)
 		w.outcome = nil
-		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: job.MutationReplace}); err != nil {
+		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
 			t.Fatal(err)
 		}
 		w.expect(time.Minute, "replace t", 1)
@@ -332,14 +338,14 @@ func TestManyIndexNamesFitATablesRecord(t *testing.T) {
 		w.write("t", 1000)
 		w.expect(hour, "optimize t", 1)
 		for n := range 300 {
-			s := job.Submission{Actor: "ann", Table: "lake/t", Column: "id", IndexName: fmt.Sprint("day", n), Mutation: job.MutationCreate}
+			s := job.Submission{Actor: "ann", Table: "lake/t", Column: "id", IndexName: fmt.Sprint("day", n), Mutation: mutation.Create}
 			if _, err := w.submit(t.Context(), s); err != nil {
 				t.Fatal(err)
 			}
 			w.wait(time.Minute)
 			w.edit(func(d *lance.Dataset) { d.Indexes = d.Indexes[:1] })
 		}
-		if _, err := journal.EncodeRecord(w.state.Cares()[0]); err != nil {
+		if _, err := journal.EncodeRecord(w.state.TableRecords()[0]); err != nil {
 			t.Error(err)
 		}
 	})

@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -19,8 +23,8 @@ const (
 // scheduling is the part of a run that turns tasks into jobs.
 type scheduling struct {
 	lanes    [slotKinds]lane
-	crowded  map[*catalog]struct{} // that have held tables
-	ordering [slotKinds]int        // jobs that are being submitted
+	crowded  map[*catalogQueue]struct{} // that have held tables
+	ordering [slotKinds]int             // jobs that are being submitted
 	fleet    fleet
 	started  time.Time // when a job was last submitted
 }
@@ -132,7 +136,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 // building reports whether a build of the target's index is under way. A check needs no lock on the index, and must wait all
 // the same: between the build's commit and its report, the index looks as if nobody had measured it.
 func building(l *job.Live, target job.Target) bool {
-	target.IndexKey = job.NormalizeIndexName(target.IndexName)
+	target.IndexKey = indextype.NormalizeName(target.IndexName)
 	id, held := l.FenceOwner(target.Fence())
 	return held && l.Job(id).Spec.Mutation.Builds() && !l.Job(id).State.Terminal()
 }
@@ -173,11 +177,11 @@ const (
 func (v *visit) submit(s job.Submission) verdict {
 	status := v.volatile
 	if v.places.level >= 2 {
-		care, err := v.cfg.State.Care(v.target.TableKey())
+		stored, err := v.cfg.State.TableRecord(v.target.TableKey())
 		if err != nil {
 			return postponed
 		}
-		status = care.State()
+		status = stored.PlannerStatus()
 	}
 	if status.Rev() != v.before.revision { // a job has ended since the plan, and may have done this
 		return outdated
@@ -185,13 +189,13 @@ func (v *visit) submit(s job.Submission) verdict {
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
 	defer cancel()
 	outcome, err := v.cfg.Submit(ctx, s)
-	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: job.MillisOf(v.began), Cause: job.CauseFailed}
-	switch refusal, refused := job.AsRefusal(err); {
+	b := job.Backoff{Mutation: s.Mutation, Index: s.IndexName, TriedAt: times.MillisOf(v.began), Cause: job.CauseFailed}
+	switch refusal, refused := refuse.As(err); {
 	case err == nil && outcome.Kind != job.SubmissionNoop:
 		return admitted
 	case err == nil:
 		b.Message = "nothing to do: " + outcome.Detail
-	case refused && refusal.Code == job.CodeDatasetMissing:
+	case refused && refusal.Code == refuse.CodeDatasetMissing:
 		return misplaced
 	case !refused || passing(refusal):
 		if v.ctx.Err() == nil && (!refused || refusal.Holder == 0) {
@@ -204,8 +208,8 @@ func (v *visit) submit(s job.Submission) verdict {
 		}
 		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
 	}
-	b.Message, status = job.SanitizeMessage(b.Message), status.Clone()
-	status.BackOff(b, job.MillisOf(v.cfg.Now()), v.places.settings.UpkeepInterval)
+	b.Message, status = safetext.SanitizeMessage(b.Message), status.Clone()
+	status.BackOff(b, times.MillisOf(v.cfg.Now()), v.places.settings.UpkeepInterval)
 	if v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: status.Next()}) != nil {
 		return postponed
 	}
@@ -216,16 +220,16 @@ func (v *visit) submit(s job.Submission) verdict {
 const submitTime = 30 * time.Minute
 
 // passing reports whether a refusal says nothing of the task: other jobs, an operator or an outage are in its way.
-func passing(r *job.Refusal) bool {
-	return r.Holder != 0 || slices.Contains([]job.Code{
-		job.CodeGateClosed, job.CodeQuarantined, job.CodeQuotaTable, job.CodeQuotaCatalog, job.CodeQuotaGlobal,
-		job.CodeDatasetMissing, job.CodeDatasetUnreadable,
+func passing(r *refuse.Refusal) bool {
+	return r.Holder != 0 || slices.Contains([]refuse.Code{
+		refuse.CodeGateClosed, refuse.CodeQuarantined, refuse.CodeQuotaTable, refuse.CodeQuotaCatalog, refuse.CodeQuotaGlobal,
+		refuse.CodeDatasetMissing, refuse.CodeDatasetUnreadable,
 	}, r.Code)
 }
 
 // overtaken reports whether a refusal most likely means that the table has changed since the plan.
-func overtaken(r *job.Refusal) bool {
-	return r.Code == job.CodeIndexExists || r.Code == job.CodeIndexMissing
+func overtaken(r *refuse.Refusal) bool {
+	return r.Code == refuse.CodeIndexExists || r.Code == refuse.CodeIndexMissing
 }
 
 func (r *run) submitted(t *table, c planner.Chore, v verdict) {

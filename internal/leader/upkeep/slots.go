@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
 
@@ -17,7 +18,7 @@ const (
 	slotKinds
 )
 
-func slotFor(m job.Mutation) slotKind {
+func slotFor(m mutation.Kind) slotKind {
 	if m.Builds() {
 		return buildSlot
 	}
@@ -48,7 +49,7 @@ func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
 			continue
 		}
 		f.workers[b.ID] = true
-		f.checks = f.checks || status.Worker != nil && slices.Contains(status.Worker.Mutations, job.MutationCheck.String())
+		f.checks = f.checks || status.Worker != nil && slices.Contains(status.Worker.Mutations, mutation.Check.String())
 		if limits := dispatch.LimitsOf(b, status.Worker, l.Settings()); limits.Short == 0 {
 			f.shared += limits.Slots
 		} else {

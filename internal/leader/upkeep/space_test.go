@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -33,7 +34,7 @@ func TestOptimizeKeepsToTheBudget(t *testing.T) {
 		play(t, func(w *world) {
 			w.write("t", tableBytes)
 			w.index(lance.Index{Name: "vec_idx", Covers: roaring.BitmapOf(0), Bytes: c.bytes})
-			w.keep(job.Rule{Tables: "lake/t", Rows: c.rows})
+			w.keep(rule.Rule{Tables: "lake/t", Rows: c.rows})
 			for range 40 {
 				w.write("t", 1)
 				w.restart()
@@ -54,7 +55,7 @@ func TestSteadyDeletesRewriteATableOncePerRetention(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", tableBytes)
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeOK, job.Work{Amount: 1} }
-		w.keep(job.Rule{Tables: "lake/t"})
+		w.keep(rule.Rule{Tables: "lake/t"})
 		for range 5 {
 			w.edit(func(d *lance.Dataset) { d.Fragments[0].Deleted = tableBytes / 9 })
 			w.wait(time.Hour)

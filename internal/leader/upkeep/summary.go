@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -14,18 +15,18 @@ const worstShown = 20
 
 // Summary is what upkeep knows of all tables.
 type Summary struct {
-	Tables     int          `json:"tables" doc:"under a rule"`
-	Late       int          `json:"late" doc:"of which an index lags longer than its rule allows"`
-	Unreadable int          `json:"unreadable" doc:"that could not be looked at the last time"`
-	Wrong      int          `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
-	LowRecall  int          `json:"low_recall,omitzero" doc:"indexes whose recall is too low, or that give wrong rows"`
-	Waiting    int          `json:"waiting" doc:"with work that is due and has not begun"`
-	Rows       int64        `json:"unindexed_rows"`
-	Overdue    job.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
-	Stalled    job.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
-	Looks      int64        `json:"looks_a_day" doc:"requests to see whether tables have changed"`
-	Requests   Requests     `json:"requests_a_day" doc:"those of them that go to object stores, by kind"`
-	Rules      int          `json:"rules"`
+	Tables     int            `json:"tables" doc:"under a rule"`
+	Late       int            `json:"late" doc:"of which an index lags longer than its rule allows"`
+	Unreadable int            `json:"unreadable" doc:"that could not be looked at the last time"`
+	Wrong      int            `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
+	LowRecall  int            `json:"low_recall,omitzero" doc:"indexes whose recall is too low, or that give wrong rows"`
+	Waiting    int            `json:"waiting" doc:"with work that is due and has not begun"`
+	Rows       int64          `json:"unindexed_rows"`
+	Overdue    times.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
+	Stalled    times.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
+	Looks      int64          `json:"looks_a_day" doc:"requests to see whether tables have changed"`
+	Requests   Requests       `json:"requests_a_day" doc:"those of them that go to object stores, by kind"`
+	Rules      int            `json:"rules"`
 	// Conditions counts the tables under a rule.
 	Conditions  map[Condition]int `json:"conditions,omitzero" doc:"how many tables have each condition"`
 	Bytes       int64             `json:"bytes" doc:"of their newest versions, where that is known"`
@@ -48,10 +49,10 @@ const Tolerance = 15 * time.Minute
 
 // Behind is a table of which an index lags too long.
 type Behind struct {
-	Table   string       `json:"table"` // CATALOG/NAME
-	Locator string       `json:"locator"`
-	Rows    int64        `json:"unindexed_rows"`
-	Overdue job.Duration `json:"overdue"` // beyond what the rule allows
+	Table   string         `json:"table"` // CATALOG/NAME
+	Locator string         `json:"locator"`
+	Rows    int64          `json:"unindexed_rows"`
+	Overdue times.Duration `json:"overdue"` // beyond what the rule allows
 }
 
 // Behind lists the tables that are behind their rules by more than Tolerance, the worst first.
@@ -65,7 +66,7 @@ func (s *Service) Behind() (behind []Behind) {
 	now := r.cfg.Now()
 	for _, t := range r.tables {
 		if late := t.overdue(now); late > Tolerance {
-			behind = append(behind, Behind{t.name, t.locator, t.rows(), job.Duration(late)})
+			behind = append(behind, Behind{t.name, t.locator, t.rows(), times.Duration(late)})
 		}
 	}
 	slices.SortFunc(behind, func(a, b Behind) int {
@@ -97,7 +98,7 @@ func (r *run) sum() (s Summary) {
 		s.add(t, now)
 		requests.poll(t, r.places.settings, len(r.tables), now)
 		if !t.dueSince.IsZero() && !works {
-			stalled = max(stalled, now.Sub(job.Later(t.dueSince, r.started)))
+			stalled = max(stalled, now.Sub(times.Later(t.dueSince, r.started)))
 		}
 		stalled = max(stalled, now.Sub(t.pollAt))
 	}
@@ -105,8 +106,8 @@ func (r *run) sum() (s Summary) {
 		requests.list += float64(l.requests) * daily(listPause(folder.Locator))
 	}
 	s.Requests, s.Looks = requests.requests(), int64(requests.head+requests.get+requests.list+requests.local)
-	s.Stalled = job.Duration(stalled.Truncate(time.Second))
-	s.Overdue = job.Duration(time.Duration(s.Overdue).Truncate(time.Second))
+	s.Stalled = times.Duration(stalled.Truncate(time.Second))
+	s.Overdue = times.Duration(time.Duration(s.Overdue).Truncate(time.Second))
 	s.worst = smallest(s.worst, worstShown, func(a, b standing) int {
 		return cmp.Or(cmp.Compare(b.late, a.late), cmp.Compare(b.rows, a.rows), cmp.Compare(a.name, b.name))
 	})
@@ -122,7 +123,7 @@ func (s *Summary) add(t *table, now time.Time) {
 	s.Bytes, s.Reclaimable = s.Bytes+max(t.outlook.report.LiveBytes, 0), s.Reclaimable+t.reclaimable()
 	c := t.condition(now)
 	put(&s.Conditions, c, s.Conditions[c]+1)
-	s.Overdue = max(s.Overdue, job.Duration(late))
+	s.Overdue = max(s.Overdue, times.Duration(late))
 	if late > 0 {
 		s.Late++
 	}

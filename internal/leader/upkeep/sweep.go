@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -36,11 +37,11 @@ func (r *run) sweepDue(now time.Time) bool {
 // sweep marks the statuses of tables that are gone or have no rule, and removes those that have been so for long.
 func (r *run) sweep() {
 	for after := (job.TableKey{}); r.ctx.Err() == nil; {
-		page, err := r.cfg.State.CaresAfter(after, sweepPage)
-		for _, care := range page {
-			after = job.TableKey{Store: care.Store, Locator: care.Locator}
-			if err == nil && care.Status != nil && !r.watches(after) && !r.stillMeasured(after, care.Status) {
-				err = r.noteGone(after, care)
+		page, err := r.cfg.State.TableRecordsAfter(after, sweepPage)
+		for _, stored := range page {
+			after = job.TableKey{Store: stored.Store, Locator: stored.Locator}
+			if err == nil && stored.Status != nil && !r.watches(after) && !r.stillMeasured(after, stored.Status) {
+				err = r.noteGone(after, stored)
 			}
 		}
 		if err != nil && r.ctx.Err() == nil {
@@ -60,7 +61,7 @@ func (r *run) watches(key job.TableKey) bool {
 
 // stillMeasured reports whether a status that is about to be forgotten tells of an index that is still there. A table under
 // no rule keeps its measurements and its targets, at the cost of one reading a day.
-func (r *run) stillMeasured(key job.TableKey, status *job.TableStatus) bool {
+func (r *run) stillMeasured(key job.TableKey, status *job.PlannerStatus) bool {
 	measured := slices.ContainsFunc(status.Indexes, func(x job.IndexStatus) bool { return x.Quality.Newest() != nil })
 	if !measured || status.GoneAt == 0 || r.cfg.Now().Sub(status.GoneAt.Time()) <= keepGone {
 		return false
@@ -77,12 +78,12 @@ func (r *run) stillMeasured(key job.TableKey, status *job.TableStatus) bool {
 }
 
 // noteGone tells the journal that a table is not there.
-func (r *run) noteGone(key job.TableKey, care *job.Care) error {
+func (r *run) noteGone(key job.TableKey, stored *job.TableRecord) error {
 	note, now := job.NoteTable{Gone: true}, r.cfg.Now()
-	switch status, facts := care.State(), care.Known(); {
+	switch status, facts := stored.PlannerStatus(), stored.SafetyFacts(); {
 	case status != nil && status.GoneAt == 0:
 		note.Status = status.Clone()
-		note.Status.GoneAt = job.MillisOf(now)
+		note.Status.GoneAt = times.MillisOf(now)
 		note.Status.Next()
 	case status != nil && now.Sub(status.GoneAt.Time()) > keepGone:
 		note.Forget = true

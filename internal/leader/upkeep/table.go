@@ -5,13 +5,17 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-// catalog is the tables of one catalog, and their queue.
-type catalog struct {
+// catalogQueue is the tables of one catalog, and their queue.
+type catalogQueue struct {
 	name    string
 	tables  map[*table]struct{}
 	polls   queue // by table.pollAt
@@ -27,8 +31,8 @@ type table struct {
 	locator string
 	alias   string // see lance.Table
 	name    string // CATALOG/NAME
-	catalog *catalog
-	rule    *job.Rule
+	catalog *catalogQueue
+	rule    *rule.Rule
 
 	pollAt   time.Time
 	polling  bool
@@ -39,8 +43,8 @@ type table struct {
 	absent   bool      // it is not known to exist, and is not shown
 	cache    cache
 	outlook  outlook
-	unused   int64            // bytes, by the last audit and the jobs since
-	volatile *job.TableStatus // its status until feature level 2, when the journal takes over
+	unused   int64              // bytes, by the last audit and the jobs since
+	volatile *job.PlannerStatus // its status until feature level 2, when the journal takes over
 
 	planned  time.Time // when the last poll began that has ended with a plan, or failed
 	planning bool      // the poll that is under way was asked for one
@@ -93,7 +97,7 @@ type outlook struct {
 	quality      []planner.IndexQuality
 	tasks        []planner.Chore
 	blocked      string
-	oldestReader job.LanceVersion
+	oldestReader readers.LanceVersion
 	staleSince   time.Time // of the index that has waited longest for an optimize
 	revision     int64     // of the status
 }
@@ -117,14 +121,14 @@ func (t *table) place() string { return lance.Table{Locator: t.locator, Alias: t
 
 func (t *table) local() bool { return local(t.locator) }
 
-func local(locator string) bool { return job.LocatorScheme(locator) == "file" }
+func local(locator string) bool { return uri.Scheme(locator) == "file" }
 
 // track adds a table, or moves it to the catalog and the rule that it has now.
-func (r *run) track(t *table, target job.Target, name string, rule *job.Rule) {
+func (r *run) track(t *table, target job.Target, name string, rule *rule.Rule) {
 	r.untrack(t)
 	c := r.catalogs[target.Catalog]
 	if c == nil {
-		c = &catalog{name: target.Catalog, tables: map[*table]struct{}{}, poller: newSignal()}
+		c = &catalogQueue{name: target.Catalog, tables: map[*table]struct{}{}, poller: newSignal()}
 		r.catalogs[c.name] = c
 		r.loop(c.poller, func(now time.Time) time.Time { return r.startPolls(c, now) })
 	}
@@ -164,7 +168,7 @@ func (r *run) hurry(t *table) {
 
 // pollBy moves the next poll of a table forward.
 func (r *run) pollBy(t *table, at time.Time) {
-	if t.pollAt = job.Earlier(t.pollAt, at); !t.polling && r.tracks(t) {
+	if t.pollAt = times.Earlier(t.pollAt, at); !t.polling && r.tracks(t) {
 		rank := t.pollAt.UnixMilli()
 		if t.events.urgent {
 			rank -= 365 * 24 * time.Hour.Milliseconds()
@@ -178,14 +182,14 @@ func (r *run) pollBy(t *table, at time.Time) {
 	}
 }
 
-func (c *catalog) dequeue(t *table) {
+func (c *catalogQueue) dequeue(t *table) {
 	c.polls.remove(t)
 	c.unread.remove(t)
 }
 
 // next returns the table to poll next. Known tables take turns with unread ones, since reading those takes many minutes
 // after a change of the leader.
-func (c *catalog) next(now time.Time) *table {
+func (c *catalogQueue) next(now time.Time) *table {
 	known, unread := c.polls.first(), c.unread.first()
 	if unread == nil || known != nil && (known.events.urgent || c.turns%2 == 0 && !known.pollAt.After(now)) {
 		return known

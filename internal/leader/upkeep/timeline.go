@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -13,13 +15,13 @@ import (
 const pointEvery = 6 * time.Hour
 
 func (v *visit) point(r health.Report) job.Point {
-	return job.Point{At: job.MillisOf(v.read), Rows: r.Rows, Unindexed: r.UnindexedRows(), Bytes: r.LiveBytes, Unused: v.unused}
+	return job.Point{At: times.MillisOf(v.read), Rows: r.Rows, Unindexed: r.UnindexedRows(), Bytes: r.LiveBytes, Unused: v.unused}
 }
 
 // worthKeeping reports whether a point goes into the journal. One goes along with each transition. So that a busy table
 // keeps the journal quiet, only those before and after a job other than optimize, and a few a day, are written alone.
 func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Chore) bool {
-	last := v.input.Care.Past().Last()
+	last := v.input.Record.RecordedTimeline().Last()
 	if v.input.Status == nil {
 		return transition
 	}
@@ -27,7 +29,7 @@ func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Chore) 
 	return !p.Like(last) && (transition || before || v.reshaped || v.read.Sub(last.At.Time()) >= pointEvery)
 }
 
-func reshapes(m job.Mutation) bool { return m != job.MutationOptimize && m != job.MutationCheck }
+func reshapes(m mutation.Kind) bool { return m != mutation.Optimize && m != mutation.Check }
 
 // unusedAfter follows the unused bytes of a table from one audit to the next.
 func unusedAfter(unused int64, ended *job.Record) int64 {
@@ -35,7 +37,7 @@ func unusedAfter(unused int64, ended *job.Record) int64 {
 	switch {
 	case r == nil:
 		return unused
-	case ended.Spec.Mutation == job.MutationCleanup:
+	case ended.Spec.Mutation == mutation.Cleanup:
 		return max(unused-r.Work.Amount, 0)
 	}
 	return unused + r.Figures.Get(job.FigureBytesReplaced) + r.Work.Wasted

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -90,7 +91,7 @@ func (s *Service) glance(ctx context.Context, p places, found []namedTable) []Ta
 	reading.SetLimit(atOnce)
 	for i, f := range found {
 		reading.Go(func() error {
-			t, v := table{name: f.name, locator: f.Locator}, s.newVisit(ctx, p, f.Target, &job.Rule{})
+			t, v := table{name: f.name, locator: f.Locator}, s.newVisit(ctx, p, f.Target, &rule.Rule{})
 			if err := cmp.Or(ctx.Err(), v.open()); err == nil {
 				if local(f.Locator) {
 					_ = v.inspect(true, false) // the list does without it
@@ -101,7 +102,7 @@ func (s *Service) glance(ctx context.Context, p places, found []namedTable) []Ta
 			} else if ctx.Err() == nil {
 				t.failed = err.Error()
 			}
-			list[i] = t.view(v.input.Care, nil, s.cfg.Now(), "")
+			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), "")
 			return nil
 		})
 	}

@@ -19,8 +19,8 @@ import (
 // State is what is read of the replicated state.
 type State interface {
 	Read(func(*job.Live))
-	Care(job.TableKey) (*job.Care, error)
-	CaresAfter(after job.TableKey, limit int) ([]*job.Care, error)
+	TableRecord(job.TableKey) (*job.TableRecord, error)
+	TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRecord, error)
 }
 
 // Tables reads tables, as package tables does.

@@ -12,6 +12,10 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -22,7 +26,7 @@ func TestNoIndexLags(t *testing.T) {
 	play(t, func(w *world) {
 		dice := rand.New(rand.NewPCG(7, 0))
 		w.write("t0", 1000)
-		w.keep(job.Rule{Tables: "lake/**", Indexes: []job.RuleIndex{{Column: "vec"}, {Column: "id"}}})
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vec"}, {Column: "id"}}})
 		const most = time.Hour + 2*time.Minute
 		for minute := range 3 * 24 * 60 {
 			for n := range 10 {
@@ -57,7 +61,7 @@ func TestNothingForNothing(t *testing.T) {
 		if w.reads+w.probes+w.lists > 0 {
 			t.Errorf("without a rule the table was looked at")
 		}
-		w.keep(job.Rule{Tables: "lake/**", Indexes: []job.RuleIndex{{Column: "id"}}})
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
 		w.wait(10 * 24 * hour)
 		if got, want := w.jobs(), map[string]int{"create t": 1, "cleanup t": 2}; !reflect.DeepEqual(got, want) {
 			t.Errorf("the jobs were %v, want %v", got, want)
@@ -74,7 +78,7 @@ func TestNothingForNothing(t *testing.T) {
 func TestIndexesComeWhenTheyCan(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 100)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec"}, {Column: "other"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}, {Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
 		var told []string
 		for _, c := range w.service.List(Query{Limit: 1}).Tables[0].Next {
@@ -91,7 +95,7 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		if got, want := w.jobs(), map[string]int{"create t": 1}; !reflect.DeepEqual(got, want) {
 			t.Errorf("the jobs were %v, want %v", got, want)
 		}
-		w.keep(job.Rule{Tables: "lake/*", Indexes: []job.RuleIndex{{Column: "other"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/*", Indexes: []rule.Index{{Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.write("u", 100)
 		w.wait(hour)
 		if seen := w.service.List(Query{Search: "u", Limit: 1}).Tables[0]; len(seen.Next) != 1 || seen.Undone() != "" {
@@ -107,13 +111,13 @@ func TestTheWorstFirst(t *testing.T) {
 		for n := range tables {
 			w.write(fmt.Sprintf("t%03d", n), int64(1000+n))
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "upkeep.paused", Value: "true"}, {Name: "upkeep.requests_per_second", Value: "10000"}}})
-		w.keep(job.Rule{Tables: "lake/**", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}, {Name: "upkeep.requests_per_second", Value: "10000"}}})
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
 		if waiting := w.service.List(Query{Limit: 1}).Summary.Waiting; waiting != tables || len(w.jobs()) > 0 {
 			t.Errorf("%d tables wait while upkeep is paused", waiting)
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "upkeep.paused", Value: "false"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "false"}}})
 		w.wait(10 * time.Minute)
 		large, first := 0, len(w.done)
 		for _, r := range w.done {
@@ -136,18 +140,18 @@ func TestTheWorstFirst(t *testing.T) {
 func TestPeopleGoFirst(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(time.Minute)
 		w.took = hour
 		w.write("t", 1000)
 		w.wait(12 * time.Minute)
 		var running *job.Record
 		w.Read(func(l *job.Live) { running = l.Running()[0] })
-		if running.Spec.Mutation != job.MutationOptimize || running.Creator != job.ActorSystem {
+		if running.Spec.Mutation != mutation.Optimize || running.Creator != job.ActorSystem {
 			t.Fatalf("running: %+v", running)
 		}
 		w.took = time.Minute
-		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: job.MutationReplace})
+		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace})
 		if err != nil || out.Kind != job.SubmissionAdmitted {
 			t.Fatalf("ann is answered %+v, %v", out, err)
 		}
@@ -165,12 +169,12 @@ func TestPausesAfterFailures(t *testing.T) {
 			w.write("t", 100)
 		}
 		w.outcome = func(r *job.Record) (job.ResultCode, job.Work) {
-			if r.Spec.Mutation == job.MutationCompact {
+			if r.Spec.Mutation == mutation.Compact {
 				return job.CodeNativeCommitConflict, job.Work{Wasted: 100}
 			}
 			return job.CodeResourceRejected, job.Work{}
 		}
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(24 * hour)
 		jobs := w.jobs()
 		if jobs["compact t"] > 8 || jobs["compact t"] < 6 || jobs["create t"] > 8 || jobs["create t"] < 6 {
@@ -199,7 +203,7 @@ func TestPausesAfterFailures(t *testing.T) {
 func TestHoursAndNotices(t *testing.T) {
 	play(t, func(w *world) { // the bubble's clock begins at midnight
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Hours: "22:00-02:00", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Hours: "22:00-02:00", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(4 * hour)
 		w.jobs()
 		w.write("t", 1000)
@@ -225,7 +229,7 @@ func TestHoursAndNotices(t *testing.T) {
 func TestOthers(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(hour)
 		look := func() {
 			w.service.Changed([]string{"s3://lake/t.lance"})
@@ -238,7 +242,7 @@ func TestOthers(t *testing.T) {
 		w.jobs()
 		table := job.Target{Locator: "s3://lake/t.lance"}
 		before, _ := w.Examine(t.Context(), table)
-		for _, m := range []job.Mutation{job.MutationOptimize, job.MutationCompact} {
+		for _, m := range []mutation.Kind{mutation.Optimize, mutation.Compact} {
 			w.change(&job.Record{Target: table, Spec: job.Spec{Mutation: m}}, before)
 			look()
 		}
@@ -263,7 +267,7 @@ func TestOthers(t *testing.T) {
 func TestOneBadIndex(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 10_000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP"}})
 		w.wait(hour)
 		w.outcome = func(r *job.Record) (job.ResultCode, job.Work) {
 			if name := r.Target.IndexName; name == "" || name == "vec_idx" {
@@ -298,19 +302,19 @@ func TestWhatWaitsStopsNothing(t *testing.T) {
 		for n := range 60 {
 			w.write(fmt.Sprint("t", n), 1000)
 		}
-		w.keep(job.Rule{Tables: "lake/t*", Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t*", Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(24 * hour)
 		if jobs := w.jobs(); len(jobs) < 32 || len(jobs) > 32+2*slots {
 			t.Errorf("%d tables got their index; no job begins while 32 wait", len(jobs))
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.max_unresolved_per_catalog", Value: "2"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.max_unresolved_per_catalog", Value: "2"}}})
 		for i, want := range []bool{true, false} { // ann has one job, and those of maintenance do not count
 			_, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/other", Column: "id", IndexName: fmt.Sprint("x", i)})
 			if want != (err == nil) {
 				t.Errorf("submission %d ends with %v", i, err)
 			}
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.max_unresolved_per_catalog", Value: "200"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.max_unresolved_per_catalog", Value: "200"}}})
 		w.wait(hour)
 		w.Read(func(l *job.Live) {
 			if n := len(l.Jobs()); n != 62 {
@@ -326,7 +330,7 @@ func TestARecreatedTable(t *testing.T) {
 		for range 9 {
 			w.write("t", 1000)
 		}
-		w.keep(job.Rule{Tables: "lake/t", Lag: job.Duration(10 * time.Minute), Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Lag: times.Duration(10 * time.Minute), Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP"}})
 		w.wait(24 * hour)
 		w.jobs()
 		w.mu.Lock()
@@ -344,17 +348,17 @@ func TestARecreatedTable(t *testing.T) {
 func TestIndexesAreAsTheRuleSays(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		rule := job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec"}}, Never: []string{"CLEANUP", "REPLACE"}}
-		w.keep(rule)
+		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, Never: []string{"CLEANUP", "REPLACE"}}
+		w.keep(r)
 		w.wait(hour)
-		rule.Indexes = []job.RuleIndex{{Column: "vec", Set: []string{"metric=Cosine"}}}
-		w.keep(rule)
+		r.Indexes = []rule.Index{{Column: "vec", Set: []string{"metric=Cosine"}}}
+		w.keep(r)
 		w.wait(hour)
 		if next := w.service.List(Query{Limit: 1}).Tables[0].Next; len(next) != 1 || next[0].Text != "rebuild index vec_idx, as the rule says metric=cosine" || next[0].Waits != "the rule says never replace" {
 			t.Errorf("what is next: %+v", next)
 		}
-		rule.Never = []string{"CLEANUP"}
-		w.keep(rule)
+		r.Never = []string{"CLEANUP"}
+		w.keep(r)
 		w.wait(3 * hour)
 		if jobs := w.jobs(); jobs["replace t"] != 1 { // the index is still none by cosine; to build it for ever would not help
 			t.Errorf("the jobs were %v", jobs)
@@ -362,7 +366,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 		if told := w.worst().Undone(); !strings.Contains(told, "still differs") {
 			t.Errorf("a person is told %q", told)
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "upkeep.paused", Value: "true"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}}})
 		w.write("t", 1000)
 		w.wait(hour)
 		if l := w.service.List(Query{Limit: 1}); !strings.Contains(l.Summary.Halted, "paused") || l.Tables[0].Halted == "" {
@@ -375,7 +379,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 func TestVectorsAreTrainedAnew(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "vec"}, {Column: "id"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}, {Column: "id"}}, Never: []string{"CLEANUP"}})
 		for range 99 {
 			w.wait(hour)
 			w.write("t", 1000)
@@ -391,11 +395,11 @@ func TestVectorsAreTrainedAnew(t *testing.T) {
 func TestCleanupsHaveTheirTurn(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}})
 		w.wait(8 * 24 * hour) // until the first cleanup
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "upkeep.paused", Value: "true"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}}})
 		w.write("t", 10)
-		for _, first := range []job.Mutation{job.MutationOptimize, job.MutationCleanup} {
+		for _, first := range []mutation.Kind{mutation.Optimize, mutation.Cleanup} {
 			w.wait(10 * hour)
 			if next := w.show("t").Next; len(next) != 2 || next[0].Mutation != first {
 				t.Errorf("what is next is %+v, want %s first", next, first)
@@ -409,7 +413,7 @@ func TestCleanupsHaveTheirTurn(t *testing.T) {
 func TestAnIndexThatCoversNothing(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP"}})
 		w.wait(hour)
 		w.jobs()
 		w.hollow = "id_idx"
@@ -425,7 +429,7 @@ func TestAnIndexThatCoversNothing(t *testing.T) {
 			t.Errorf("the jobs were %v, and a person is told %q", jobs, w.worst().Undone())
 		}
 		w.hollow = "" // somebody cures it
-		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: job.MutationReplace}); err != nil {
+		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {
 			t.Fatal(err)
 		}
 		w.wait(time.Minute)
@@ -441,7 +445,7 @@ func TestAnIndexThatCoversNothing(t *testing.T) {
 func TestAnIndexThatSomebodyElseLeftOut(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP", "REPLACE"}})
+		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}, {Column: "vec"}}, Never: []string{"CLEANUP", "REPLACE"}})
 		w.wait(hour)
 		w.locked(func() { // somebody rewrites all rows
 			d := w.tables["s3://lake/t.lance"]
@@ -449,7 +453,7 @@ func TestAnIndexThatSomebodyElseLeftOut(t *testing.T) {
 			w.added["s3://lake/t.lance"][7] = time.Now()
 			w.commit(d)
 		})
-		if _, err := w.submit(w.t.Context(), job.Submission{Table: "lake/t", Mutation: job.MutationOptimize, IndexName: "id_idx", Actor: "ann"}); err != nil {
+		if _, err := w.submit(w.t.Context(), job.Submission{Table: "lake/t", Mutation: mutation.Optimize, IndexName: "id_idx", Actor: "ann"}); err != nil {
 			t.Fatal(err)
 		}
 		w.wait(2 * hour)
@@ -463,7 +467,7 @@ func TestAnIndexThatSomebodyElseLeftOut(t *testing.T) {
 func TestManyNotices(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/t", Lag: job.Duration(5 * time.Minute), Indexes: []job.RuleIndex{{Column: "id"}}, Never: []string{"CLEANUP", "COMPACT"}})
+		w.keep(rule.Rule{Tables: "lake/t", Lag: times.Duration(5 * time.Minute), Indexes: []rule.Index{{Column: "id"}}, Never: []string{"CLEANUP", "COMPACT"}})
 		w.wait(hour)
 		w.locked(func() { w.reads = 0 })
 		for i := range 36_000 {
@@ -484,11 +488,11 @@ func TestRoomForOthers(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.locked(func() { w.more, w.took = 20, hour })
-		rule := job.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}}
+		r := rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}}
 		for i := range 10 {
-			rule.Indexes = append(rule.Indexes, job.RuleIndex{Column: "id", Name: fmt.Sprint("id", i)})
+			r.Indexes = append(r.Indexes, rule.Index{Column: "id", Name: fmt.Sprint("id", i)})
 		}
-		w.keep(rule)
+		w.keep(r)
 		w.wait(10 * time.Minute)
 		w.Read(func(l *job.Live) {
 			if n, most := len(l.Jobs()), l.Settings().MaxUnresolvedPerTable; n != most/2 {
@@ -502,7 +506,7 @@ func TestRoomForOthers(t *testing.T) {
 func TestQuietForLong(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.keep(job.Rule{Tables: "lake/**", Indexes: []job.RuleIndex{{Column: "id"}}})
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "id"}}})
 		w.wait(20 * 24 * hour)
 		w.locked(func() {
 			d := w.tables["s3://lake/t.lance"]
@@ -510,7 +514,7 @@ func TestQuietForLong(t *testing.T) {
 		})
 		w.jobs()
 		for range 4 {
-			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: job.MillisOf(time.Now()), Limit: 100})
+			w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 			w.restart()
 			w.wait(10 * 24 * hour)
 		}
@@ -526,10 +530,10 @@ func TestQuietForLong(t *testing.T) {
 func TestPruneWaitsForTheNewIndex(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		rule := job.Rule{Tables: "lake/t", Indexes: []job.RuleIndex{{Column: "id", Name: "old"}, {Column: "id", Name: "new"}}, Never: []string{"CLEANUP"}}
-		w.keep(rule)
+		r := rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id", Name: "old"}, {Column: "id", Name: "new"}}, Never: []string{"CLEANUP"}}
+		w.keep(r)
 		w.wait(hour)
-		rule.Indexes = rule.Indexes[1:]
+		r.Indexes = r.Indexes[1:]
 		for _, covers := range []bool{true, false} {
 			if !covers {
 				w.locked(func() {
@@ -540,8 +544,8 @@ func TestPruneWaitsForTheNewIndex(t *testing.T) {
 					}
 				})
 			}
-			plan, err := w.service.Plan(w.t.Context(), []job.Rule{rule}, true)
-			drops := slices.ContainsFunc(plan.Work, func(p PlannedJob) bool { return p.Mutation == job.MutationDrop })
+			plan, err := w.service.Plan(w.t.Context(), []rule.Rule{r}, true)
+			drops := slices.ContainsFunc(plan.Work, func(p PlannedJob) bool { return p.Mutation == mutation.Drop })
 			if err != nil || drops != covers {
 				t.Errorf("the new index covers something: %t, and the old one is dropped: %t, %v", covers, drops, err)
 			}

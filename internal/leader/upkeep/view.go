@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -21,23 +24,23 @@ type TableHealth struct {
 	Rule    string        `json:"rule,omitzero" doc:"the pattern of the rule that counts; missing: there is none, and nothing is done by itself"`
 	Health  health.Report `json:"health"`
 	// Problems are what is wrong, the worst first.
-	Problems     []string               `json:"problems"`
-	Quality      []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
-	Behind       map[string]job.Millis  `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
-	Next         []planner.Chore        `json:"next" doc:"what will be done, in this order"`
-	Blocked      string                 `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
-	Halted       string                 `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Notes        []string               `json:"notes,omitzero" doc:"what others were seen to do"`
-	OldestReader job.LanceVersion       `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
-	Done         *job.Care              `json:"done,omitempty" doc:"what maintenance has done"`
-	Status       *job.TableStatus       `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
-	LookedAt     job.Millis             `json:"looked_at,omitzero"`
-	LookAt       job.Millis             `json:"next_look_at,omitzero"`
-	Error        string                 `json:"error,omitzero" doc:"why the last poll failed"`
+	Problems     []string                `json:"problems"`
+	Quality      []planner.IndexQuality  `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
+	Behind       map[string]times.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
+	Next         []planner.Chore         `json:"next" doc:"what will be done, in this order"`
+	Blocked      string                  `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
+	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do"`
+	OldestReader readers.LanceVersion    `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
+	Done         *job.TableRecord        `json:"done,omitempty" doc:"what maintenance has done"`
+	Status       *job.PlannerStatus      `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
+	LookedAt     times.Millis            `json:"looked_at,omitzero"`
+	LookAt       times.Millis            `json:"next_look_at,omitzero"`
+	Error        string                  `json:"error,omitzero" doc:"why the last poll failed"`
 
 	Condition     Condition      `json:"condition" enum:"attention,behind,due,healthy,no_rule"`
 	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
-	Lag           job.Duration   `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
+	Lag           times.Duration `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
 	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
 	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
 	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
@@ -113,15 +116,15 @@ func (t *table) advice(p health.Problem) string {
 	}
 }
 
-func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, halted string) TableHealth {
+func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now time.Time, halted string) TableHealth {
 	o := &t.outlook
 	v := TableHealth{
 		Name: t.name, Locator: t.locator, Health: o.report, Problems: []string{}, Next: append([]planner.Chore{}, o.tasks...), Blocked: o.blocked,
-		Quality: o.quality, OldestReader: o.oldestReader, LookedAt: job.MillisOf(t.polled), Error: t.failed, Halted: halted,
-		Condition: t.condition(now), UnindexedRows: t.rows(), Lag: job.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
+		Quality: o.quality, OldestReader: o.oldestReader, LookedAt: times.MillisOf(t.polled), Error: t.failed, Halted: halted,
+		Condition: t.condition(now), UnindexedRows: t.rows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
 	}
-	if care != nil && len(care.Days) > 0 {
-		v.Done = care
+	if stored != nil && len(stored.Days) > 0 {
+		v.Done = stored
 	}
 	if loss := t.lost(); loss != "" {
 		v.Problems = append(v.Problems, loss)
@@ -130,10 +133,10 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 		v.Rule, v.Status = t.rule.Tables, status
 	}
 	if t.catalog != nil {
-		v.LookAt = job.MillisOf(job.Later(t.pollAt, now))
+		v.LookAt = times.MillisOf(times.Later(t.pollAt, now))
 	}
 	if t.pollAt.Equal(never) { // it is being polled
-		v.LookAt = job.MillisOf(now)
+		v.LookAt = times.MillisOf(now)
 	}
 	for _, p := range o.problems {
 		v.Problems = append(v.Problems, p.Text+t.advice(p))
@@ -144,7 +147,7 @@ func (t *table) view(care *job.Care, status *job.TableStatus, now time.Time, hal
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(t.cache.others)) {
-		v.Notes = append(v.Notes, "somebody else "+what+", last seen "+job.FormatDuration(now.Sub(t.cache.others[what]).Truncate(time.Minute))+" ago")
+		v.Notes = append(v.Notes, "somebody else "+what+", last seen "+times.FormatDuration(now.Sub(t.cache.others[what]).Truncate(time.Minute))+" ago")
 	}
 	return v
 }
@@ -156,30 +159,30 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (TableHealth, er
 	s.cfg.State.Read(func(l *job.Live) { p, halted = placesOf(l), s.halted(l) })
 	found = found.Under(p.rules, p.catalogs)
 	target := found.Target
-	_, name, rule := p.ruled(found.Locator, found.Alias)
+	_, name, ru := p.ruled(found.Locator, found.Alias)
 	if found.Aside != "" {
-		rule = nil
+		ru = nil
 	}
 	shown, r := table{locator: target.Locator}, s.current()
 	if r != nil {
 		shown = r.copyOf(target.Locator)
 	}
-	v := s.newVisit(ctx, p, target, cmp.Or(rule, &job.Rule{}))
+	v := s.newVisit(ctx, p, target, cmp.Or(ru, &rule.Rule{}))
 	v.recall(&shown)
 	plan, err := v.preview(true)
 	if err != nil {
 		return TableHealth{}, err
 	}
-	if rule == nil {
+	if ru == nil {
 		plan.Tasks = nil
 	}
 	if r != nil {
 		r.compare(v)
 	}
-	shown.name, shown.rule, shown.cache, shown.outlook, shown.polled, shown.failed = name, rule, v.cache, outlookOf(plan), v.read, ""
+	shown.name, shown.rule, shown.cache, shown.outlook, shown.polled, shown.failed = name, ru, v.cache, outlookOf(plan), v.read, ""
 	shown.unused = v.unused
-	out := shown.view(v.input.Care, plan.Status, v.read, halted)
-	out.Timeline = new(v.input.Care.Past().With(v.point(plan.Report)))
+	out := shown.view(v.input.Record, plan.Status, v.read, halted)
+	out.Timeline = new(v.input.Record.RecordedTimeline().With(v.point(plan.Report)))
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {

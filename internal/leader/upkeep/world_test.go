@@ -12,7 +12,13 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -80,8 +86,8 @@ func playAt(t *testing.T, level int32, test func(w *world)) {
 			took:   20 * time.Second,
 			tables: map[string]*lance.Dataset{}, added: map[string]map[uint32]time.Time{}, stored: map[string][]time.Time{},
 		}
-		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: job.Catalog{Name: "lake", Root: "s3://lake", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "http://refresh"}}})
+		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+		w.must(job.PutCatalog{Header: w.head("ops"), Catalog: catalog.Catalog{Name: "lake", Root: "s3://lake", Refresher: catalog.Refresher{Kind: catalog.RefresherHTTP, URL: "http://refresh"}}})
 		w.must(job.AddBackend{Header: w.head("ops"), Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
 		w.submit = admission.New(w, w, w, w, time.Now, func() int { return 1 }, func(context.Context) error { return nil }).Submit
 		w.restart()
@@ -103,7 +109,7 @@ func (w *world) restart() {
 		OnDemand: w.onDemand, Now: time.Now, Heartbeats: func(job.BackendID) (backends.Status, bool) {
 			info := &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
 			if w.engine != nil {
-				info.Mutations = []string{job.MutationCheck.String()}
+				info.Mutations = []string{mutation.Check.String()}
 			}
 			return backends.Status{Alive: true, Worker: info}, true
 		},
@@ -129,7 +135,7 @@ func (w *world) wait(d time.Duration) {
 }
 
 func (w *world) head(actor string) job.Header {
-	return job.Header{At: job.MillisOf(time.Now()), Actor: actor}
+	return job.Header{At: times.MillisOf(time.Now()), Actor: actor}
 }
 
 func (w *world) must(c job.Command) job.Answer {
@@ -141,9 +147,9 @@ func (w *world) must(c job.Command) job.Answer {
 	return answer
 }
 
-func (w *world) keep(r job.Rule) {
+func (w *world) keep(r rule.Rule) {
 	w.t.Helper()
-	w.must(job.ChangeRules{Header: w.head("ann"), Put: []job.Rule{r}})
+	w.must(job.ChangeRules{Header: w.head("ann"), Put: []rule.Rule{r}})
 }
 
 // Propose is the journal. Workers take each job that is admitted.
@@ -199,18 +205,18 @@ func (w *world) Request(creator, id string) (job.ID, bool, error) {
 	return found, ok, nil
 }
 
-// Care returns what upkeep did.
-func (w *world) Care(t job.TableKey) (*job.Care, error) {
+// TableRecord returns what the journal keeps of a table.
+func (w *world) TableRecord(t job.TableKey) (*job.TableRecord, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.state.Care(t), nil
+	return w.state.TableRecord(t), nil
 }
 
-// CaresAfter returns a page of them.
-func (w *world) CaresAfter(after job.TableKey, limit int) ([]*job.Care, error) {
+// TableRecordsAfter returns a page of them.
+func (w *world) TableRecordsAfter(after job.TableKey, limit int) ([]*job.TableRecord, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	page := slices.DeleteFunc(w.state.Cares(), func(c *job.Care) bool { return c.Locator <= after.Locator })
+	page := slices.DeleteFunc(w.state.TableRecords(), func(c *job.TableRecord) bool { return c.Locator <= after.Locator })
 	return page[:min(len(page), limit)], nil
 }
 
@@ -286,7 +292,7 @@ func (w *world) Held(context.Context, job.Target) (lance.Handles, error) { retur
 func (w *world) CheckCommit(context.Context, job.Target, bool) (err error) {
 	w.locked(func() {
 		if w.cloned {
-			err = &job.Refusal{Code: job.CodeInUse, Message: "a clone uses it"}
+			err = &refuse.Refusal{Code: refuse.CodeInUse, Message: "a clone uses it"}
 		}
 	})
 	return err
@@ -337,14 +343,14 @@ func (w *world) List(ctx context.Context, below job.Target, effort lance.Effort)
 	return found, nil
 }
 
-func (w *world) registered(catalogs []*job.Catalog, locator string) tables.Found {
+func (w *world) registered(catalogs []*catalog.Catalog, locator string) tables.Found {
 	t := w.registry[locator]
 	return tables.Found{Target: job.TargetAs(catalogs, locator, t.Alias), Alias: t.Alias, Aside: t.Aside}
 }
 
 // Find looks for a namespace around the table, and at its folder.
 func (w *world) Find(ctx context.Context, table, in string) (found tables.Found, _ error) {
-	var refusal *job.Refusal
+	var refusal *refuse.Refusal
 	if w.Read(func(l *job.Live) {
 		found.Target, refusal = job.FindTable(l, table, in)
 		found = w.registered(l.Catalogs(), found.Locator)

@@ -9,6 +9,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -29,7 +31,7 @@ func (w *world) work(id job.ID) {
 	}
 	answer := w.must(job.MarkRunning{
 		Header: w.head(job.ActorSystem), Job: id, Expected: rec.Revision, Backend: 1, ProcessEpoch: 1, InvocationID: fmt.Sprint(id), SecretHash: job.Hash{1},
-		DeadlineAt: job.MillisOf(time.Now().Add(time.Hour)), Slots: 10_000,
+		DeadlineAt: times.MillisOf(time.Now().Add(time.Hour)), Slots: 10_000,
 	})
 	before, _ := w.Examine(w.t.Context(), rec.Target)
 	var took time.Duration
@@ -96,16 +98,16 @@ func (w *world) work(id job.ID) {
 
 // figures are those of a job that rewrites all that it touches.
 func figures(rec *job.Record, before *lance.Dataset, done job.Work) job.Figures {
-	if rec.Spec.Mutation == job.MutationCheck {
+	if rec.Spec.Mutation == mutation.Check {
 		return job.Figures{{Name: job.FigureBytesRead, Value: before.Rows * vectorBytes}}
 	}
 	var bytes int64
 	for _, x := range before.Indexes {
-		if rec.Spec.Mutation != job.MutationCleanup && (rec.Target.IndexName == "" || x.Name == rec.Target.IndexName) && x.Bytes != 0 {
+		if rec.Spec.Mutation != mutation.Cleanup && (rec.Target.IndexName == "" || x.Name == rec.Target.IndexName) && x.Bytes != 0 {
 			bytes += segmentBytes
 		}
 	}
-	if rec.Spec.Mutation == job.MutationCompact && done.Amount > 0 {
+	if rec.Spec.Mutation == mutation.Compact && done.Amount > 0 {
 		for _, f := range before.Fragments {
 			bytes += f.Bytes
 		}
@@ -124,9 +126,9 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 	}
 	name := rec.Target.IndexName
 	switch rec.Spec.Mutation {
-	case job.MutationCleanup, job.MutationCheck:
+	case mutation.Cleanup, mutation.Check:
 		return 0
-	case job.MutationCompact:
+	case mutation.Compact:
 		var rows int64
 		d.Fragments = slices.DeleteFunc(d.Fragments, func(f lance.Fragment) bool {
 			if all.Contains(f.ID) {

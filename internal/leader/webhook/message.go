@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
@@ -43,9 +44,9 @@ type notification struct {
 // post makes one attempt. A message of a kind that is not wanted counts as delivered.
 func (t *teller) post(ctx context.Context, n notification) error {
 	var cluster job.Cluster
-	var settings job.Settings
+	var settings settings.Settings
 	t.cfg.State.Read(func(l *job.Live) { cluster, settings = l.Cluster(), l.Settings() })
-	if !settings.Tells(n.kind) || n.index != 0 && n.index <= cluster.Told { // the latter was for a webhook that has been removed
+	if !settings.Notifies(n.kind) || n.index != 0 && n.index <= cluster.Told { // the latter was for a webhook that has been removed
 		return nil
 	}
 	id := fmt.Sprintf("%d-%s", cluster.ClusterID, n.id)
@@ -80,24 +81,24 @@ func (t *teller) post(ctx context.Context, n notification) error {
 }
 
 // message addresses and signs a body as Standard Webhooks says.
-func (t *teller) message(ctx context.Context, settings job.Settings, id string, body []byte) (m refresh.Message, err error) {
-	address := settings.WebhookURL
-	if m.Private = job.IsReference(address); m.Private {
+func (t *teller) message(ctx context.Context, values settings.Settings, id string, body []byte) (m refresh.Message, err error) {
+	address := values.WebhookURL
+	if m.Private = settings.IsReference(address); m.Private {
 		if address, err = t.cfg.Resolver.Resolve(ctx, address); err != nil {
 			return m, fmt.Errorf("the webhook's address is not to be had: %w", err)
 		}
 	}
-	if m.To, err = job.ParseWebAddress(strings.TrimSpace(address)); err != nil {
+	if m.To, err = settings.ParseWebAddress(strings.TrimSpace(address)); err != nil {
 		return m, fmt.Errorf("the webhook's address cannot be used: %w", err)
 	}
 	m.Body = body
 	m.Header = http.Header{}
 	m.Header.Set("Content-Type", "application/cloudevents+json")
 	m.Header.Set("Webhook-Id", id)
-	if settings.WebhookSecret == "" {
+	if values.WebhookSecret == "" {
 		return m, nil
 	}
-	secret, err := t.cfg.Resolver.Resolve(ctx, settings.WebhookSecret)
+	secret, err := t.cfg.Resolver.Resolve(ctx, values.WebhookSecret)
 	if err != nil {
 		return m, fmt.Errorf("the webhook's secret is not to be had: %w", err)
 	}

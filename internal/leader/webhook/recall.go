@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -46,7 +46,7 @@ func (t *teller) tellLowRecall(ctx context.Context) error {
 	}
 	data := map[string]any{"text": text + ". See: lancemaster table list", "indexes": low.fresh[:min(len(low.fresh), mostTables)], "count": len(low.fresh)}
 	id := fmt.Sprintf("recall-%x", sum.Sum(nil)[:8])
-	if err := t.send(ctx, notification{kind: job.TellLowRecall, id: id, at: low.freshAt, data: data}); err != nil {
+	if err := t.send(ctx, notification{kind: settings.EventLowRecall, id: id, at: low.freshAt, data: data}); err != nil {
 		return err
 	}
 	low.fresh = nil

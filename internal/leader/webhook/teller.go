@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 )
 
@@ -112,7 +114,7 @@ func (t *teller) tell(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		var cluster job.Cluster
-		var settings job.Settings
+		var settings settings.Settings
 		t.cfg.State.Read(func(l *job.Live) { cluster, settings = l.Cluster(), l.Settings() })
 		if settings.WebhookURL == "" {
 			t.looked = time.Now()
@@ -170,7 +172,7 @@ func (t *teller) checkpoint(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTime)
 	defer cancel()
-	header := job.Header{At: job.Millis(t.cfg.Now().UnixMilli()), Actor: job.ActorSystem}
+	header := job.Header{At: times.Millis(t.cfg.Now().UnixMilli()), Actor: job.ActorSystem}
 	if _, err := t.cfg.Journal.Propose(ctx, job.Told{Header: header, Event: index}); err != nil {
 		return fmt.Errorf("what the webhook accepted could not be journaled: %w", err)
 	}
@@ -179,7 +181,7 @@ func (t *teller) checkpoint(ctx context.Context) error {
 }
 
 var kinds = map[job.State]string{
-	job.StateCommitted: job.TellCommitted, job.StateNotCommitted: job.TellNotCommitted, job.StateUnknown: job.TellUnknown,
+	job.StateCommitted: settings.EventCommitted, job.StateNotCommitted: settings.EventNotCommitted, job.StateUnknown: settings.EventUnknown,
 }
 
 func (t *teller) tellJob(ctx context.Context, e job.Event) error {
@@ -232,7 +234,7 @@ func (t *teller) tellBehind(ctx context.Context) error {
 			names(fresh), time.Duration(fresh[0].Overdue).Truncate(time.Second))
 		data := map[string]any{"text": text, "tables": fresh[:min(len(fresh), mostTables)], "count": len(fresh)}
 		id := "behind-" + now.UTC().Format("2006-01-02") + "-" + sumOf(fresh)
-		if err := t.send(ctx, notification{kind: job.TellBehind, id: id, at: now, data: data}); err != nil {
+		if err := t.send(ctx, notification{kind: settings.EventBehind, id: id, at: now, data: data}); err != nil {
 			return err
 		}
 	}

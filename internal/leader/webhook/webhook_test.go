@@ -18,7 +18,11 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -50,7 +54,7 @@ func play(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, state: jobtest.Formed(), changed: make(chan struct{}), take: works, journal: works}
 		w.set("admission.enabled", "true")
-		w.must(job.PutCatalog{Header: w.head("ann"), Catalog: job.Catalog{Name: "lake", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+		w.must(job.PutCatalog{Header: w.head("ann"), Catalog: catalog.Catalog{Name: "lake", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 		test(w)
 	})
 }
@@ -74,12 +78,12 @@ func (w *world) lead() *Service {
 }
 
 func (w *world) head(actor string) job.Header {
-	return job.Header{At: job.Millis(time.Now().UnixMilli()), Actor: actor}
+	return job.Header{At: times.Millis(time.Now().UnixMilli()), Actor: actor}
 }
 
 func (w *world) set(name, value string) {
 	w.t.Helper()
-	w.must(job.ChangeSettings{Header: w.head("ann"), Values: []job.SettingValue{{Name: name, Value: value}}})
+	w.must(job.ChangeSettings{Header: w.head("ann"), Values: []settings.Value{{Name: name, Value: value}}})
 }
 
 func (w *world) must(c job.Command) job.Answer {
@@ -102,7 +106,7 @@ func (w *world) end(actor string) job.ID {
 	rec := w.must(job.Admit{
 		Header:   w.head(actor),
 		Target:   job.Target{Catalog: "lake", Store: "s3", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/t.lance", IndexName: "i", IndexKey: "i"},
-		Spec:     job.Spec{Mutation: job.MutationDrop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: job.Duration(time.Second)},
+		Spec:     job.Spec{Mutation: mutation.Drop, MaxNumPartitions: 1, MaxNumSubVectors: 1, ExecuteDeadline: times.Duration(time.Second)},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}).Job
 	w.must(job.Cancel{Header: w.head(actor), Job: rec.ID, Expected: rec.Revision})
@@ -316,7 +320,7 @@ func TestTablesBehind(t *testing.T) {
 			defer w.mu.Unlock()
 			w.behind = nil
 			for _, name := range names {
-				w.behind = append(w.behind, upkeep.Behind{Table: "lake/" + name, Locator: "s3://b/" + name, Rows: 7, Overdue: job.Duration(time.Hour)})
+				w.behind = append(w.behind, upkeep.Behind{Table: "lake/" + name, Locator: "s3://b/" + name, Rows: 7, Overdue: times.Duration(time.Hour)})
 			}
 		}
 		late("a", "b")
@@ -412,7 +416,7 @@ func TestMessage(t *testing.T) {
 		s := w.lead()
 		defer s.Stop()
 		teller := &teller{Service: s}
-		m, err := teller.message(t.Context(), job.Settings{WebhookURL: "env:URL", WebhookSecret: "env:KEY"}, "1-job-1-2-3", []byte("{}"))
+		m, err := teller.message(t.Context(), settings.Settings{WebhookURL: "env:URL", WebhookSecret: "env:KEY"}, "1-job-1-2-3", []byte("{}"))
 		if err != nil {
 			t.Fatal(err)
 		}

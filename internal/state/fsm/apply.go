@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -17,7 +19,7 @@ type Result struct {
 	Position job.Position
 	Answer   job.Answer
 	Changes  job.Change
-	Refusal  *job.Refusal
+	Refusal  *refuse.Refusal
 	// Replayed says that the state held the entry already. What it did the first time
 	// is not known any more.
 	Replayed bool
@@ -51,15 +53,15 @@ func (v view) Request(creator, requestID string) (job.ID, bool) {
 	return id, found
 }
 
-// Care returns what upkeep has done for a table, or nil.
-func (v view) Care(t job.TableKey) *job.Care {
-	care, err := v.file.Care(t)
+// TableRecord returns what the journal keeps of a table, or nil.
+func (v view) TableRecord(t job.TableKey) *job.TableRecord {
+	stored, err := v.file.TableRecord(t)
 	v.fail(err)
-	return care
+	return stored
 }
 
 // Closed lists jobs that are not open and were closed before a time.
-func (v view) Closed(before job.Millis, limit int) []job.ID {
+func (v view) Closed(before times.Millis, limit int) []job.ID {
 	ids, err := v.file.Closed(before, limit)
 	v.fail(err)
 	return ids

@@ -9,7 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -31,18 +35,18 @@ func openBench(b testing.TB, jobs int) (m *Machine, next func() written, entry f
 	}
 	head := job.Header{At: 1000, Actor: "ann"}
 	var batch []written
-	batch = append(batch, entry(job.Form{Header: head, ClusterID: 7, Level: 1, Settings: job.DefaultSettings(), Members: jobtest.Members("master-1")}))
+	batch = append(batch, entry(job.Form{Header: head, ClusterID: 7, Level: 1, Settings: settings.Defaults(), Members: jobtest.Members("master-1")}))
 	for _, name := range []string{"global", "per_catalog", "per_table"} {
-		batch = append(batch, entry(job.ChangeSettings{Header: head, Values: []job.SettingValue{
+		batch = append(batch, entry(job.ChangeSettings{Header: head, Values: []settings.Value{
 			{Name: "admission.enabled", Value: "true"}, {Name: "admission.max_unresolved_" + name, Value: "100000"},
 		}}))
 	}
-	batch = append(batch, entry(job.PutCatalog{Header: head, Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}}))
+	batch = append(batch, entry(job.PutCatalog{Header: head, Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}}))
 	// Jobs are admitted and cancelled in turn, so that the history grows but memory does not.
 	var n int64
 	admitted := true
 	next = func() written {
-		head := job.Header{At: job.Millis(1000 + n), Actor: "ann"}
+		head := job.Header{At: times.Millis(1000 + n), Actor: "ann"}
 		if admitted = !admitted; admitted {
 			return entry(job.Cancel{Header: head, Job: job.ID(n)})
 		}
@@ -54,7 +58,7 @@ func openBench(b testing.TB, jobs int) (m *Machine, next func() written, entry f
 				Catalog: "c", Store: "file", Database: "db", Table: fmt.Sprint("t", n%7), Provider: job.Provider,
 				Locator: "file:///d", IndexName: name, IndexKey: name,
 			},
-			Spec:     job.Spec{Mutation: job.MutationDrop, ExecuteDeadline: 1000, MaxNumPartitions: 1, MaxNumSubVectors: 1},
+			Spec:     job.Spec{Mutation: mutation.Drop, ExecuteDeadline: 1000, MaxNumPartitions: 1, MaxNumSubVectors: 1},
 			Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Under steady load, retention removes as many jobs as arrive, and the state file stops growing. The space of removed
@@ -20,7 +21,7 @@ func TestStateFileLevelsOffUnderChurn(t *testing.T) {
 		}
 		wantApplied(t, apply(m, batch...))
 		// Everything closed before the last round goes; see openBench for the times.
-		before := job.Millis(1000 + round*jobs)
+		before := times.Millis(1000 + round*jobs)
 		wantApplied(t, apply(m, entry(job.RemoveResolved{
 			Header: job.Header{At: before + jobs, Actor: job.ActorSystem}, Before: before, Limit: job.MaxRemoveBatch,
 		})))

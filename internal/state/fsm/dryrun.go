@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
@@ -13,7 +14,7 @@ import (
 func (m *Machine) DryRun(ctx context.Context, c job.Command) error {
 	for {
 		changed, ran := m.AppliedChanged(), false
-		var refusal *job.Refusal
+		var refusal *refuse.Refusal
 		err := m.read(func(r *store.Reader) error {
 			at, err := r.Applied()
 			m.mu.RLock()

@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
@@ -164,7 +166,7 @@ func load(s *store.Store) (memory, error) {
 }
 
 func fill(r *store.Reader, cluster job.Cluster, copies ...*job.Live) error {
-	settings, err := r.Settings()
+	values, err := r.Settings()
 	if err != nil {
 		return err
 	}
@@ -194,8 +196,8 @@ func fill(r *store.Reader, cluster job.Cluster, copies ...*job.Live) error {
 	}
 	for _, l := range copies {
 		l.LoadCluster(cluster)
-		for _, s := range settings {
-			if err := l.LoadSetting(job.SettingValue{Name: s.Name, Value: s.New}); err != nil {
+		for _, s := range values {
+			if err := l.LoadSetting(settings.Value{Name: s.Name, Value: s.New}); err != nil {
 				return fmt.Errorf("setting %s: %w", s.Name, err)
 			}
 		}
@@ -348,7 +350,7 @@ func (m *Machine) EventsAfter(after uint64, limit int) (events []job.Event, err 
 }
 
 // Closed lists up to limit jobs that were closed before a time, oldest first.
-func (m *Machine) Closed(before job.Millis, limit int) (ids []job.ID, err error) {
+func (m *Machine) Closed(before times.Millis, limit int) (ids []job.ID, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
 		ids, err = r.Closed(before, limit)
 		return err
@@ -394,28 +396,28 @@ func (m *Machine) RulesHistory(tables string, limit int) (entries []store.Entry[
 	return entries, err
 }
 
-// Care returns what upkeep has done for a table, or nil.
-func (m *Machine) Care(t job.TableKey) (care *job.Care, err error) {
+// TableRecord returns what the journal keeps of a table, or nil.
+func (m *Machine) TableRecord(t job.TableKey) (stored *job.TableRecord, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
-		care, err = r.Care(t)
+		stored, err = r.TableRecord(t)
 		return err
 	})
-	return care, err
+	return stored, err
 }
 
-// Cares returns what is known of all tables.
-func (m *Machine) Cares() (all []*job.Care, err error) {
+// TableRecords returns what is known of all tables.
+func (m *Machine) TableRecords() (all []*job.TableRecord, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
-		all, err = r.Cares()
+		all, err = r.TableRecords()
 		return err
 	})
 	return all, err
 }
 
-// CaresAfter returns a part of Cares; see [store.Reader.CaresAfter].
-func (m *Machine) CaresAfter(after job.TableKey, limit int) (page []*job.Care, err error) {
+// TableRecordsAfter returns a part of TableRecords; see [store.Reader.TableRecordsAfter].
+func (m *Machine) TableRecordsAfter(after job.TableKey, limit int) (page []*job.TableRecord, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
-		page, err = r.CaresAfter(after, limit)
+		page, err = r.TableRecordsAfter(after, limit)
 		return err
 	})
 	return page, err

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -17,7 +19,7 @@ const mayBeLater = true
 func (a *author) laterCommand() job.Command {
 	switch n := a.choose.below(20); {
 	case n == 19:
-		return job.RaiseLevel{Header: a.head(), Level: job.NextLevel, Defaults: job.LevelDefaults(a.model.Cluster().Level, job.NextLevel)}
+		return job.RaiseLevel{Header: a.head(), Level: job.NextLevel, Defaults: settings.LevelDefaults(a.model.Cluster().Level, job.NextLevel)}
 	case n >= 17 && len(a.ids) > 0:
 		return job.Annotate{Header: a.head(), Job: a.ids[a.choose.below(len(a.ids))], Note: "seen\nby ann"}
 	case n == 16:
@@ -94,7 +96,7 @@ func TestRefusedLevelLeavesNothing(t *testing.T) {
 			entry := *w.entry
 			entry.Type, entry.Data = 0, data
 			r := apply(with, written{entry: &entry})[0]
-			if r.Refusal == nil || r.Refusal.Code != job.CodeUnsupportedLevel {
+			if r.Refusal == nil || r.Refusal.Code != refuse.CodeUnsupportedLevel {
 				t.Fatalf("after %+v, entry %d is answered by %+v", at, entry.Index, r)
 			}
 			replayed(t, with, entries[100+i+1:])

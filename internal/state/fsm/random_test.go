@@ -8,7 +8,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -31,7 +38,7 @@ func newSeeded(seed uint64) seeded { return seeded{rand.New(rand.NewPCG(seed, 1)
 type author struct {
 	choose chooser
 	model  *jobtest.State
-	now    job.Millis
+	now    times.Millis
 	level  int32 // at which the cluster is formed
 	opened int   // how many of the opening commands are written
 	ids    []job.ID
@@ -61,7 +68,7 @@ type written struct {
 	entry   *raft.Log
 	command job.Command // nil for an entry that is no command
 	change  job.Change
-	refusal *job.Refusal
+	refusal *refuse.Refusal
 }
 
 // next writes one entry.
@@ -72,7 +79,7 @@ func (a *author) next() written {
 			Index: a.model.Position.Index, Term: a.model.Position.Term, Type: raft.LogConfiguration, Data: []byte("members"),
 		}}
 	}
-	a.now += job.Millis(a.choose.below(3))
+	a.now += times.Millis(a.choose.below(3))
 	c := a.command()
 	change, refusal := a.model.Apply(c)
 	for _, j := range change.Jobs {
@@ -97,7 +104,7 @@ func (a *author) head() job.Header {
 
 func (a *author) command() job.Command {
 	opening := []job.Command{
-		job.Form{Header: a.head(), ClusterID: 7, Level: a.level, Settings: job.DefaultSettings(), Members: jobtest.Members("master-1")},
+		job.Form{Header: a.head(), ClusterID: 7, Level: a.level, Settings: settings.Defaults(), Members: jobtest.Members("master-1")},
 		a.set("admission.enabled", "true"),
 		a.set("admission.max_unresolved_per_table", "100"),
 		a.catalog("c0"),
@@ -120,14 +127,14 @@ func (a *author) command() job.Command {
 	case n < 86:
 		return job.Told{Header: a.head(), Event: uint64(a.choose.below(30))}
 	case n < 90:
-		return job.RemoveResolved{Header: a.head(), Before: a.now - job.Millis(a.choose.below(20)), Limit: int32(a.choose.below(4) + 1)}
+		return job.RemoveResolved{Header: a.head(), Before: a.now - times.Millis(a.choose.below(20)), Limit: int32(a.choose.below(4) + 1)}
 	default:
 		return a.aboutCluster()
 	}
 }
 
 func (a *author) set(name, value string) job.Command {
-	return job.ChangeSettings{Header: a.head(), Values: []job.SettingValue{{Name: name, Value: value}}}
+	return job.ChangeSettings{Header: a.head(), Values: []settings.Value{{Name: name, Value: value}}}
 }
 
 func (a *author) catalog(name string) job.Command {
@@ -135,7 +142,7 @@ func (a *author) catalog(name string) job.Command {
 	if c := a.model.Catalog(name); c != nil {
 		revision = c.Revision
 	}
-	c := job.Catalog{Name: name, Refresher: job.Refresher{Kind: job.RefresherNone}}
+	c := catalog.Catalog{Name: name, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}
 	if name == "c2" {
 		c.Root = "s3://c2" // no job's table is there
 	}
@@ -199,25 +206,25 @@ func (a *author) aboutRegistry(n int) job.Command {
 	case n < 28 && a.choose.below(3) == 0:
 		return job.ChangeRules{Header: a.head(), Remove: []string{"c2/" + name}}
 	case n < 28:
-		return job.ChangeRules{Header: a.head(), Put: []job.Rule{{Tables: "c2/" + name, Rows: int64(a.choose.below(3))}}}
+		return job.ChangeRules{Header: a.head(), Put: []rule.Rule{{Tables: "c2/" + name, Rows: int64(a.choose.below(3))}}}
 	}
 	if a.model.Cluster().Quarantined {
-		a.now += job.Millis(job.MaxSendWindow.Milliseconds())
+		a.now += times.Millis(settings.MaxSendWindow.Milliseconds())
 	}
 	return job.Reopen{Header: a.head(), Note: "all restarted", MastersStopped: true, BackendsRestarted: true}
 }
 
 func (a *author) admit() job.Command {
 	locator := fmt.Sprint("file:///data/", a.choose.below(3))
-	catalog := fmt.Sprint("c", a.choose.below(2))
+	cat := fmt.Sprint("c", a.choose.below(2))
 	name := fmt.Sprint("Idx", a.choose.below(6))
 	c := job.Admit{
 		Header: a.head(),
 		Target: job.Target{
-			Catalog: catalog, Store: job.StoreFor(a.model.Catalog(catalog), locator), Database: "db", Table: fmt.Sprint("t", a.choose.below(2)),
-			Provider: job.Provider, Locator: locator, IndexName: name, IndexKey: job.NormalizeIndexName(name),
+			Catalog: cat, Store: catalog.StoreFor(a.model.Catalog(cat), locator), Database: "db", Table: fmt.Sprint("t", a.choose.below(2)),
+			Provider: job.Provider, Locator: locator, IndexName: name, IndexKey: indextype.NormalizeName(name),
 		},
-		Spec:     job.Spec{Mutation: job.MutationDrop, IfExists: a.choose.below(2) == 0, ExecuteDeadline: 1000, MaxNumPartitions: 9, MaxNumSubVectors: 9},
+		Spec:     job.Spec{Mutation: mutation.Drop, IfExists: a.choose.below(2) == 0, ExecuteDeadline: 1000, MaxNumPartitions: 9, MaxNumSubVectors: 9},
 		Snapshot: job.Snapshot{DatasetVersion: 1, Source: job.SnapshotCaller},
 	}
 	if n := a.choose.below(12); n < 8 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -204,7 +205,7 @@ func TestRefusedSnapshotsLeaveTheState(t *testing.T) {
 func foreignForm(t *testing.T) written {
 	t.Helper()
 	data, err := journal.Encode(job.Form{
-		Header: job.Header{At: 1, Actor: "ann"}, ClusterID: 8, Level: 1, Settings: job.DefaultSettings(),
+		Header: job.Header{At: 1, Actor: "ann"}, ClusterID: 8, Level: 1, Settings: settings.Defaults(),
 		Members: jobtest.Members("master-1"),
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // maxList bounds every list.
@@ -138,7 +139,7 @@ func boundedText(t reflect.Type, tag reflect.StructTag) test {
 	if t.Kind() != reflect.String {
 		return nil
 	}
-	limit := job.MaxName
+	limit := safetext.MaxName
 	if given := tag.Get("max"); given != "" {
 		limit, _ = strconv.Atoi(given)
 	}

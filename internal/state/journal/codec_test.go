@@ -15,6 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // drawn lets rapid choose the leaves.
@@ -166,24 +168,24 @@ func TestInvalid(t *testing.T) {
 		"snapshot source":  job.Admit{Spec: job.Spec{Mutation: 1}, Snapshot: job.Snapshot{Source: 3}},
 		"index type":       job.Admit{Spec: job.Spec{Mutation: 1, IndexType: "HNSW"}, Snapshot: job.Snapshot{Source: 1}},
 		"backend state":    job.SetBackendState{State: 9},
-		"refresher":        job.PutCatalog{Catalog: job.Catalog{Refresher: job.Refresher{Kind: "smtp"}}},
+		"refresher":        job.PutCatalog{Catalog: catalog.Catalog{Refresher: catalog.Refresher{Kind: "smtp"}}},
 		"level too high":   job.RaiseLevel{Level: MaxLevel + 1},
 		"formed too high":  job.Form{Level: MaxLevel + 1},
 		"foreign":          foreign{},
 		"pointer":          &valid,
 		"nothing":          nil,
-		"long actor":       job.Cancel{Header: job.Header{Actor: strings.Repeat("x", job.MaxName+1)}},
-		"long note":        job.ForceRelease{Note: strings.Repeat("x", job.MaxNote+1)},
+		"long actor":       job.Cancel{Header: job.Header{Actor: strings.Repeat("x", safetext.MaxName+1)}},
+		"long note":        job.ForceRelease{Note: strings.Repeat("x", safetext.MaxNote+1)},
 		"long invocation":  job.MarkRunning{InvocationID: strings.Repeat("x", job.MaxInvocationID+1)},
-		"long message":     job.Complete{Code: 5, Proof: 1, Message: strings.Repeat("x", job.MaxMessage+1)},
+		"long message":     job.Complete{Code: 5, Proof: 1, Message: strings.Repeat("x", safetext.MaxMessage+1)},
 		"long contract":    job.Admit{Spec: job.Spec{Mutation: 1}, Snapshot: job.Snapshot{Source: 1, SchemaContract: strings.Repeat("x", job.MaxSchemaContract+1)}},
 		"role":             job.PutToken{Role: 6},
 		"no role":          job.PutToken{},
 		"too many members": job.Quarantine{Members: make([]job.Member, maxList+1)},
-		"long node id":     job.PutMember{NodeID: strings.Repeat("x", job.MaxName+1)},
-		"long member":      job.Form{Level: 1, Members: []job.Member{{Address: strings.Repeat("x", job.MaxName+1)}}},
+		"long node id":     job.PutMember{NodeID: strings.Repeat("x", safetext.MaxName+1)},
+		"long member":      job.Form{Level: 1, Members: []job.Member{{Address: strings.Repeat("x", safetext.MaxName+1)}}},
 		"too many labels":  job.AddBackend{Labels: make([]job.Label, maxList+1)},
-		"too many options": job.PutCatalog{Catalog: job.Catalog{Options: make([]job.Option, maxList+1)}},
+		"too many options": job.PutCatalog{Catalog: catalog.Catalog{Options: make([]catalog.Option, maxList+1)}},
 	} {
 		var invalid *InvalidError
 		if _, err := Encode(c); !errors.As(err, &invalid) {
@@ -205,7 +207,7 @@ func (foreign) Name() string { return job.Cancel{}.Name() }
 // TestRecordsTakeLongerTexts: what a transition composed a little too long must not stop a cluster; what threatens
 // memory must.
 func TestRecordsTakeLongerTexts(t *testing.T) {
-	member := job.Member{NodeID: strings.Repeat("x", 2*job.MaxName)}
+	member := job.Member{NodeID: strings.Repeat("x", 2*safetext.MaxName)}
 	if _, err := EncodeRecord(member); err != nil {
 		t.Error(err)
 	}

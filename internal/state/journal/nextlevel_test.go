@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // TestNextLevel pins the bytes of the next level, which the normal build's tests read. They come back as they were, and are not
@@ -31,7 +32,7 @@ func TestNextLevel(t *testing.T) {
 		if !ok {
 			continue
 		}
-		if _, err := EncodeAt(job.CurrentLevel, c); !job.IsCode(err, job.CodeUnsupportedLevel) {
+		if _, err := EncodeAt(job.CurrentLevel, c); !refuse.Is(err, refuse.CodeUnsupportedLevel) {
 			t.Errorf("%s at the current level is answered by %v", s.name, err)
 		}
 		if _, err := EncodeAt(job.NextLevel, c); err != nil {

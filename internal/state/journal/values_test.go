@@ -7,6 +7,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // source chooses the leaves of a generated value. What higher levels add to a type
@@ -35,7 +39,7 @@ func enum[E ~uint8](valid func(E) bool) {
 func init() {
 	enum(job.State.Valid)
 	enum(job.RefreshState.Valid)
-	enum(job.Mutation.Valid)
+	enum(mutation.Kind.Valid)
 	enum(job.ResultCode.Valid)
 	enum(job.Reason.Valid)
 	enum(job.Proof.Valid)
@@ -46,8 +50,8 @@ func init() {
 
 // words are the values of the enums that are texts.
 var words = map[reflect.Type][]string{
-	reflect.TypeFor[job.IndexType]():     {string(job.IndexIVFPQ), string(job.IndexBTree), string(job.IndexBitmap), string(job.IndexInverted), ""},
-	reflect.TypeFor[job.RefresherKind](): {string(job.RefresherNone), string(job.RefresherHTTP), string(job.RefresherDoris)},
+	reflect.TypeFor[indextype.Type]():        {string(indextype.IVFPQ), string(indextype.BTree), string(indextype.Bitmap), string(indextype.Inverted), ""},
+	reflect.TypeFor[catalog.RefresherKind](): {string(catalog.RefresherNone), string(catalog.RefresherHTTP), string(catalog.RefresherDoris)},
 }
 
 // fill sets every field of v by reflection. So the tests fail when the codec forgets a new field.
@@ -182,9 +186,9 @@ func commandSubject(c job.Command) subject {
 
 func subjects() []subject {
 	list := []subject{
-		recordSubject[job.Record](), recordSubject[job.Event](), recordSubject[job.Catalog](), recordSubject[job.Backend](),
+		recordSubject[job.Record](), recordSubject[job.Event](), recordSubject[catalog.Catalog](), recordSubject[job.Backend](),
 		recordSubject[job.Cluster](), recordSubject[job.SettingChange](), recordSubject[job.Member](), recordSubject[job.Token](),
-		recordSubject[job.Rule](), recordSubject[job.RuleChange](), recordSubject[job.Care](),
+		recordSubject[rule.Rule](), recordSubject[job.RuleChange](), recordSubject[job.TableRecord](),
 	}
 	for _, c := range commands[1:] {
 		list = append(list, commandSubject(c))

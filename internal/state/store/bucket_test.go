@@ -53,7 +53,7 @@ func blocksIn(t *testing.T, s *Store) (blocks int) {
 // A bucket shows what a map would, wherever its entries are: in either memtable, in plain entries or in blocks. A reader
 // keeps its state through later commits and flushes.
 func TestBucketIsAnOrderedMap(t *testing.T) {
-	for _, n := range []int{bucketJobs, bucketPostings, bucketCare} {
+	for _, n := range []int{bucketJobs, bucketPostings, bucketTables} {
 		t.Run(string(bucketNames[n]), func(t *testing.T) {
 			s, model, random := open(t), map[string]string{}, rand.New(rand.NewPCG(1, uint64(n)))
 			key := func() []byte { return fmt.Append(nil, random.IntN(1500)) }
@@ -188,7 +188,7 @@ func TestFailedFlushLeavesNoGap(t *testing.T) {
 	w := &writer{s: s}
 	w.write(t, admission(pending(1)))
 	s.db.MaxSize = 1
-	w.write(t, admission(pending(2)), job.Change{Care: []job.CareChange{{New: &job.Care{Locator: strings.Repeat("x", 1<<19)}}}})
+	w.write(t, admission(pending(2)), job.Change{Tables: []job.TableChange{{New: &job.TableRecord{Locator: strings.Repeat("x", 1<<19)}}}})
 	if s.Flush() == nil {
 		t.Fatal("the file grew beyond its limit")
 	}

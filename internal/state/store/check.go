@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -322,11 +323,11 @@ func (c *checkup) registry() {
 		c.fault("rules: %w", err)
 	}
 	for _, v := range rules {
-		if newest, err := c.r.RulesHistory(v.Tables, 1); err != nil || len(newest) == 1 && !job.SameRule(newest[0].Change.New, v) {
+		if newest, err := c.r.RulesHistory(v.Tables, 1); err != nil || len(newest) == 1 && !rule.Same(newest[0].Change.New, v) {
 			c.fault("the rule for %s is not what its history ends with (%v)", v.Tables, err)
 		}
 	}
-	if _, err := readAll[*job.Care](c.r.bucket(bucketCare)); err != nil {
+	if _, err := readAll[*job.TableRecord](c.r.bucket(bucketTables)); err != nil {
 		c.fault("care: %w", err)
 	}
 	members, err := c.r.Members()

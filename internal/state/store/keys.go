@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // The buckets. The numbers exist in memory only; the names are stored.
@@ -25,7 +26,7 @@ const (
 	bucketTokens
 	bucketRules
 	bucketRulesHistory
-	bucketCare
+	bucketTables
 	bucketCount
 )
 
@@ -36,7 +37,7 @@ var bucketNames = [bucketCount][]byte{
 	bucketBackends: []byte("backends"), bucketSettings: []byte("settings"),
 	bucketSettingsHistory: []byte("settings_history"), bucketStates: []byte("states"),
 	bucketMembers: []byte("members"), bucketTokens: []byte("tokens"),
-	bucketRules: []byte("rules"), bucketRulesHistory: []byte("rules_history"), bucketCare: []byte("care"),
+	bucketRules: []byte("rules"), bucketRulesHistory: []byte("rules_history"), bucketTables: []byte("care"),
 }
 
 // Keys of the meta bucket.
@@ -109,7 +110,7 @@ func requestKey(creator, requestID string) []byte {
 
 func closedKey(r *job.Record) []byte { return appendID(appendInt64(nil, int64(r.ClosedAt)), r.ID) }
 
-func careKey(t job.TableKey) []byte { return append(appendText(nil, t.Store), t.Locator...) }
+func tableRecordKey(t job.TableKey) []byte { return append(appendText(nil, t.Store), t.Locator...) }
 
 func backendKey(id job.BackendID) []byte {
 	return appendUint64(nil, uint64(id))
@@ -172,15 +173,15 @@ type position [positionSize]byte
 
 func positionOf(r *job.Record) position { return makePosition(r.CreatedAt, r.ID) }
 
-func makePosition(created job.Millis, id job.ID) position {
+func makePosition(created times.Millis, id job.ID) position {
 	var p position
 	b := appendInt64(p[:0], int64(created))
 	appendID(b, id)
 	return p
 }
 
-func (p position) created() job.Millis { return job.Millis(readInt64(p[:8])) }
-func (p position) id() job.ID          { return readID(p[8:]) }
+func (p position) created() times.Millis { return times.Millis(readInt64(p[:8])) }
+func (p position) id() job.ID            { return readID(p[8:]) }
 
 // before returns the position just below; ok is false where there is none.
 func (p position) before() (position, bool) {

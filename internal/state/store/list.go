@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // maxSteps bounds how many index entries one call reads. If filters rarely match together, a page may be shorter than
@@ -57,7 +58,7 @@ func (r *Reader) list(q job.Query, steps int) (job.Page, error) {
 // where nothing can be selected.
 func begin(q job.Query) (limit int, start position, ok bool, err error) {
 	refuse := func(format string, args ...any) (int, position, bool, error) {
-		return 0, position{}, false, &job.Refusal{Code: job.CodeInvalid, Message: fmt.Sprintf(format, args...)}
+		return 0, position{}, false, &refuse.Refusal{Code: refuse.CodeInvalid, Message: fmt.Sprintf(format, args...)}
 	}
 	limit = q.Limit
 	if limit == 0 {

@@ -12,6 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // selects is the naive reading of a query.
@@ -55,7 +57,7 @@ var (
 	someText    = rapid.SampledFrom([]string{"a", "ab", "b"})
 	someState   = rapid.SampledFrom([]job.State{1, 2, 3, 4, 5})
 	someRefresh = rapid.SampledFrom([]job.RefreshState{1, 2, 3, 4, 5})
-	someMillis  = rapid.SampledFrom([]job.Millis{100, 200, 200, 300, 400})
+	someMillis  = rapid.SampledFrom([]times.Millis{100, 200, 200, 300, 400})
 )
 
 func maybe[V any](t *rapid.T, label string, g *rapid.Generator[V]) (v V) {
@@ -180,7 +182,7 @@ func TestPagingIsStable(t *testing.T) {
 	w := &writer{s: open(t)}
 	records := map[job.ID]*job.Record{}
 	next := job.ID(1)
-	admit := func(at job.Millis) {
+	admit := func(at times.Millis) {
 		r := pending(next)
 		r.CreatedAt = at
 		records[next] = r
@@ -188,7 +190,7 @@ func TestPagingIsStable(t *testing.T) {
 		next++
 	}
 	for n := range 50 {
-		admit(job.Millis(1000 + n/3)) // several in one millisecond
+		admit(times.Millis(1000 + n/3)) // several in one millisecond
 	}
 	var seen []job.ID
 	q := job.Query{Limit: 7, Catalog: "c"}
@@ -232,7 +234,7 @@ func TestListRefuses(t *testing.T) {
 		"token's trailing": {PageToken: encodeToken(position{})[:22] + "B"},
 	} {
 		err := s.Read(func(r *Reader) error { _, err := r.List(q); return err })
-		if !job.IsCode(err, job.CodeInvalid) {
+		if !refuse.Is(err, refuse.CodeInvalid) {
 			t.Errorf("%s is answered by %v", name, err)
 		}
 	}
@@ -297,7 +299,7 @@ func TestListFindsDamage(t *testing.T) {
 	w.write(t, admission(pending(1)))
 	damage(t, w.s, func(tx *Tx) { tx.delete(bucketJobs, jobKey(1)) })
 	err := w.s.Read(func(r *Reader) error { _, err := r.List(job.Query{}); return err })
-	if _, refused := job.AsRefusal(err); err == nil || refused {
+	if _, refused := refuse.As(err); err == nil || refused {
 		t.Errorf("List answers %v", err)
 	}
 	err = w.s.Read(func(r *Reader) error { _, err := r.LiveJobs(); return err })

@@ -10,6 +10,9 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -105,13 +108,13 @@ func (r *Reader) Request(creator, requestID string) (job.ID, bool, error) {
 }
 
 // Closed lists up to limit jobs that were closed before a time, oldest first.
-func (r *Reader) Closed(before job.Millis, limit int) ([]job.ID, error) {
+func (r *Reader) Closed(before times.Millis, limit int) ([]job.ID, error) {
 	var ids []job.ID
 	for k := range r.bucket(bucketClosed).all() {
 		if len(k) != 16 {
 			return nil, fmt.Errorf("the index of closed jobs holds a key of %d bytes, not 16", len(k))
 		}
-		if len(ids) >= limit || job.Millis(readInt64(k)) >= before {
+		if len(ids) >= limit || times.Millis(readInt64(k)) >= before {
 			break
 		}
 		ids = append(ids, readID(k[8:]))
@@ -183,8 +186,8 @@ func (r *Reader) EventsAfter(after uint64, limit int) ([]job.Event, error) {
 }
 
 // Catalogs returns all catalogs, by name.
-func (r *Reader) Catalogs() ([]*job.Catalog, error) {
-	return readAll[*job.Catalog](r.bucket(bucketCatalogs))
+func (r *Reader) Catalogs() ([]*catalog.Catalog, error) {
+	return readAll[*catalog.Catalog](r.bucket(bucketCatalogs))
 }
 
 // Backends returns all backends, by id.
@@ -203,34 +206,36 @@ func (r *Reader) Tokens() ([]*job.Token, error) {
 }
 
 // Rules returns all rules of upkeep, by pattern.
-func (r *Reader) Rules() ([]*job.Rule, error) {
-	return readAll[*job.Rule](r.bucket(bucketRules))
+func (r *Reader) Rules() ([]*rule.Rule, error) {
+	return readAll[*rule.Rule](r.bucket(bucketRules))
 }
 
-// Cares returns what is known of all tables.
-func (r *Reader) Cares() ([]*job.Care, error) { return readAll[*job.Care](r.bucket(bucketCare)) }
+// TableRecords returns what is known of all tables.
+func (r *Reader) TableRecords() ([]*job.TableRecord, error) {
+	return readAll[*job.TableRecord](r.bucket(bucketTables))
+}
 
-// CaresAfter returns up to limit of them, from behind one table on. The zero key is before all.
-func (r *Reader) CaresAfter(after job.TableKey, limit int) (page []*job.Care, _ error) {
-	for k, v := range r.bucket(bucketCare).walk(search{from: careKey(after), strict: true}) {
-		care, err := journal.DecodeRecord[*job.Care](v)
+// TableRecordsAfter returns up to limit of them, from behind one table on. The zero key is before all.
+func (r *Reader) TableRecordsAfter(after job.TableKey, limit int) (page []*job.TableRecord, _ error) {
+	for k, v := range r.bucket(bucketTables).walk(search{from: tableRecordKey(after), strict: true}) {
+		stored, err := journal.DecodeRecord[*job.TableRecord](v)
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", k, err)
 		}
-		if page = append(page, care); len(page) == limit {
+		if page = append(page, stored); len(page) == limit {
 			break
 		}
 	}
 	return page, nil
 }
 
-// Care returns what upkeep has done for a table, or nil.
-func (r *Reader) Care(t job.TableKey) (*job.Care, error) {
-	v := r.bucket(bucketCare).get(careKey(t))
+// TableRecord returns what the journal keeps of a table, or nil.
+func (r *Reader) TableRecord(t job.TableKey) (*job.TableRecord, error) {
+	v := r.bucket(bucketTables).get(tableRecordKey(t))
 	if v == nil {
 		return nil, nil
 	}
-	return journal.DecodeRecord[*job.Care](v)
+	return journal.DecodeRecord[*job.TableRecord](v)
 }
 
 // Settings returns for each setting, by name, the change that set it.

@@ -14,6 +14,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
 
@@ -94,7 +97,7 @@ func pending(id job.ID) *job.Record {
 			Catalog: "c", Store: fmt.Sprint("s", id), Database: "d", Table: "t", Provider: job.Provider,
 			Locator: "file:///x", IndexName: "I", IndexKey: "i",
 		},
-		Spec:        job.Spec{Mutation: job.MutationDrop, ExecuteDeadline: 1},
+		Spec:        job.Spec{Mutation: mutation.Drop, ExecuteDeadline: 1},
 		Snapshot:    job.Snapshot{Source: job.SnapshotCaller},
 		State:       job.StatePending,
 		Refresh:     job.Refresh{State: job.RefreshNotRequired},
@@ -304,14 +307,14 @@ func TestRemovedJobLeavesNothing(t *testing.T) {
 
 func TestClosedIsOldestFirst(t *testing.T) {
 	w := &writer{s: open(t)}
-	for id, at := range map[job.ID]job.Millis{1: 30, 2: 10, 3: 20, 4: 10} {
+	for id, at := range map[job.ID]times.Millis{1: 30, 2: 10, 3: 20, 4: 10} {
 		r := pending(id)
 		w.write(t, admission(r))
 		c, _ := step(r, func(r *job.Record) { notCommitted(r); r.ClosedAt = at })
 		w.write(t, c)
 	}
 	for _, tt := range []struct {
-		before job.Millis
+		before times.Millis
 		limit  int
 		want   []job.ID
 	}{{100, 10, []job.ID{2, 4, 3, 1}}, {100, 3, []job.ID{2, 4, 3}}, {20, 10, []job.ID{2, 4}}, {10, 10, nil}} {
@@ -324,7 +327,7 @@ func TestClosedIsOldestFirst(t *testing.T) {
 
 func TestTablesComeBack(t *testing.T) {
 	w := &writer{s: open(t)}
-	catalog := &job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}, Revision: 1}
+	catalog := &catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}, Revision: 1}
 	backend := &job.Backend{ID: 3, Address: job.Address{Host: "h", BePort: 1, HeartbeatPort: 2}, State: job.BackendActive}
 	cluster := &job.Cluster{ClusterID: 7, Incarnation: 1, Level: 1, NextJob: 1, NextBackend: 4, LastTerm: 1<<64 - 1}
 	a := &job.Member{NodeID: "a", InstanceID: "ia", Address: "a:1", RegisteredAt: 1<<64 - 1, AddedAt: 5, AddedBy: "ann"}
@@ -472,7 +475,7 @@ func TestPostingKeys(t *testing.T) {
 			t.Fatalf("%v and %v have keys in common", p, q)
 		}
 		millis, id := rapid.Int64(), rapid.Int64Range(1, 1<<62)
-		a, b := job.Millis(millis.Draw(t, "a")), job.Millis(millis.Draw(t, "b"))
+		a, b := times.Millis(millis.Draw(t, "a")), times.Millis(millis.Draw(t, "b"))
 		x, y := job.ID(id.Draw(t, "x")), job.ID(id.Draw(t, "y"))
 		less := a < b || (a == b && x < y)
 		if got := bytes.Compare(p.key(makePosition(a, x)), p.key(makePosition(b, y))) < 0; got != less {

@@ -18,8 +18,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -65,7 +66,7 @@ func submissions(b *testing.B, first, n int) []request {
 	b.Helper()
 	requests := make([]request, n)
 	for i := range requests {
-		s := jobtest.Submission(job.MutationCreate, "lake", fmt.Sprintf("s3://bucket/table_%d.lance", first+i), "id_idx")
+		s := jobtest.Submission(mutation.Create, "lake", fmt.Sprintf("s3://bucket/table_%d.lance", first+i), "id_idx")
 		s.RequestID, s.Name = randomUUID(), fmt.Sprint("table_", first+i)
 		body, err := json.Marshal(s)
 		must(b, err)
@@ -123,7 +124,7 @@ func startMaster(b *testing.B) *master {
 		"admission.enabled": new("true"), "admission.max_unresolved_global": new("100000"), "admission.max_unresolved_per_catalog": new("100000"),
 	})
 	must(b, err)
-	_, err = c.PutCatalog(b.Context(), job.Catalog{Name: "lake", Store: "objects"})
+	_, err = c.PutCatalog(b.Context(), catalog.Catalog{Name: "lake", Store: "objects"})
 	must(b, err)
 	return m
 }

@@ -16,7 +16,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
@@ -60,7 +62,7 @@ func BenchmarkFleet(b *testing.B) {
 		seconds(busyLag)+" by the rule", "within the rule")
 }
 
-func seconds(d time.Duration) string { return job.FormatDuration(d.Round(time.Second)) }
+func seconds(d time.Duration) string { return times.FormatDuration(d.Round(time.Second)) }
 
 // phase is what a leader has used in a part of the run.
 type phase struct {
@@ -174,12 +176,12 @@ func (c *cluster) maintain(l *lake) {
 	c.b.Cleanup(store.Close)
 	_, err := c.ChangeSettings(ctx, map[string]*string{"admission.enabled": new("true")})
 	must(c.b, err)
-	_, err = c.PutCatalog(ctx, job.Catalog{
-		Name: "lake", Root: lakeRoot, Refresher: job.Refresher{Kind: job.RefresherNone},
-		Options: []job.Option{{Key: "allow_http", Value: "true"}, {Key: "aws_endpoint", Value: store.URL}},
+	_, err = c.PutCatalog(ctx, catalog.Catalog{
+		Name: "lake", Root: lakeRoot, Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
+		Options: []catalog.Option{{Key: "allow_http", Value: "true"}, {Key: "aws_endpoint", Value: store.URL}},
 	})
 	must(c.b, err)
-	_, err = c.ChangeRules(ctx, api.RulesBody{Rules: []job.Rule{{Tables: "lake/**"}, {Tables: "lake/busy/*", Lag: job.Duration(busyLag)}}})
+	_, err = c.ChangeRules(ctx, api.RulesBody{Rules: []rule.Rule{{Tables: "lake/**"}, {Tables: "lake/busy/*", Lag: times.Duration(busyLag)}}})
 	must(c.b, err)
 }
 

@@ -17,7 +17,12 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 	"github.com/lancemaster/lancemaster/internal/state/journal"
 )
@@ -119,7 +124,7 @@ type history struct {
 	tables  []int
 	jobs    int
 	index   uint64
-	now     job.Millis
+	now     times.Millis
 	encoded int64 // bytes of all final records and all events
 }
 
@@ -127,12 +132,12 @@ func newHistory(b *testing.B, path string, tables int) *history {
 	b.Helper()
 	m, err := fsm.Open(fsm.Config{Path: path})
 	must(b, err)
-	h := &history{b: b, machine: m, tables: rand.Perm(tables), now: job.Millis(time.Now().UnixMilli())}
+	h := &history{b: b, machine: m, tables: rand.Perm(tables), now: times.Millis(time.Now().UnixMilli())}
 	h.apply(
-		job.Form{Header: h.head("system"), ClusterID: 7, Level: job.CurrentLevel, Settings: job.LevelDefaults(0, job.CurrentLevel), Members: jobtest.Members("m1")},
-		job.ChangeSettings{Header: h.head("admin"), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}},
-		job.PutCatalog{Header: h.head("admin"), Catalog: job.Catalog{
-			Name: "lake", Store: "objects", Refresher: job.Refresher{Kind: job.RefresherHTTP, URL: "https://catalog.example/refresh"},
+		job.Form{Header: h.head("system"), ClusterID: 7, Level: job.CurrentLevel, Settings: settings.LevelDefaults(0, job.CurrentLevel), Members: jobtest.Members("m1")},
+		job.ChangeSettings{Header: h.head("admin"), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}},
+		job.PutCatalog{Header: h.head("admin"), Catalog: catalog.Catalog{
+			Name: "lake", Store: "objects", Refresher: catalog.Refresher{Kind: catalog.RefresherHTTP, URL: "https://catalog.example/refresh"},
 		}},
 	)
 	for n := range together {
@@ -143,7 +148,7 @@ func newHistory(b *testing.B, path string, tables int) *history {
 
 // head moves the clock so that a million jobs take about a week, the default retention.
 func (h *history) head(actor string) job.Header {
-	h.now += job.Millis(1 + rand.IntN(240))
+	h.now += times.Millis(1 + rand.IntN(240))
 	return job.Header{At: h.now, Actor: actor}
 }
 
@@ -202,12 +207,12 @@ func (h *history) admit(*job.Record) job.Command {
 			Locator: "s3://company-lake/analytics/" + table + ".lance", IndexName: index, IndexKey: index,
 		},
 		Spec: job.Spec{
-			Mutation: job.MutationCreate, IndexType: job.IndexBTree, Column: "id", MaxNumPartitions: 4096, MaxNumSubVectors: 256,
+			Mutation: mutation.Create, IndexType: indextype.BTree, Column: "id", MaxNumPartitions: 4096, MaxNumSubVectors: 256,
 			ExecuteDeadline: 3_600_000, UUID: randomUUID(),
 		},
 		Snapshot: job.Snapshot{
 			DatasetVersion: 1 + rand.Int64N(10_000), Source: job.SnapshotCaller, Transaction: randomUUID(),
-			SchemaContract: jobtest.Submission(job.MutationCreate, "", "", "").SchemaContract,
+			SchemaContract: jobtest.Submission(mutation.Create, "", "", "").SchemaContract,
 		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
@@ -89,16 +90,16 @@ func (l *lake) work(d *simworker.Dispatch) (time.Duration, *simworker.Report) {
 func (l *lake) ended(d *simworker.Dispatch, r *simworker.Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t, mutation, now := l.tables[strings.TrimPrefix(d.DatasetURI, lakeRoot+"/")+"/"], d.MutationType.String(), time.Now()
-	l.jobs[mutation]++
+	t, kind, now := l.tables[strings.TrimPrefix(d.DatasetURI, lakeRoot+"/")+"/"], d.MutationType.String(), time.Now()
+	l.jobs[kind]++
 	var amount, written int64
-	switch mutation {
-	case job.MutationOptimize.String():
+	switch kind {
+	case mutation.Optimize.String():
 		for _, f := range t.optimize(now.Add(-jobTime), now) {
 			amount, l.indexed = amount+f.rows, append(l.indexed, indexing{f.written, now})
 		}
 		written = t.segments[len(t.segments)-1].rows * indexedRowBytes
-	case job.MutationCompact.String():
+	case mutation.Compact.String():
 		merged, rows := t.compact(now)
 		amount, written = int64(merged), rows*(rowBytes+indexedRowBytes)
 	}

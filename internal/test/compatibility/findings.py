@@ -11,7 +11,7 @@ from typing import Any, TypedDict
 from cases import CASES, Case
 
 MEASURED = Path(__file__).with_name("measured")
-TABLE = Path(__file__).parents[2] / "job/compatibility.json"
+TABLE = Path(__file__).parents[2] / "job/readers/compatibility.json"
 
 # For users, where a case could not be tried to its end.
 WORDS = {

@@ -13,7 +13,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -48,7 +52,7 @@ func (m *master) admit(s job.Submission) job.ID {
 }
 
 // refuse submits a request that must be refused with this code and these words. It returns the job that is in the way.
-func (m *master) refuse(s job.Submission, code job.Code, words ...string) (holder job.ID) {
+func (m *master) refuse(s job.Submission, code refuse.Code, words ...string) (holder job.ID) {
 	m.t.Helper()
 	answer, err := m.client.Submit(m.t.Context(), s)
 	p, ok := errors.AsType[*api.Problem](err)
@@ -155,7 +159,7 @@ func (m *master) settings() map[string]string {
 }
 
 // putCatalog creates or changes a catalog.
-func (m *master) putCatalog(c job.Catalog) api.Catalog {
+func (m *master) putCatalog(c catalog.Catalog) api.Catalog {
 	m.t.Helper()
 	got, err := m.client.PutCatalog(m.t.Context(), c)
 	m.need(err, "putting catalog %s", c.Name)
@@ -210,7 +214,7 @@ func fixture(t *testing.T, name string) string {
 func createLocal(t *testing.T, dataset, index string) job.Submission {
 	t.Helper()
 	return job.Submission{
-		Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: job.MutationCreate,
+		Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: mutation.Create,
 		IndexType: "ivf_pq", Column: "vec", Properties: properties("num_partitions", "2", "num_sub_vectors", "2"),
 	}
 }
@@ -225,19 +229,19 @@ func properties(keyValues ...string) map[string]string {
 
 // createRemote asks for a BTREE index on a dataset that the master cannot read.
 func createRemote(catalog, uri, index string) job.Submission {
-	return jobtest.Submission(job.MutationCreate, catalog, uri, index)
+	return jobtest.Submission(mutation.Create, catalog, uri, index)
 }
 
 // dropLocal asks for a DROP on a fixture.
 func dropLocal(t *testing.T, dataset, index string) job.Submission {
 	t.Helper()
-	return job.Submission{Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: job.MutationDrop}
+	return job.Submission{Catalog: "local", Database: "db", Name: "t", Table: fixture(t, dataset), IndexName: index, Mutation: mutation.Drop}
 }
 
 // none returns a refresher that does nothing.
-func none() job.Refresher { return job.Refresher{Kind: job.RefresherNone} }
+func none() catalog.Refresher { return catalog.Refresher{Kind: catalog.RefresherNone} }
 
 // failing returns a refresher that always fails, since nobody listens on port 1.
-func failing() job.Refresher {
-	return job.Refresher{Kind: "http", URL: "http://127.0.0.1:1/refresh", Timeout: job.Duration(time.Second)}
+func failing() catalog.Refresher {
+	return catalog.Refresher{Kind: "http", URL: "http://127.0.0.1:1/refresh", Timeout: times.Duration(time.Second)}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -61,9 +62,9 @@ func TestCanary(t *testing.T) {
 		http.Error(w, "refused: "+r.Header.Get("Authorization"), http.StatusForbidden) // as a careless service does
 	}))
 	t.Cleanup(refresher.Close)
-	m.putCatalog(job.Catalog{
-		Name: "remote", Store: "store", Refresher: job.Refresher{Kind: "http", URL: refresher.URL, PasswordRef: "file:" + refreshFile},
-		Options: []job.Option{
+	m.putCatalog(catalog.Catalog{
+		Name: "remote", Store: "store", Refresher: catalog.Refresher{Kind: "http", URL: refresher.URL, PasswordRef: "file:" + refreshFile},
+		Options: []catalog.Option{
 			{Key: "aws_secret_access_key", Ref: "file:" + optionFile}, {Key: "aws_session_token", Ref: "env:CANARY"}, {Key: "region", Value: "visible-region"},
 		},
 	})

@@ -22,6 +22,9 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -109,9 +112,9 @@ func newCrash(t *testing.T, r *rand.Rand) *crash {
 		"admission.max_unresolved_per_table", "100000", "admission.max_unresolved_per_catalog", "100000",
 		"admission.max_unresolved_global", "100000", "dispatch.interval", "200ms", "backend.heartbeat_interval", "500ms",
 		"refresh.retry_interval", "1h")
-	c.putCatalog(job.Catalog{Name: "c0", Store: "one", Refresher: none()})
-	c.putCatalog(job.Catalog{Name: "c1", Store: "two", Refresher: none()})
-	c.putCatalog(job.Catalog{Name: "c2", Store: "two", Refresher: failing()})
+	c.putCatalog(catalog.Catalog{Name: "c0", Store: "one", Refresher: none()})
+	c.putCatalog(catalog.Catalog{Name: "c1", Store: "two", Refresher: none()})
+	c.putCatalog(catalog.Catalog{Name: "c2", Store: "two", Refresher: failing()})
 	c.b.OnSubmit(c.behave)
 	c.register(c.b)
 	return c
@@ -156,7 +159,7 @@ func (c *crash) request() *submission {
 	catalog := fmt.Sprintf("c%d", c.rand.IntN(3))
 	r := createRemote(catalog, fmt.Sprintf("s3://bucket/t%d", c.rand.IntN(20)), fmt.Sprintf("Idx_%d", n))
 	r.RequestID = fmt.Sprintf("request-%d", n)
-	r.ExecuteDeadline = job.Duration(time.Hour + time.Duration(n)*time.Millisecond) // none passes while the lists are compared, however slow that is
+	r.ExecuteDeadline = times.Duration(time.Hour + time.Duration(n)*time.Millisecond) // none passes while the lists are compared, however slow that is
 	return &submission{request: r}
 }
 
@@ -217,7 +220,7 @@ func (c *crash) load() []*submission {
 func (c *crash) submitLane(ctx context.Context, lane []*submission, acknowledged func()) int {
 	for i, s := range lane {
 		answer, err := c.client.Submit(ctx, s.request)
-		if refusal, ok := errors.AsType[*api.Problem](err); ok && refusal.Status != 0 && refusal.Code != job.CodeOutcomeUnknown {
+		if refusal, ok := errors.AsType[*api.Problem](err); ok && refusal.Status != 0 && refusal.Code != refuse.CodeOutcomeUnknown {
 			c.t.Errorf("submitting %s: %v", s.request.IndexName, err)
 		}
 		if err != nil {
@@ -283,7 +286,7 @@ func (c *crash) resubmit(batch []*submission) {
 	if len(batch) > 0 { // another body under a known id is a conflict
 		other := batch[0].request
 		other.Column = "other"
-		c.refuse(other, job.CodeRequestConflict)
+		c.refuse(other, refuse.CodeRequestConflict)
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -30,7 +32,7 @@ func withRemote(t *testing.T, more ...string) *master {
 	m := startMaster(t, more...)
 	m.set("admission.enabled", "true", "backend.heartbeat_interval", "200ms", "admission.max_unresolved_per_table", "1000",
 		"admission.max_unresolved_per_catalog", "1000", "admission.max_unresolved_global", "1000")
-	m.putCatalog(job.Catalog{Name: "remote", Store: "store", Refresher: none()})
+	m.putCatalog(catalog.Catalog{Name: "remote", Store: "store", Refresher: none()})
 	return m
 }
 
@@ -65,7 +67,7 @@ func TestAtOnce(t *testing.T) {
 				switch refusal, ok := errors.AsType[*api.Problem](err); {
 				case err == nil:
 					ids[answer.Job.ID]++
-				case ok && refusal.Code == job.CodeFenceHeld:
+				case ok && refusal.Code == refuse.CodeFenceHeld:
 					refused++
 				default:
 					t.Errorf("submitting: %v", err)
@@ -156,7 +158,7 @@ func TestUnprepared(t *testing.T) {
 	b.OnSubmit(succeed(b))
 	m.register(b)
 	secret := filepath.Join(t.TempDir(), "secret")
-	m.putCatalog(job.Catalog{Name: "locked", Store: "other", Refresher: none(), Options: []job.Option{{Key: "aws_secret_access_key", Ref: "file:" + secret}}})
+	m.putCatalog(catalog.Catalog{Name: "locked", Store: "other", Refresher: none(), Options: []catalog.Option{{Key: "aws_secret_access_key", Ref: "file:" + secret}}})
 	waits := m.admit(createRemote("locked", "s3://bucket/t", "waits"))
 	m.untilMetric(`lancemaster_dispatches_total{class="unprepared"}`, 1)
 	m.untilDone(m.admit(remote(1)))

@@ -12,7 +12,9 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -22,7 +24,7 @@ func withLocal(t *testing.T) (*master, *scriptedBackend) {
 	b := newBackend(t)
 	m := startMaster(t)
 	m.set("admission.enabled", "true", "local_datasets.allowed", "true", "backend.heartbeat_interval", "200ms")
-	m.putCatalog(job.Catalog{Name: "local", Refresher: none()})
+	m.putCatalog(catalog.Catalog{Name: "local", Refresher: none()})
 	m.register(b)
 	return m, b
 }
@@ -120,7 +122,7 @@ func TestOutcomes(t *testing.T) {
 	m := startMaster(t)
 	m.set("admission.enabled", "true", "backend.heartbeat_interval", "200ms", "dispatch.max_inflight_per_backend", "100",
 		"admission.max_unresolved_per_table", "100")
-	m.putCatalog(job.Catalog{Name: "remote", Store: "store", Refresher: none()})
+	m.putCatalog(catalog.Catalog{Name: "remote", Store: "store", Refresher: none()})
 	m.register(b)
 	const (
 		ok       = shared.TStatusCode_OK
@@ -130,21 +132,21 @@ func TestOutcomes(t *testing.T) {
 		name     string
 		answer   scripted.Answer
 		code     shared.TLanceIndexResultCode // 0: no report
-		mutation job.Mutation
+		mutation mutation.Kind
 		state    job.State
 		refresh  job.RefreshState
 		fence    bool
 		slot     bool
 		message  string
 	}{
-		{"refused", scripted.Answer{Status: shared.TStatusCode_TOO_MANY_TASKS, Text: "busy"}, 0, job.MutationCreate, job.StateNotCommitted, job.RefreshNotRequired, false, false, "TOO_MANY_TASKS"},
-		{"closed", scripted.Answer{Cut: true}, 0, job.MutationCreate, job.StateUnknown, job.RefreshNotRequired, true, true, ""},
-		{"odd_status", scripted.Answer{Status: 999}, 0, job.MutationCreate, job.StateUnknown, job.RefreshNotRequired, true, true, "999"},
-		{"stale", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_PRE_INVOCATION_STALE_ADMISSION, job.MutationCreate, job.StateNotCommitted, job.RefreshNotRequired, false, false, ""},
-		{"conflict", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_NATIVE_COMMIT_CONFLICT, job.MutationCreate, job.StateNotCommitted, job.RefreshDone, false, false, ""},
-		{"io", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_NATIVE_IO, job.MutationCreate, job.StateUnknown, job.RefreshNotRequired, true, false, ""},
-		{"create_not_found", scripted.Answer{Status: ok}, notFound, job.MutationCreate, job.StateUnknown, job.RefreshNotRequired, true, false, ""},
-		{"drop_not_found", scripted.Answer{Status: ok}, notFound, job.MutationDrop, job.StateNotCommitted, job.RefreshDone, false, false, ""},
+		{"refused", scripted.Answer{Status: shared.TStatusCode_TOO_MANY_TASKS, Text: "busy"}, 0, mutation.Create, job.StateNotCommitted, job.RefreshNotRequired, false, false, "TOO_MANY_TASKS"},
+		{"closed", scripted.Answer{Cut: true}, 0, mutation.Create, job.StateUnknown, job.RefreshNotRequired, true, true, ""},
+		{"odd_status", scripted.Answer{Status: 999}, 0, mutation.Create, job.StateUnknown, job.RefreshNotRequired, true, true, "999"},
+		{"stale", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_PRE_INVOCATION_STALE_ADMISSION, mutation.Create, job.StateNotCommitted, job.RefreshNotRequired, false, false, ""},
+		{"conflict", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_NATIVE_COMMIT_CONFLICT, mutation.Create, job.StateNotCommitted, job.RefreshDone, false, false, ""},
+		{"io", scripted.Answer{Status: ok}, shared.TLanceIndexResultCode_NATIVE_IO, mutation.Create, job.StateUnknown, job.RefreshNotRequired, true, false, ""},
+		{"create_not_found", scripted.Answer{Status: ok}, notFound, mutation.Create, job.StateUnknown, job.RefreshNotRequired, true, false, ""},
+		{"drop_not_found", scripted.Answer{Status: ok}, notFound, mutation.Drop, job.StateNotCommitted, job.RefreshDone, false, false, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b.Always(c.answer)
@@ -184,7 +186,7 @@ type lifeUnderRestart struct {
 	*master
 	b       *scriptedBackend
 	release chan struct{} // ends the held call of the backend
-	catalog job.Catalog
+	catalog catalog.Catalog
 }
 
 func (l *lifeUnderRestart) submitted(t *testing.T) job.ID {

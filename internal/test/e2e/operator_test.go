@@ -16,6 +16,8 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
@@ -33,12 +35,12 @@ func (m *master) explain(id job.ID) string {
 }
 
 // refresher returns a refresher that counts its calls.
-func refresher(t *testing.T) (job.Refresher, *atomic.Int64) {
+func refresher(t *testing.T) (catalog.Refresher, *atomic.Int64) {
 	t.Helper()
 	var asked atomic.Int64
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
 	t.Cleanup(s.Close)
-	return job.Refresher{Kind: "http", URL: s.URL}, &asked
+	return catalog.Refresher{Kind: "http", URL: s.URL}, &asked
 }
 
 // A job becomes UNKNOWN because its answer was lost. It can be released once, and not too early. Its late report is
@@ -47,7 +49,7 @@ func TestForceRelease(t *testing.T) {
 	t.Parallel()
 	m, b := withLocal(t)
 	refresh, refreshed := refresher(t)
-	m.putCatalog(job.Catalog{Name: "watched", Refresher: refresh})
+	m.putCatalog(catalog.Catalog{Name: "watched", Refresher: refresh})
 	m.set("backend.rpc_timeout", "500ms")
 	b.Always(scripted.Answer{Cut: true})
 	create := createLocal(t, typed, "Lost_Vec")
@@ -70,7 +72,7 @@ func TestForceRelease(t *testing.T) {
 	}
 	tooEarly := func(err error) bool {
 		p, ok := errors.AsType[*api.Problem](err)
-		return ok && p.Code == job.CodeTooEarly && strings.HasPrefix(p.Next, "ask again in ")
+		return ok && p.Code == refuse.CodeTooEarly && strings.HasPrefix(p.Next, "ask again in ")
 	}
 	if err := release(); !tooEarly(err) {
 		t.Errorf("too early: %v", err)

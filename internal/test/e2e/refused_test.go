@@ -15,6 +15,10 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -41,7 +45,7 @@ func damaged(t *testing.T) string {
 type refusedCase struct {
 	name string
 	s    job.Submission
-	code job.Code
+	code refuse.Code
 	says []string
 }
 
@@ -63,44 +67,44 @@ func refusedCases(t *testing.T) []refusedCase {
 	otherwise := existing
 	otherwise.IfNotExists, otherwise.Properties = true, properties("num_partitions", "2", "num_sub_vectors", "4")
 	return []refusedCase{
-		{"reserved name", named("__lance_frag_reuse"), job.CodeInvalid, []string{"__lance_", "choose another name"}},
-		{"reserved name in capitals", named("__LANCE_Frag_Reuse"), job.CodeInvalid, []string{"__lance_"}},
-		{"65 bytes", named(strings.Repeat("n", 65)), job.CodeInvalid, []string{"64"}},
-		{"control character", named("a\tb"), job.CodeInvalid, []string{"control"}},
-		{"zero byte", named("a\x00b"), job.CodeInvalid, nil},
-		{"delete", named("\x7f"), job.CodeInvalid, nil},
-		{"no UTF-8", named("a\xffb"), job.CodeInvalid, []string{"UTF-8"}},
-		{"three sub-vectors", parameters("num_partitions", "2", "num_sub_vectors", "3"), job.CodeColumn, []string{"3", "8"}},
-		{"96 sub-vectors", parameters("num_partitions", "2", "num_sub_vectors", "96"), job.CodeColumn, []string{"96", "8"}},
-		{"unknown property", parameters("num_partitions", "2", "num_sub_vectors", "4", "colour", "red"), job.CodeInvalid, []string{"colour"}},
-		{"duplicate property", parameters("num_partitions", "2", "num_sub_vectors", "4", "NUM_SUB_VECTORS", "4"), job.CodeInvalid, []string{"num_sub_vectors"}},
-		{"unknown type", on("hnsw", "vec"), job.CodeInvalid, []string{"IVF_PQ"}},
-		{"credentials in the URI", at("s3://user:pw@b/x"), job.CodeInvalid, []string{"credentials"}},
-		{"query", at("s3://b/x?versionId=1"), job.CodeInvalid, []string{"query"}},
-		{"fragment", at("s3://b/x#f"), job.CodeInvalid, []string{"fragment"}},
-		{"dot segments", at("/data/../etc"), job.CodeInvalid, []string{".."}},
-		{"dot segments escaped", at("s3://b/a/%2E%2e/x"), job.CodeInvalid, []string{"URI"}},
-		{"relative path", at("data/t.lance"), job.CodeNotFound, []string{"begin it with /"}},
-		{"neither authority nor path", at("s3://"), job.CodeInvalid, nil},
-		{"missing column", on("btree", "nope"), job.CodeColumn, []string{"nope", "table inspect"}},
-		{"missing nested column", on("btree", "meta.nope"), job.CodeColumn, []string{"meta.nope", "userId"}},
-		{"nested column by its own name", on("btree", "userId"), job.CodeColumn, []string{"userId"}},
-		{"nullable column", on("btree", "note"), job.CodeColumn, []string{"nullable", "admission.nullable_columns"}},
-		{"vector index on a number", with(func(s *job.Submission) { s.Column = "id" }), job.CodeColumn, []string{"id"}},
-		{"BTREE on a flag", on("btree", "flag"), job.CodeColumn, []string{"flag"}},
-		{"BTREE on a vector", on("btree", "vec"), job.CodeColumn, []string{"vec"}},
-		{"BITMAP on a timestamp", on("bitmap", "ts"), job.CodeColumn, []string{"ts"}},
-		{"BITMAP on a decimal", on("bitmap", "price"), job.CodeColumn, []string{"price"}},
-		{"properties on BTREE", with(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), job.CodeInvalid, nil},
-		{"missing dataset", at(filepath.Join(t.TempDir(), "none.lance")), job.CodeDatasetMissing, []string{"none.lance"}},
-		{"damaged dataset", at(damaged(t)), job.CodeDatasetDamaged, []string{"manifest"}},
-		{"no such catalog", with(func(s *job.Submission) { s.Catalog = "nope" }), job.CodeNotFound, []string{"nope", "catalog"}},
-		{"case twins", dropLocal(t, casetwins, "twin_IDX"), job.CodeIndexExists, []string{"Twin_Idx", "twin_idx"}},
-		{"existing name", existing, job.CodeIndexExists, []string{"Vec_IvfPq", "--replace"}},
-		{"existing name, another definition", otherwise, job.CodeIndexExists, []string{"num_sub_vectors"}},
-		{"DROP of a missing name", dropLocal(t, indexed, "nope"), job.CodeIndexMissing, []string{"nope"}},
-		{"object store without a snapshot", at("az://b/x"), job.CodeDatasetUnreadable, nil},
-		{"deadline over the limit", with(func(s *job.Submission) { s.ExecuteDeadline = job.Duration(25 * time.Hour) }), job.CodeInvalid, []string{"dispatch.max_execute_deadline"}},
+		{"reserved name", named("__lance_frag_reuse"), refuse.CodeInvalid, []string{"__lance_", "choose another name"}},
+		{"reserved name in capitals", named("__LANCE_Frag_Reuse"), refuse.CodeInvalid, []string{"__lance_"}},
+		{"65 bytes", named(strings.Repeat("n", 65)), refuse.CodeInvalid, []string{"64"}},
+		{"control character", named("a\tb"), refuse.CodeInvalid, []string{"control"}},
+		{"zero byte", named("a\x00b"), refuse.CodeInvalid, nil},
+		{"delete", named("\x7f"), refuse.CodeInvalid, nil},
+		{"no UTF-8", named("a\xffb"), refuse.CodeInvalid, []string{"UTF-8"}},
+		{"three sub-vectors", parameters("num_partitions", "2", "num_sub_vectors", "3"), refuse.CodeColumn, []string{"3", "8"}},
+		{"96 sub-vectors", parameters("num_partitions", "2", "num_sub_vectors", "96"), refuse.CodeColumn, []string{"96", "8"}},
+		{"unknown property", parameters("num_partitions", "2", "num_sub_vectors", "4", "colour", "red"), refuse.CodeInvalid, []string{"colour"}},
+		{"duplicate property", parameters("num_partitions", "2", "num_sub_vectors", "4", "NUM_SUB_VECTORS", "4"), refuse.CodeInvalid, []string{"num_sub_vectors"}},
+		{"unknown type", on("hnsw", "vec"), refuse.CodeInvalid, []string{"IVF_PQ"}},
+		{"credentials in the URI", at("s3://user:pw@b/x"), refuse.CodeInvalid, []string{"credentials"}},
+		{"query", at("s3://b/x?versionId=1"), refuse.CodeInvalid, []string{"query"}},
+		{"fragment", at("s3://b/x#f"), refuse.CodeInvalid, []string{"fragment"}},
+		{"dot segments", at("/data/../etc"), refuse.CodeInvalid, []string{".."}},
+		{"dot segments escaped", at("s3://b/a/%2E%2e/x"), refuse.CodeInvalid, []string{"URI"}},
+		{"relative path", at("data/t.lance"), refuse.CodeNotFound, []string{"begin it with /"}},
+		{"neither authority nor path", at("s3://"), refuse.CodeInvalid, nil},
+		{"missing column", on("btree", "nope"), refuse.CodeColumn, []string{"nope", "table inspect"}},
+		{"missing nested column", on("btree", "meta.nope"), refuse.CodeColumn, []string{"meta.nope", "userId"}},
+		{"nested column by its own name", on("btree", "userId"), refuse.CodeColumn, []string{"userId"}},
+		{"nullable column", on("btree", "note"), refuse.CodeColumn, []string{"nullable", "admission.nullable_columns"}},
+		{"vector index on a number", with(func(s *job.Submission) { s.Column = "id" }), refuse.CodeColumn, []string{"id"}},
+		{"BTREE on a flag", on("btree", "flag"), refuse.CodeColumn, []string{"flag"}},
+		{"BTREE on a vector", on("btree", "vec"), refuse.CodeColumn, []string{"vec"}},
+		{"BITMAP on a timestamp", on("bitmap", "ts"), refuse.CodeColumn, []string{"ts"}},
+		{"BITMAP on a decimal", on("bitmap", "price"), refuse.CodeColumn, []string{"price"}},
+		{"properties on BTREE", with(func(s *job.Submission) { s.IndexType, s.Column = "btree", "id" }), refuse.CodeInvalid, nil},
+		{"missing dataset", at(filepath.Join(t.TempDir(), "none.lance")), refuse.CodeDatasetMissing, []string{"none.lance"}},
+		{"damaged dataset", at(damaged(t)), refuse.CodeDatasetDamaged, []string{"manifest"}},
+		{"no such catalog", with(func(s *job.Submission) { s.Catalog = "nope" }), refuse.CodeNotFound, []string{"nope", "catalog"}},
+		{"case twins", dropLocal(t, casetwins, "twin_IDX"), refuse.CodeIndexExists, []string{"Twin_Idx", "twin_idx"}},
+		{"existing name", existing, refuse.CodeIndexExists, []string{"Vec_IvfPq", "--replace"}},
+		{"existing name, another definition", otherwise, refuse.CodeIndexExists, []string{"num_sub_vectors"}},
+		{"DROP of a missing name", dropLocal(t, indexed, "nope"), refuse.CodeIndexMissing, []string{"nope"}},
+		{"object store without a snapshot", at("az://b/x"), refuse.CodeDatasetUnreadable, nil},
+		{"deadline over the limit", with(func(s *job.Submission) { s.ExecuteDeadline = times.Duration(25 * time.Hour) }), refuse.CodeInvalid, []string{"dispatch.max_execute_deadline"}},
 	}
 }
 
@@ -116,7 +120,7 @@ func TestRefused(t *testing.T) {
 		_, err := m.client.ChangeSettings(t.Context(), map[string]*string{"dispatch.paused": ptr("true"), setting: &value})
 		says(t, err, setting)
 	}
-	_, err := m.client.PutCatalog(t.Context(), job.Catalog{Name: "c", Options: []job.Option{{Key: "aws_secret_access_key", Value: "hunter2"}}})
+	_, err := m.client.PutCatalog(t.Context(), catalog.Catalog{Name: "c", Options: []catalog.Option{{Key: "aws_secret_access_key", Value: "hunter2"}}})
 	says(t, err, "reference")
 	checkNoTrace(t, m, before)
 }
@@ -154,13 +158,13 @@ func TestClosedGate(t *testing.T) {
 	t.Parallel()
 	m := startMaster(t)
 	m.set("local_datasets.allowed", "true")
-	m.putCatalog(job.Catalog{Name: "local", Refresher: none()})
-	m.refuse(createLocal(t, typed, "i"), job.CodeGateClosed, "lancemaster settings set admission.enabled=true")
+	m.putCatalog(catalog.Catalog{Name: "local", Refresher: none()})
+	m.refuse(createLocal(t, typed, "i"), refuse.CodeGateClosed, "lancemaster settings set admission.enabled=true")
 	if jobs := m.list(); len(jobs) != 0 {
 		t.Errorf("a closed gate let %v through", idsOf(jobs))
 	}
 	dry := m.submit(dryRun(createLocal(t, typed, "i")))
-	if len(dry.Advice) != 1 || dry.Advice[0].Code != job.CodeGateClosed {
+	if len(dry.Advice) != 1 || dry.Advice[0].Code != refuse.CodeGateClosed {
 		t.Errorf("a dry run at the closed gate advises %v, want GATE_CLOSED", dry.Advice)
 	}
 	m.cliOK("settings", "set", "admission.enabled=true")
@@ -180,18 +184,18 @@ func TestRefusedByAnotherJob(t *testing.T) {
 	wanted := createLocal(t, typed, "Straße")
 	wanted.RequestID = "r1"
 	first := m.admit(wanted)
-	if holder := m.refuse(createLocal(t, typed, "STRAßE"), job.CodeFenceHeld); holder != first {
+	if holder := m.refuse(createLocal(t, typed, "STRAßE"), refuse.CodeFenceHeld); holder != first {
 		t.Errorf("the name is held by job %d, want %d", holder, first)
 	}
 	other := createLocal(t, typed, "other")
 	other.RequestID = "r1"
-	m.refuse(other, job.CodeRequestConflict, "job 1", "new request id")
+	m.refuse(other, refuse.CodeRequestConflict, "job 1", "new request id")
 	if again := m.submit(wanted); again.Outcome != job.SubmissionExisting || again.Job.ID != first {
 		t.Errorf("the same request again: %+v; want job %d", again, first)
 	}
-	for setting, code := range map[string]job.Code{
-		"admission.max_unresolved_per_table": job.CodeQuotaTable, "admission.max_unresolved_per_catalog": job.CodeQuotaCatalog,
-		"admission.max_unresolved_global": job.CodeQuotaGlobal,
+	for setting, code := range map[string]refuse.Code{
+		"admission.max_unresolved_per_table": refuse.CodeQuotaTable, "admission.max_unresolved_per_catalog": refuse.CodeQuotaCatalog,
+		"admission.max_unresolved_global": refuse.CodeQuotaGlobal,
 	} {
 		m.set(setting, "1")
 		m.refuse(createLocal(t, typed, "other"), code, setting)
@@ -211,8 +215,8 @@ func TestLocalDatasets(t *testing.T) {
 	t.Parallel()
 	m := startMaster(t)
 	m.set("admission.enabled", "true")
-	m.putCatalog(job.Catalog{Name: "local", Refresher: none()})
-	m.refuse(createLocal(t, typed, "i"), job.CodeLocalDataset, "local_datasets.allowed")
+	m.putCatalog(catalog.Catalog{Name: "local", Refresher: none()})
+	m.refuse(createLocal(t, typed, "i"), refuse.CodeLocalDataset, "local_datasets.allowed")
 	m.set("local_datasets.allowed", "true", "backend.heartbeat_interval", "200ms")
 	m.register(newBackend(t))
 	m.register(newBackend(t))
@@ -247,7 +251,7 @@ func TestNoJobNeeded(t *testing.T) {
 	// A dry run also notices that the index name is taken.
 	id := m.admit(createLocal(t, typed, "New"))
 	would = m.submit(dryRun(createLocal(t, typed, "NEW")))
-	if len(would.Advice) != 1 || would.Advice[0].Code != job.CodeFenceHeld {
+	if len(would.Advice) != 1 || would.Advice[0].Code != refuse.CodeFenceHeld {
 		t.Errorf("the dry run advises %v, want FENCE_HELD", would.Advice)
 	}
 	if n := len(b.AllSends()); n != 0 {
@@ -263,14 +267,14 @@ func TestStoredSpelling(t *testing.T) {
 	t.Parallel()
 	m, b := withLocal(t)
 	replace := createLocal(t, indexed, "VEC_ivfpq")
-	replace.Mutation = job.MutationReplace
+	replace.Mutation = mutation.Replace
 	for _, r := range []job.Submission{dropLocal(t, indexed, "vec_IVFPQ"), replace} {
 		id := m.admit(r)
 		d := b.expectSend(id)
 		if d.IndexName != "Vec_IvfPq" || d.MutationType != shared.TLanceIndexMutationType(r.Mutation) {
 			t.Errorf("%s of %s was sent as %s of %s, want Vec_IvfPq", r.Mutation, r.IndexName, d.MutationType, d.IndexName)
 		}
-		if drop := r.Mutation == job.MutationDrop; drop != (d.SchemaContractJSON == "") || drop != (d.ColumnName == "") ||
+		if drop := r.Mutation == mutation.Drop; drop != (d.SchemaContractJSON == "") || drop != (d.ColumnName == "") ||
 			drop != (d.IndexType == "") || d.AdmittedDatasetVersion != 4 {
 			t.Errorf("%s was sent with contract %q, column %q, type %q, version %d", r.Mutation, d.SchemaContractJSON,
 				d.ColumnName, d.IndexType, d.AdmittedDatasetVersion)
@@ -279,7 +283,7 @@ func TestStoredSpelling(t *testing.T) {
 		m.untilDone(id)
 	}
 	missing := createLocal(t, indexed, "Brand_New")
-	missing.Mutation = job.MutationReplace
+	missing.Mutation = mutation.Replace
 	if d := b.expectSend(m.admit(missing)); d.IndexName != "Brand_New" {
 		t.Errorf("REPLACE of a missing name was sent as %s", d.IndexName)
 	}
@@ -291,10 +295,10 @@ func TestCallerSnapshotAndStores(t *testing.T) {
 	b := newBackend(t)
 	m := startMaster(t)
 	m.set("admission.enabled", "true", "backend.heartbeat_interval", "200ms")
-	endpoint := func(url string) []job.Option { return []job.Option{{Key: "aws_endpoint", Value: url}} }
-	m.putCatalog(job.Catalog{Name: "a", Refresher: none(), Options: endpoint("http://s3.example:9000")})
-	m.putCatalog(job.Catalog{Name: "b", Refresher: none(), Options: append(endpoint("http://s3.example:9000"), job.Option{Key: "region", Value: "x"})})
-	m.putCatalog(job.Catalog{Name: "c", Refresher: none(), Options: endpoint("http://other.example:9000")})
+	endpoint := func(url string) []catalog.Option { return []catalog.Option{{Key: "aws_endpoint", Value: url}} }
+	m.putCatalog(catalog.Catalog{Name: "a", Refresher: none(), Options: endpoint("http://s3.example:9000")})
+	m.putCatalog(catalog.Catalog{Name: "b", Refresher: none(), Options: append(endpoint("http://s3.example:9000"), catalog.Option{Key: "region", Value: "x"})})
+	m.putCatalog(catalog.Catalog{Name: "c", Refresher: none(), Options: endpoint("http://other.example:9000")})
 	m.register(b)
 	id := m.admit(createRemote("a", "S3://bucket/t.lance/", "Idx"))
 	d := b.expectSend(id)
@@ -306,7 +310,7 @@ func TestCallerSnapshotAndStores(t *testing.T) {
 		t.Errorf("the snapshot's source is %s, want caller", j.Snapshot.Source)
 	}
 	_, err := m.client.Submit(t.Context(), createRemote("b", "s3://bucket/t.lance", "IDX"))
-	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != job.CodeFenceHeld || p.Holder != id || strings.Contains(p.Error(), "bucket") {
+	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != refuse.CodeFenceHeld || p.Holder != id || strings.Contains(p.Error(), "bucket") {
 		t.Errorf("the fence refuses with %v; want holder %d and no word of its locator", err, id)
 	}
 	if other := m.admit(createRemote("c", "s3://bucket/t.lance", "idx")); other == id {
@@ -314,9 +318,9 @@ func TestCallerSnapshotAndStores(t *testing.T) {
 	}
 	bad := createRemote("a", "s3://bucket/u", "i")
 	bad.SchemaContract = `{"scv":1,"flds":[{"fid":0,"nn":"other","nt":"int64","nul":false}]}`
-	m.refuse(bad, job.CodeInvalid)
+	m.refuse(bad, refuse.CodeInvalid)
 	bad.SchemaContract = `{"scv":1,"flds":[{"fid":0,"nn":"id","nt":"int64","nul":true}]}`
-	m.refuse(bad, job.CodeColumn)
+	m.refuse(bad, refuse.CodeColumn)
 	if n := len(m.list()); n != 2 {
 		t.Errorf("there are %d jobs, want 2", n)
 	}

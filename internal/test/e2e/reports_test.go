@@ -21,6 +21,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
@@ -139,7 +140,7 @@ func TestLateResult(t *testing.T) {
 	if j.State != job.StateUnknown || !j.FenceHeld || j.SlotHeld || len(j.LateResults) != 1 {
 		t.Errorf("after the late report the job is %v; want UNKNOWN with its fence, no slot, one late result", j)
 	}
-	if holder := m.refuse(createLocal(t, typed, "IDX"), job.CodeFenceHeld); holder != id {
+	if holder := m.refuse(createLocal(t, typed, "IDX"), refuse.CodeFenceHeld); holder != id {
 		t.Errorf("the fence is held by job %d, want %d", holder, id)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -119,7 +120,7 @@ func TestDeadline(t *testing.T) {
 	t.Parallel()
 	m, b := withLocal(t)
 	r := createLocal(t, typed, "i")
-	r.ExecuteDeadline = job.Duration(700 * time.Millisecond)
+	r.ExecuteDeadline = times.Duration(700 * time.Millisecond)
 	id := m.admit(r)
 	d := b.expectSend(id)
 	if left := time.Until(time.UnixMilli(d.DeadlineMs)); left > 2*time.Second {

@@ -25,6 +25,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -46,7 +47,7 @@ func TestSigtermUnderLoad(t *testing.T) {
 	m.set("admission.enabled", "true", "dispatch.max_inflight_per_backend", "1000", "dispatch.max_per_round", "10000",
 		"admission.max_unresolved_per_table", "10000", "admission.max_unresolved_per_catalog", "10000",
 		"admission.max_unresolved_global", "10000", "backend.heartbeat_interval", "500ms")
-	m.putCatalog(job.Catalog{Name: "c", Store: "store", Refresher: none()})
+	m.putCatalog(catalog.Catalog{Name: "c", Store: "store", Refresher: none()})
 	b.OnSubmit(func(d *backend.TLanceIndexJobDispatch) scripted.Answer {
 		if d.JobID%4 == 0 { // a send is always under way
 			return scripted.Answer{Held: b.Context().Done()}

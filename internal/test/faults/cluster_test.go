@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/test/oracle"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -195,7 +196,7 @@ func (c *cluster) prepareAt(host string) {
 		"backend.heartbeat_interval", "500ms", "backend.rpc_timeout", "2s", "dispatch.execute_deadline", "30s", "refresh.retry_interval", "1s",
 		"admission.enabled", "true")
 	c.ask("creating the catalog", func(ctx context.Context, cl *client.Client) error {
-		_, err := cl.PutCatalog(ctx, job.Catalog{Name: catalogName, Store: storeName})
+		_, err := cl.PutCatalog(ctx, catalog.Catalog{Name: catalogName, Store: storeName})
 		return err
 	})
 	for i := range 2 {

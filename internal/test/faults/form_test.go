@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
@@ -167,7 +168,7 @@ func TestLifeRestore(t *testing.T) {
 	defer cancel()
 	refused := l.next(dice(t, "refused"))
 	_, err := c.api.Submit(ctx, refused.Submission)
-	if problem, ok := errors.AsType[*api.Problem](err); !ok || problem.Code != job.CodeQuarantined {
+	if problem, ok := errors.AsType[*api.Problem](err); !ok || problem.Code != refuse.CodeQuarantined {
 		t.Errorf("in quarantine a submission is answered %v", err)
 	}
 	after := c.jobs()
@@ -235,8 +236,8 @@ func (c *cluster) change(args ...string) {
 		switch {
 		case out.Code == 0, repeated && strings.Contains(out.Stderr, "lancemaster: ALREADY_EXISTS:"):
 			return ""
-		case !slices.ContainsFunc([]job.Code{job.CodeOutcomeUnknown, job.CodeNotLeader, job.CodeUnavailable, job.CodeTimeout},
-			func(code job.Code) bool { return strings.Contains(out.Stderr, "lancemaster: "+code.String()+":") }):
+		case !slices.ContainsFunc([]refuse.Code{refuse.CodeOutcomeUnknown, refuse.CodeNotLeader, refuse.CodeUnavailable, refuse.CodeTimeout},
+			func(code refuse.Code) bool { return strings.Contains(out.Stderr, "lancemaster: "+code.String()+":") }):
 			c.t.Fatalf("lancemaster cluster %q: %s", args, out)
 		}
 		repeated = true

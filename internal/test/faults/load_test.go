@@ -18,6 +18,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/oracle"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
@@ -146,7 +149,7 @@ func (l *load) next(r *rand.Rand) *submission {
 	}
 	s := submissionOf(fmt.Sprintf("t%d", r.IntN(2)), index)
 	s.RequestID, s.Name = fmt.Sprintf("request-%d", n), fmt.Sprintf("t%d", r.IntN(3))
-	s.Mutation, s.ExecuteDeadline = [...]job.Mutation{job.MutationCreate, job.MutationReplace}[r.IntN(2)], job.Duration(quietDeadline)
+	s.Mutation, s.ExecuteDeadline = [...]mutation.Kind{mutation.Create, mutation.Replace}[r.IntN(2)], times.Duration(quietDeadline)
 	return &submission{Submission: s, fence: oracle.Fence{Store: storeName, Locator: s.Table, Index: index}}
 }
 
@@ -154,7 +157,7 @@ func (l *load) next(r *rand.Rand) *submission {
 func submissionOf(table, index string) job.Submission {
 	return job.Submission{
 		RequestID: "request-" + index, Catalog: catalogName, Database: "db", Table: "s3://bucket/" + table, Column: "id", IndexName: index,
-		Mutation: job.MutationCreate, IndexType: "btree", DatasetVersion: 7, SchemaContract: idContract,
+		Mutation: mutation.Create, IndexType: "btree", DatasetVersion: 7, SchemaContract: idContract,
 	}
 }
 
@@ -202,7 +205,7 @@ func (l *load) send(ctx context.Context, cl *client.Client, s *submission) bool 
 			l.jobs = append(l.jobs, answer.Job.ID)
 			l.mu.Unlock()
 			return true
-		case refused != nil && refused.Code == job.CodeFenceHeld:
+		case refused != nil && refused.Code == refuse.CodeFenceHeld:
 			l.c.recorder.Refused(fact, began, refused)
 			return true
 		case ctx.Err() == nil:

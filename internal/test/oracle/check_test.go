@@ -8,6 +8,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 )
@@ -19,7 +21,7 @@ func run() (Facts, Final) {
 	j1 := api.Job{Record: job.Record{
 		ID: 1, RequestID: "r1", State: job.StateCommitted, Revision: 4, Refresh: job.Refresh{State: job.RefreshDone},
 		Target:   job.Target{Store: "s", Locator: "s3://b/t", IndexKey: "i"},
-		Spec:     job.Spec{Mutation: job.MutationCreate},
+		Spec:     job.Spec{Mutation: mutation.Create},
 		Dispatch: job.Dispatch{InvocationID: "x1", Revision: 1, ProcessEpoch: 9, Proof: job.ProofChildReaped},
 		Result:   &job.Result{Code: job.CodeNativeOK},
 	}}
@@ -42,11 +44,11 @@ func run() (Facts, Final) {
 	}
 	facts := Facts{
 		Submissions: []Submission{
-			{Span: Span{10, 20}, RequestID: "r1", Fence: fence, Mutation: job.MutationCreate, Job: &admitted1},
-			{Span: Span{30, 40}, RequestID: "r2", Fence: fence, Mutation: job.MutationCreate, Refused: job.CodeFenceHeld, Holder: 1},
-			{Span: Span{50, 60}, RequestID: "r3", Fence: fence, Mutation: job.MutationCreate, Job: &admitted3},
-			{Span: Span{50, Never}, RequestID: "r4", Fence: other, Mutation: job.MutationCreate},
-			{Span: Span{50, Never}, RequestID: "r5", Fence: other, Mutation: job.MutationCreate},
+			{Span: Span{10, 20}, RequestID: "r1", Fence: fence, Mutation: mutation.Create, Job: &admitted1},
+			{Span: Span{30, 40}, RequestID: "r2", Fence: fence, Mutation: mutation.Create, Refused: refuse.CodeFenceHeld, Holder: 1},
+			{Span: Span{50, 60}, RequestID: "r3", Fence: fence, Mutation: mutation.Create, Job: &admitted3},
+			{Span: Span{50, Never}, RequestID: "r4", Fence: other, Mutation: mutation.Create},
+			{Span: Span{50, Never}, RequestID: "r5", Fence: other, Mutation: mutation.Create},
 		},
 		Sends:   []Send{{25, "b1", 1, 1, "x1", 9}, {65, "b2", 3, 1, "x3", 9}},
 		Reports: []Report{{Span{35, 36}, 1, job.CodeNativeOK, true, ""}},
@@ -119,10 +121,10 @@ func TestFaults(t *testing.T) {
 		"another job":         {func(_ *Facts, l *Final) { one(l, 1).RequestID = "r3"; one(l, 3).RequestID = "r1" }, "request r1 was acknowledged as job 1 and is job 3"},
 		"two of one request":  {func(_ *Facts, l *Final) { one(l, 3).RequestID = "r1" }, "have the request id r1"},
 		"refused and there": {func(f *Facts, _ *Final) {
-			f.Submissions[4].RequestID, f.Submissions[4].Refused = "r4", job.CodeQuotaTable
+			f.Submissions[4].RequestID, f.Submissions[4].Refused = "r4", refuse.CodeQuotaTable
 		}, "refused with QUOTA_TABLE and became job 4"},
 		"changed":                 {func(_ *Facts, l *Final) { one(l, 1).Spec.Column = "c" }, "job 1 was acknowledged as"},
-		"not what was asked":      {func(f *Facts, _ *Final) { f.Submissions[0].Mutation = job.MutationDrop }, "request r1 asked for DROP"},
+		"not what was asked":      {func(f *Facts, _ *Final) { f.Submissions[0].Mutation = mutation.Drop }, "request r1 asked for DROP"},
 		"listed twice":            {func(_ *Facts, l *Final) { l.Jobs = append(l.Jobs, *one(l, 1)) }, "job 1 is listed twice"},
 		"no refresh":              {func(_ *Facts, l *Final) { one(l, 1).Refresh.State = job.RefreshNotRequired }, "no refresh was owed"},
 		"UNKNOWN let go":          {func(_ *Facts, l *Final) { one(l, 3).FenceHeld = false }, "its fence is free, and nobody released it"},

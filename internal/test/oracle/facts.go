@@ -7,6 +7,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
@@ -25,11 +27,11 @@ type Submission struct {
 	Span
 	RequestID string
 	Fence     Fence // of the name asked for
-	Mutation  job.Mutation
+	Mutation  mutation.Kind
 	// Job is the admitted job, or nil.
 	Job *api.Job
 	// Refused is the code of a refusal, or 0. Without Job and Refused, the outcome is unknown.
-	Refused job.Code
+	Refused refuse.Code
 	// Holder is the job that a FENCE_HELD refusal named.
 	Holder job.ID
 }

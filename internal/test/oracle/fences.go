@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // fenceAct is an event of a fence as clients see it. The fence's state is the job that holds it, or 0.
@@ -129,7 +130,7 @@ func (c *checker) fenceHistory() []porcupine.Operation {
 	for _, s := range c.facts.Submissions {
 		j := byRequest[s.RequestID]
 		switch {
-		case s.Refused == job.CodeFenceHeld:
+		case s.Refused == refuse.CodeFenceHeld:
 			add(s.Fence, refused, s.Holder, s.Span)
 			continue
 		case j == nil:

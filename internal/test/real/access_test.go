@@ -79,7 +79,9 @@ func TestWorkerBesideItsVariables(t *testing.T) {
 // Each fault of a catalog is a warning when it is created or changed, and of the doctor.
 func TestCatalogWarnings(t *testing.T) {
 	s3 := programs.LaunchS3(t)
-	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusServiceUnavailable, "SlowDown") }))
+	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		writeS3Error(w, http.StatusServiceUnavailable, "SlowDown")
+	}))
 	t.Cleanup(busy.Close)
 	tb := &table{t: t, folder: t.TempDir()}
 	tb.up()

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
@@ -90,7 +90,7 @@ func (tb *table) awaitMeasured(rows int64) (q planner.IndexQuality) {
 			tb.t.Fatal(err)
 		}
 		q = shown.QualityOf("vec_idx")
-		if next := shown.Soonest(); q.Current == nil || q.Current.Rows != rows || q.Low != "" || next != nil && next.Mutation != job.MutationCleanup {
+		if next := shown.Soonest(); q.Current == nil || q.Current.Rows != rows || q.Low != "" || next != nil && next.Mutation != mutation.Cleanup {
 			return answer
 		}
 		return ""

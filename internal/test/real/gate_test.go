@@ -44,11 +44,11 @@ func newGate(t testing.TB, d demands) *gate {
 		switch signed := r.Header.Get("Authorization"); {
 		case !strings.Contains(signed, "/"+d.region+"/s3/"):
 			w.Header().Set("X-Amz-Bucket-Region", d.region)
-			refuse(w, http.StatusMovedPermanently, "PermanentRedirect")
+			writeS3Error(w, http.StatusMovedPermanently, "PermanentRedirect")
 		case !strings.Contains(signed, "Credential="+gateKeyID+"/"):
-			refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
+			writeS3Error(w, http.StatusForbidden, "InvalidAccessKeyId")
 		case !d.metBy(r):
-			refuse(w, http.StatusForbidden, "AccessDenied")
+			writeS3Error(w, http.StatusForbidden, "AccessDenied")
 		case d.hidesMissing:
 			store.ServeHTTP(hiding{w}, r)
 		default:
@@ -80,7 +80,7 @@ func (h hiding) WriteHeader(status int) {
 	h.ResponseWriter.WriteHeader(status)
 }
 
-func refuse(w http.ResponseWriter, status int, code string) {
+func writeS3Error(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `<?xml version="1.0"?><Error><Code>%s</Code><Message>no</Message></Error>`, code)
 }
@@ -88,7 +88,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 // decoy is a store to which no request should go. It refuses all.
 func decoy(t testing.TB) string {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusForbidden, "Decoy") }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeS3Error(w, http.StatusForbidden, "Decoy") }))
 	t.Cleanup(server.Close)
 	return server.URL
 }

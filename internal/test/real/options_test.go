@@ -243,7 +243,7 @@ func TestGoogleOptionsAsInLance(t *testing.T) {
 	var demanded string // the beginning of the header; it changes while no request is under way
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if given := r.Header.Get("Authorization"); !strings.HasPrefix(given, demanded) {
-			refuse(w, http.StatusUnauthorized, "AuthenticationRequired")
+			writeS3Error(w, http.StatusUnauthorized, "AuthenticationRequired")
 			return
 		}
 		store.ServeHTTP(w, r)

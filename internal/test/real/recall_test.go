@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -67,7 +68,7 @@ func TestRecallIsAPromise(t *testing.T) {
 	tb := clustered(t, 20_000)
 	_, built := tb.measured(committed, "create", "vec")
 	truth := tb.trueRecall()
-	if truth < job.DefaultRecall || math.Abs(*built.Recall-truth) > 0.03 {
+	if truth < indextype.DefaultRecall || math.Abs(*built.Recall-truth) > 0.03 {
 		t.Errorf("the build reports %v, and an application gets %v", *built.Recall, truth)
 	}
 
@@ -82,20 +83,20 @@ func TestRecallIsAPromise(t *testing.T) {
 		t.Errorf("with the application's queries, which get %v, the check says %v: %+v", truth, *checked.Recall, j.Result)
 	}
 
-	if _, m := tb.measured(committed, "create", coarse...); *m.Recall >= job.DefaultRecall || len(m.Warnings) == 0 {
+	if _, m := tb.measured(committed, "create", coarse...); *m.Recall >= indextype.DefaultRecall || len(m.Warnings) == 0 {
 		t.Errorf("a named type without a target: %+v", m)
 	}
 	if _, m := tb.measured(committed, "check"); len(m.Options) == 0 {
 		t.Errorf("no query options: %+v", m)
 	}
-	if _, m := tb.measured(committed, "create", "vec", "--replace", "--recall", "0.95"); *m.Recall < job.DefaultRecall {
+	if _, m := tb.measured(committed, "create", "vec", "--replace", "--recall", "0.95"); *m.Recall < indextype.DefaultRecall {
 		t.Errorf("a rebuild with a target: %+v", m)
 	}
 }
 
 func TestFewVectorsLoseNothing(t *testing.T) {
 	tb := clustered(t, 40)
-	if _, m := tb.measured(committed, "create", "vec"); tb.trueRecall() != 1 || m.Type != string(job.IndexIVFFlat) {
+	if _, m := tb.measured(committed, "create", "vec"); tb.trueRecall() != 1 || m.Type != string(indextype.IVFFlat) {
 		t.Errorf("got %+v", m)
 	}
 }

@@ -21,6 +21,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -168,16 +171,16 @@ func (tr *trials) lane(lane int, dice *rand.Rand) {
 	for tr.left.Add(-1) >= 0 && !tr.t.Failed() {
 		s := job.Submission{
 			RequestID: fmt.Sprintf("%s-%d", name, dice.Uint64()), Table: "lake/" + name, Column: "id", IndexName: fmt.Sprintf("i%d", dice.IntN(2)),
-			Mutation:  []job.Mutation{job.MutationCreate, job.MutationReplace, job.MutationReplace, job.MutationDrop}[dice.IntN(4)],
-			IndexType: "btree", ExecuteDeadline: job.Duration([]time.Duration{time.Minute, time.Minute, 2 * time.Second}[dice.IntN(3)]),
+			Mutation:  []mutation.Kind{mutation.Create, mutation.Replace, mutation.Replace, mutation.Drop}[dice.IntN(4)],
+			IndexType: "btree", ExecuteDeadline: times.Duration([]time.Duration{time.Minute, time.Minute, 2 * time.Second}[dice.IntN(3)]),
 		}
-		if s.Mutation == job.MutationDrop {
+		if s.Mutation == mutation.Drop {
 			s.Column, s.IndexType = "", ""
 		}
 		tr.setBegan(lane, time.Now())
 		ended, err := tr.one(s, dice.IntN(4) == 0, time.Duration(dice.Int64N(int64(3*time.Second))))
 		tr.setBegan(lane, time.Time{})
-		if refusal := (*api.Problem)(nil); errors.As(err, &refusal) && (refusal.Code == job.CodeIndexExists || refusal.Code == job.CodeIndexMissing) {
+		if refusal := (*api.Problem)(nil); errors.As(err, &refusal) && (refusal.Code == refuse.CodeIndexExists || refusal.Code == refuse.CodeIndexMissing) {
 			tr.left.Add(1) // it was no job
 			continue
 		}
@@ -223,7 +226,7 @@ func (tr *trials) insist(ctx context.Context, call func() error) error {
 	for {
 		err := call()
 		var p *api.Problem
-		if !errors.As(err, &p) || p.Code != job.CodeUnavailable && p.Code != job.CodeNotLeader && p.Code != job.CodeOutcomeUnknown || ctx.Err() != nil {
+		if !errors.As(err, &p) || p.Code != refuse.CodeUnavailable && p.Code != refuse.CodeNotLeader && p.Code != refuse.CodeOutcomeUnknown || ctx.Err() != nil {
 			return err
 		}
 		pause := time.NewTimer(200 * time.Millisecond)

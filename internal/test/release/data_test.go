@@ -177,8 +177,8 @@ func TestReplay(t *testing.T) {
 		}
 		compaction, err := machine.Job(6)
 		check(t, err)
-		if care, err := machine.Care(compaction.Target.TableKey()); err != nil || care == nil || care.Days[0].Fragments != 2 {
-			t.Errorf("the maintenance record is %+v, %v", care, err)
+		if stored, err := machine.TableRecord(compaction.Target.TableKey()); err != nil || stored == nil || stored.Days[0].Fragments != 2 {
+			t.Errorf("the maintenance record is %+v, %v", stored, err)
 		}
 		if filepath.Base(pinned) != "0.2.0" { // which had feature level 1
 			wantTableStatus(t, machine)
@@ -191,9 +191,9 @@ func wantTableStatus(t *testing.T, machine *fsm.Machine) {
 	t.Helper()
 	build, err := machine.Job(8)
 	check(t, err)
-	care, err := machine.Care(build.Target.TableKey())
+	stored, err := machine.TableRecord(build.Target.TableKey())
 	check(t, err)
-	index := care.State().Clone().Index("vec_idx")
+	index := stored.PlannerStatus().Clone().Index("vec_idx")
 	if index == nil || index.TrainedRows != 2000 || index.AddedRows != 100 {
 		t.Fatalf("the status of the measured index is %+v", index)
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
@@ -91,10 +93,10 @@ func about(cfg Config) backend.TBackendInfo {
 	}
 	info.Slots, info.ShortSlots, info.Protocol = &cfg.Slots, &cfg.ShortSlots, new(int32(job.WorkerProtocol))
 	info.Engine, info.LocalFiles, info.JobMemoryBytes = new("simulated"), new(true), new(int64(1<<40))
-	for _, k := range job.Kinds() {
+	for _, k := range mutation.All() {
 		info.Mutations = append(info.Mutations, k.Name)
 	}
-	for _, t := range job.IndexTypes() {
+	for _, t := range indextype.All() {
 		info.IndexTypes = append(info.IndexTypes, string(t.Name))
 	}
 	return info

@@ -12,7 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/scripted"
 )
 
@@ -61,14 +64,14 @@ func stage(t *testing.T, c *Cluster, leader *Master, deadline time.Duration) *sc
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c1.PutCatalog(t.Context(), job.Catalog{Name: noop, Refresher: job.Refresher{Kind: job.RefresherNone}}); err != nil {
+	if _, err := c1.PutCatalog(t.Context(), catalog.Catalog{Name: noop, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c1.AddBackend(t.Context(), b.Registration()); err != nil {
 		t.Fatal(err)
 	}
-	wanted := jobtest.Submission(job.MutationCreate, noop, "s3://bucket/t", "by_id")
-	wanted.ExecuteDeadline = job.Duration(deadline)
+	wanted := jobtest.Submission(mutation.Create, noop, "s3://bucket/t", "by_id")
+	wanted.ExecuteDeadline = times.Duration(deadline)
 	answer, err := c1.Submit(t.Context(), wanted)
 	if err != nil {
 		t.Fatal(err)

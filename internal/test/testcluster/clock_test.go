@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // Guard: the journal goes by the median of the clocks. The leader's own clock is days behind. The next leader must not
@@ -21,7 +22,7 @@ func TestAWrongClockOfTheLeaderEndsAndRemovesNothingEarly(t *testing.T) {
 		if err := set(t.Context(), asked, map[string]string{"retention.keep": "24h", "retention.interval": "1m"}); err != nil {
 			t.Fatal(err)
 		}
-		closed, err := asked.Submit(t.Context(), jobtest.Submission(job.MutationCreate, noop, "s3://bucket/t", "closed"))
+		closed, err := asked.Submit(t.Context(), jobtest.Submission(mutation.Create, noop, "s3://bucket/t", "closed"))
 		if err != nil {
 			t.Fatal(err)
 		}

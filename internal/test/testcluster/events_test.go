@@ -10,7 +10,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // A watcher sees each event once and in order, while leaders crash, hand over and come back.
@@ -29,7 +31,7 @@ func TestEventsAcrossLeaders(t *testing.T) {
 		if err := set(t.Context(), operator, map[string]string{"admission.enabled": "true"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := operator.PutCatalog(t.Context(), job.Catalog{Name: noop, Refresher: job.Refresher{Kind: job.RefresherNone}}); err != nil {
+		if _, err := operator.PutCatalog(t.Context(), catalog.Catalog{Name: noop, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -47,7 +49,7 @@ func TestEventsAcrossLeaders(t *testing.T) {
 		var want []job.Event
 		for round := range rounds {
 			for n := range each {
-				answer, err := operator.Submit(t.Context(), jobtest.Submission(job.MutationCreate, noop, "s3://bucket/t", fmt.Sprint("i", round, "_", n)))
+				answer, err := operator.Submit(t.Context(), jobtest.Submission(mutation.Create, noop, "s3://bucket/t", fmt.Sprint("i", round, "_", n)))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -16,6 +16,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/test/oracle"
 )
 
@@ -135,9 +138,9 @@ func (l *Load) pause(d time.Duration) bool {
 
 // next makes a request for one of a few names, so that clients compete.
 func (l *Load) next(random *rand.Rand) request {
-	s := jobtest.Submission([]job.Mutation{job.MutationCreate, job.MutationReplace, job.MutationDrop}[random.IntN(3)], l.catalogs[random.IntN(len(l.catalogs))],
+	s := jobtest.Submission([]mutation.Kind{mutation.Create, mutation.Replace, mutation.Drop}[random.IntN(3)], l.catalogs[random.IntN(len(l.catalogs))],
 		fmt.Sprintf("s3://bucket/t%d", random.IntN(2)), fmt.Sprintf("name_%d", random.IntN(l.names)))
-	s.RequestID, s.ExecuteDeadline = fmt.Sprintf("request-%d", l.numbers.Add(1)), job.Duration(executeDeadline)
+	s.RequestID, s.ExecuteDeadline = fmt.Sprintf("request-%d", l.numbers.Add(1)), times.Duration(executeDeadline)
 	return request{Submission: s, from: l.recorder.Now()}
 }
 
@@ -166,7 +169,7 @@ func (l *Load) submit(c *client.Client, r request) {
 			l.mu.Unlock()
 			return
 		case refusal == nil || unanswered(refusal):
-			r.lost = r.lost || refusal == nil || refusal.Code == job.CodeOutcomeUnknown
+			r.lost = r.lost || refusal == nil || refusal.Code == refuse.CodeOutcomeUnknown
 			if !l.pause(shortestPause) {
 				break
 			}
@@ -184,7 +187,7 @@ func (l *Load) submit(c *client.Client, r request) {
 
 // unanswered tells whether the error leaves open what became of the request.
 func unanswered(p *api.Problem) bool {
-	return slices.Contains([]job.Code{job.CodeOutcomeUnknown, job.CodeTimeout, job.CodeNotLeader, job.CodeUnavailable}, p.Code)
+	return slices.Contains([]refuse.Code{refuse.CodeOutcomeUnknown, refuse.CodeTimeout, refuse.CodeNotLeader, refuse.CodeUnavailable}, p.Code)
 }
 
 // pick returns a random admitted job, or 0 if there is none.

@@ -18,7 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 )
 
 // awaitVoters waits until a master shows n members, which all vote and answer.
@@ -38,7 +38,7 @@ func (c *Cluster) awaitVoters(t *testing.T, token string, m *Master, n int) (sta
 
 func putCatalog(t *testing.T, c *client.Client, name string) {
 	t.Helper()
-	_, err := c.PutCatalog(t.Context(), job.Catalog{Name: name, Store: "s3", Refresher: job.Refresher{Kind: job.RefresherNone}})
+	_, err := c.PutCatalog(t.Context(), catalog.Catalog{Name: name, Store: "s3", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	check(t, err)
 }
 

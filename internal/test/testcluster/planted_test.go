@@ -7,6 +7,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/oracle"
 )
 
@@ -72,7 +74,7 @@ func TestPlantedViolationsAreFound(t *testing.T) {
 		"a name is refused that nobody holds": {func(f *oracle.Facts, l *oracle.Final) {
 			j := done(l)
 			f.Submissions = append(f.Submissions, oracle.Submission{
-				Span: oracle.Span{From: l.At + 1, To: l.At + 2}, RequestID: "planted", Fence: oracle.FenceOf(j), Mutation: job.MutationDrop, Refused: job.CodeFenceHeld, Holder: j.ID,
+				Span: oracle.Span{From: l.At + 1, To: l.At + 2}, RequestID: "planted", Fence: oracle.FenceOf(j), Mutation: mutation.Drop, Refused: refuse.CodeFenceHeld, Holder: j.ID,
 			})
 		}, "has no order in which it is true"},
 		"a worker is declared gone that was never there": {func(f *oracle.Facts, l *oracle.Final) {

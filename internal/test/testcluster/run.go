@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/test/oracle"
 )
@@ -148,14 +149,14 @@ func (r *Run) prepare(random *rand.Rand) (err error) {
 	}); err != nil {
 		return err
 	}
-	catalogs := map[string]job.Refresher{noop: {Kind: job.RefresherNone}}
+	catalogs := map[string]catalog.Refresher{noop: {Kind: catalog.RefresherNone}}
 	names := []string{noop}
 	if r.plan.Notify != "" {
-		catalogs[notifies] = job.Refresher{Kind: refresh.KindHTTP, URL: r.plan.Notify}
+		catalogs[notifies] = catalog.Refresher{Kind: refresh.KindHTTP, URL: r.plan.Notify}
 		names = append(names, notifies)
 	}
 	for name, refresher := range catalogs {
-		if _, err := r.operator.PutCatalog(ctx, job.Catalog{Name: name, Store: storeName, Refresher: refresher}); err != nil {
+		if _, err := r.operator.PutCatalog(ctx, catalog.Catalog{Name: name, Store: storeName, Refresher: refresher}); err != nil {
 			return err
 		}
 	}

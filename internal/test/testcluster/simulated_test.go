@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
@@ -19,10 +21,10 @@ func TestJobsOutlastAStoreAndALeader(t *testing.T) {
 	formed(t, func(t *testing.T, c *Cluster, leader *Master) {
 		ctx, api := t.Context(), c.caller(t, "", c.Masters...)
 		check(t, set(ctx, api, map[string]string{"admission.enabled": "true"}))
-		_, err := api.PutCatalog(ctx, job.Catalog{Name: noop, Refresher: job.Refresher{Kind: job.RefresherNone}})
+		_, err := api.PutCatalog(ctx, catalog.Catalog{Name: noop, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 		check(t, err)
 		for n := range jobs { // odd ids are in the store that is down
-			_, err := api.Submit(ctx, jobtest.Submission(job.MutationCreate, noop, fmt.Sprint("s3://bucket/t", n), "i"))
+			_, err := api.Submit(ctx, jobtest.Submission(mutation.Create, noop, fmt.Sprint("s3://bucket/t", n), "i"))
 			check(t, err)
 		}
 		back := time.Now().Add(2 * time.Minute)

@@ -23,7 +23,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
 
@@ -95,7 +98,7 @@ func newFleet(b *testing.B) *fleet {
 	}
 	check(b, set(b.Context(), f.clients[0], map[string]string{"admission.enabled": "true"}))
 	for n := range benchCatalogs {
-		_, err := f.clients[0].PutCatalog(b.Context(), job.Catalog{Name: fmt.Sprint("c", n), Refresher: job.Refresher{Kind: job.RefresherNone}})
+		_, err := f.clients[0].PutCatalog(b.Context(), catalog.Catalog{Name: fmt.Sprint("c", n), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 		check(b, err)
 	}
 	return f
@@ -169,7 +172,7 @@ func (f *fleet) submit(ctx context.Context, c *client.Client, catalog, table str
 	done := make(chan struct{})
 	f.waiting.Store(table, done)
 	for {
-		_, err := c.Submit(ctx, jobtest.Submission(job.MutationCreate, catalog, table, "i"))
+		_, err := c.Submit(ctx, jobtest.Submission(mutation.Create, catalog, table, "i"))
 		if err == nil {
 			break
 		}
@@ -187,5 +190,5 @@ func (f *fleet) submit(ctx context.Context, c *client.Client, catalog, table str
 
 func overQuota(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && (p.Code == job.CodeQuotaCatalog || p.Code == job.CodeQuotaGlobal)
+	return ok && (p.Code == refuse.CodeQuotaCatalog || p.Code == refuse.CodeQuotaGlobal)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // guarded forms a cluster that asks everybody for a token. Each master has the token root in its own file.
@@ -26,7 +27,7 @@ func guarded(t *testing.T) (c *Cluster, leader *Master, root string) {
 	return c, leader, root
 }
 
-func refusedAs(t *testing.T, err error, code job.Code, doing string) {
+func refusedAs(t *testing.T, err error, code refuse.Code, doing string) {
 	t.Helper()
 	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != code {
 		t.Errorf("%s: %v, want %s", doing, err, code)
@@ -50,7 +51,7 @@ func TestANewTokenIsKnownEverywhere(t *testing.T) {
 			}
 		}
 		_, err := c.clientOf(t, 1, follower, auth.NewToken()).Settings(t.Context())
-		refusedAs(t, err, job.CodeUnauthenticated, "a token that nobody made")
+		refusedAs(t, err, refuse.CodeUnauthenticated, "a token that nobody made")
 	})
 }
 
@@ -74,9 +75,9 @@ func TestARevokedTokenIsWorthlessEverywhere(t *testing.T) {
 				return holder
 			}
 			_, err := revoked("writer-"+m.Name).CreateToken(ctx, api.NewToken{Name: "new", Role: job.RoleAdmin})
-			refusedAs(t, err, job.CodeUnauthenticated, "a change through "+m.Name)
+			refusedAs(t, err, refuse.CodeUnauthenticated, "a change through "+m.Name)
 			_, err = revoked("reader-" + m.Name).Tokens(ctx)
-			refusedAs(t, err, job.CodeUnauthenticated, "a read through "+m.Name)
+			refusedAs(t, err, refuse.CodeUnauthenticated, "a read through "+m.Name)
 		}
 		if tokens, err := admin.Tokens(ctx); err != nil || len(tokens.Tokens) != 0 {
 			t.Errorf("there are %+v, %v", tokens, err)
@@ -99,7 +100,7 @@ func TestANewTokenAndAMasterThatIsCutOff(t *testing.T) {
 		}
 		check(t, alone.Start(ctx))
 		_, err = c.caller(t, token.Text, alone).Catalogs(ctx)
-		refusedAs(t, err, job.CodeNotLeader, "a read at the one that is cut off")
+		refusedAs(t, err, refuse.CodeNotLeader, "a read at the one that is cut off")
 		wantCatalogs(t, c.caller(t, token.Text, c.Masters...))
 		putCatalog(t, c.caller(t, token.Text, c.Masters...), "x")
 	})

@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // Clients that wait for a job at a follower do not hold up the short calls of others there.
@@ -22,10 +23,10 @@ func TestWaitingClientsHoldUpNobody(t *testing.T) {
 		if err := set(t.Context(), api, map[string]string{"admission.enabled": "true"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := api.PutCatalog(t.Context(), job.Catalog{Name: noop, Refresher: job.Refresher{Kind: job.RefresherNone}}); err != nil {
+		if _, err := api.PutCatalog(t.Context(), catalog.Catalog{Name: noop, Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := api.Submit(t.Context(), jobtest.Submission(job.MutationCreate, noop, "s3://bucket/t", "i"))
+		answer, err := api.Submit(t.Context(), jobtest.Submission(mutation.Create, noop, "s3://bucket/t", "i"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,10 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -159,7 +163,7 @@ func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
 		JobMemory: info.GetJobMemoryBytes(), LocalFiles: info.GetLocalFiles(), Protocol: info.GetProtocol(), Jobs: []job.Progress{},
 	}
 	for _, t := range info.IndexTypes {
-		w.IndexTypes = append(w.IndexTypes, job.IndexType(cleanText(t, maxReplyVersion)))
+		w.IndexTypes = append(w.IndexTypes, indextype.Type(cleanText(t, maxReplyVersion)))
 	}
 	for _, m := range info.Mutations {
 		w.Mutations = append(w.Mutations, cleanText(m, maxReplyVersion))
@@ -167,7 +171,7 @@ func workerOf(info *backend.TBackendInfo) *job.WorkerInfo {
 	for _, p := range info.Jobs {
 		w.Jobs = append(w.Jobs, job.Progress{
 			InvocationID: p.InvocationID, Stage: cleanText(p.Stage, maxReplyVersion), Done: p.GetDone(), Total: p.GetTotal(),
-			Unit: cleanText(p.GetUnit(), maxReplyVersion), Memory: p.GetMemoryBytes(), Left: job.Duration(time.Duration(max(p.GetLeftMs(), 0)) * time.Millisecond),
+			Unit: cleanText(p.GetUnit(), maxReplyVersion), Memory: p.GetMemoryBytes(), Left: times.Duration(time.Duration(max(p.GetLeftMs(), 0)) * time.Millisecond),
 		})
 	}
 	return w
@@ -226,7 +230,7 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 
 // addGoal tells a worker what the index has to achieve, and with which queries.
 func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
-	if goal := spec.Goal; goal != (job.Goal{}) {
+	if goal := spec.Goal; goal != (indextype.Goal{}) {
 		d.Choose, d.MinRecall, d.MaxIndexBytes, d.NoWorse = &goal.Choose, &goal.Recall, &goal.MaxSize, &goal.NoWorse
 	}
 	if spec.Queries != "" {
@@ -242,11 +246,11 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		InvocationID:           inv.InvocationID,
 		BeProcessEpoch:         inv.ProcessEpoch,
 		DeadlineMs:             int64(inv.DeadlineAt),
-		MutationType:           shared.TLanceIndexMutationType(rec.Spec.Mutation.Kind().Wire),
+		MutationType:           shared.TLanceIndexMutationType(rec.Spec.Mutation.Def().Wire),
 		IndexName:              rec.Target.IndexName,
 		ColumnName:             rec.Spec.Column,
 		IndexType:              string(rec.Spec.IndexType),
-		DatasetURI:             job.CommitURI(rec.Target.Locator, inv.StorageOptions),
+		DatasetURI:             catalog.CommitURI(rec.Target.Locator, inv.StorageOptions),
 		AdmittedDatasetVersion: rec.Snapshot.DatasetVersion,
 		SchemaContractJSON:     rec.Snapshot.SchemaContract,
 		StorageOptions:         inv.StorageOptions,
@@ -274,10 +278,10 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	if rec.Spec.PropertiesJSON != "" {
 		d.PropertiesJSON = &rec.Spec.PropertiesJSON
 	}
-	if rec.Spec.Mutation == job.MutationCreate {
+	if rec.Spec.Mutation == mutation.Create {
 		d.IfNotExists = &rec.Spec.IfNotExists
 	}
-	if rec.Spec.Mutation == job.MutationDrop {
+	if rec.Spec.Mutation == mutation.Drop {
 		d.IfExists = &rec.Spec.IfExists
 	}
 	return d

@@ -21,6 +21,10 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -66,7 +70,7 @@ func invocation() *job.Invocation {
 		Record: &job.Record{
 			ID: 7, Target: job.Target{IndexName: "Idx", Locator: "s3://b/t"},
 			Spec: job.Spec{
-				Mutation: job.MutationCreate, Column: "vec", IndexType: job.IndexIVFPQ, PropertiesJSON: `{"index_type":"ivf_pq"}`,
+				Mutation: mutation.Create, Column: "vec", IndexType: indextype.IVFPQ, PropertiesJSON: `{"index_type":"ivf_pq"}`,
 				IfNotExists: true, MaxNumPartitions: 4096, MaxNumSubVectors: 256, UUID: "6f1e0c8a-52d1-4a0b-9c55-0e5f3b1d7a42",
 			},
 			Snapshot: job.Snapshot{DatasetVersion: 3, SchemaContract: `{"scv":1}`},
@@ -337,7 +341,7 @@ func TestDispatchCarriesTheWholeInvocation(t *testing.T) {
 			if err != nil || reply.Status != job.StatusOK {
 				t.Fatalf("%s framed=%v: %v, %v", protocol, framed, reply, err)
 			}
-			if m := reply.Messages[0]; len(m) > job.MaxMessage || strings.Contains(m, "\n") || !utf8.ValidString(m) {
+			if m := reply.Messages[0]; len(m) > safetext.MaxMessage || strings.Contains(m, "\n") || !utf8.ValidString(m) {
 				t.Errorf("a backend's words are not cleaned: %.100q", m)
 			}
 			if told, _ := r.told(); !told.Equals(dispatchOf(invocation())) {
@@ -350,7 +354,7 @@ func TestDispatchCarriesTheWholeInvocation(t *testing.T) {
 // Strings that a DROP does not use go as empty ones, secret and bounds always go.
 func TestDispatchOfDrop(t *testing.T) {
 	d := dispatchOf(&job.Invocation{Secret: secret, Record: &job.Record{
-		Target: job.Target{IndexName: "i"}, Spec: job.Spec{Mutation: job.MutationDrop, IfExists: true},
+		Target: job.Target{IndexName: "i"}, Spec: job.Spec{Mutation: mutation.Drop, IfExists: true},
 	}})
 	if d.PropertiesJSON != nil || d.IfNotExists != nil || d.StorageOptions != nil {
 		t.Error("fields that a DROP does not use are set")
@@ -358,7 +362,7 @@ func TestDispatchOfDrop(t *testing.T) {
 	if d.IfExists == nil || !*d.IfExists || d.InvocationSecret == nil || d.MaxNumPartitions == nil || d.MaxNumSubVectors == nil {
 		t.Error("fields that every DROP sends are not set")
 	}
-	if r := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: job.MutationReplace}}}); r.IfExists != nil || r.IfNotExists != nil {
+	if r := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: mutation.Replace}}}); r.IfExists != nil || r.IfNotExists != nil {
 		t.Error("a REPLACE has no condition")
 	}
 }
@@ -371,7 +375,7 @@ func TestMaximalDispatch(t *testing.T) {
 		key := fmt.Sprintf("%0256d", i)
 		inv.StorageOptions[key] = strings.Repeat("v", 4096)
 	}
-	inv.Record.Spec.PropertiesJSON = strings.Repeat("p", job.MaxProperties)
+	inv.Record.Spec.PropertiesJSON = strings.Repeat("p", indextype.MaxProperties)
 	size, err := NewBackendClient(BackendClientConfig{}).Size(inv)
 	if err != nil || size < 278_000 || size > 512<<10 {
 		t.Fatalf("the size is %d, %v", size, err)
@@ -466,8 +470,8 @@ func TestBackendWithoutTLS(t *testing.T) {
 
 // Each mutation has the same name on the wire as in the journal, though upkeep has other numbers there.
 func TestMutationsOnTheWire(t *testing.T) {
-	for m := job.MutationCreate; m.Valid(); m++ {
-		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, OlderThan: job.Duration(time.Hour)}}})
+	for m := mutation.Create; m.Valid(); m++ {
+		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, OlderThan: times.Duration(time.Hour)}}})
 		if d.MutationType.String() != m.String() || d.GetOlderThanMs() != 3_600_000 {
 			t.Errorf("%s is sent as %s", m, d.MutationType)
 		}

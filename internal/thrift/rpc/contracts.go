@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // Journal proposes commands. The error is a *job.Refusal (applied nothing), wraps job.ErrNotAppended
@@ -33,4 +34,4 @@ type LatchCloser interface {
 	CloseLatch(id job.ID, invocationID string)
 }
 
-func millis(now func() time.Time) job.Millis { return job.Millis(now().UnixMilli()) }
+func millis(now func() time.Time) times.Millis { return times.Millis(now().UnixMilli()) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // maxDecisions bounds how often a report is decided anew because its job changed in between. A RUNNING job has few
@@ -151,19 +152,19 @@ func (s *Reports) settle(applied Verdict, err error) (Verdict, bool, error) {
 	if err == nil {
 		return applied, false, nil
 	}
-	refusal, ok := job.AsRefusal(err)
+	refusal, ok := refuse.As(err)
 	if !ok {
 		return Verdict{}, false, err
 	}
 	dropped := Verdict{Job: applied.Job, Detail: refusal.Message}
 	switch refusal.Code {
-	case job.CodeWrongState:
+	case refuse.CodeWrongState:
 		return Verdict{}, true, nil
-	case job.CodeDuplicate:
+	case refuse.CodeDuplicate:
 		dropped.Fate = fateDuplicate
-	case job.CodeIdentityMismatch, job.CodeNotFound, job.CodeEvidenceFull:
+	case refuse.CodeIdentityMismatch, refuse.CodeNotFound, refuse.CodeEvidenceFull:
 		dropped.Fate = fateStale
-	case job.CodeInvalid:
+	case refuse.CodeInvalid:
 		dropped.Fate = fateMalformed
 	default:
 		return Verdict{}, false, fmt.Errorf("the journal refused the report: %w", refusal)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // minEcho is the shortest value that is looked for. Shorter words are no credentials, and many messages contain them.
@@ -26,5 +26,5 @@ func withoutEchoes(values ...string) func(text string) string {
 		}
 	}
 	echoes := strings.NewReplacer(pairs...)
-	return func(text string) string { return job.SanitizeMessage(echoes.Replace(text)) }
+	return func(text string) string { return safetext.SanitizeMessage(echoes.Replace(text)) }
 }

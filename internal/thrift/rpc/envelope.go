@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // Report is what a backend reports, in the domain's terms. Its secret is hashed at once and shown by no way of printing.
@@ -71,7 +72,7 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 		},
 		Proof: job.ProofNone,
 		Result: &Result{
-			Message:  job.SanitizeMessage(r.GetSanitizedMessage()),
+			Message:  safetext.SanitizeMessage(r.GetSanitizedMessage()),
 			Advanced: r.GetExternalMetadataAdvanced(),
 			MayRetry: r.GetMayRetry(),
 			Memory:   r.GetMemoryBytes(),

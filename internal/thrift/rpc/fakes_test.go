@@ -14,7 +14,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,8 +54,8 @@ func newMaster(t testing.TB) *master {
 func newMasterAt(t testing.TB, level int32, worker bool) *master {
 	t.Helper()
 	m := &master{state: jobtest.FormedAt(level), now: time.UnixMilli(1_700_000_000_000)}
-	m.must(t, job.ChangeSettings{Header: m.head(), Values: []job.SettingValue{{Name: "admission.enabled", Value: "true"}}})
-	m.must(t, job.PutCatalog{Header: m.head(), Catalog: job.Catalog{Name: "c", Refresher: job.Refresher{Kind: job.RefresherNone}}})
+	m.must(t, job.ChangeSettings{Header: m.head(), Values: []settings.Value{{Name: "admission.enabled", Value: "true"}}})
+	m.must(t, job.PutCatalog{Header: m.head(), Catalog: catalog.Catalog{Name: "c", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}}})
 	m.must(t, job.AddBackend{Header: m.head(), Worker: worker, Address: job.Address{Host: "b", BePort: 9060, HeartbeatPort: 9050}})
 	return m
 }
@@ -63,7 +69,7 @@ func (m *master) Now() time.Time {
 }
 
 // apply applies a command as if another had proposed it.
-func (m *master) apply(c job.Command) (job.Answer, *job.Refusal) {
+func (m *master) apply(c job.Command) (job.Answer, *refuse.Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change, refusal := m.state.Apply(c)
@@ -169,19 +175,19 @@ const secret = "0123456789abcdef0123456789abcdef"
 const epoch = 1_699_999_000_000
 
 // admit admits a job.
-func (m *master) admit(t testing.TB, index string, mutation job.Mutation) *job.Record {
+func (m *master) admit(t testing.TB, index string, kind mutation.Kind) *job.Record {
 	t.Helper()
-	spec := job.Spec{Mutation: mutation, MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: job.Duration(time.Hour)}
+	spec := job.Spec{Mutation: kind, MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: times.Duration(time.Hour)}
 	contract := ""
-	if mutation != job.MutationDrop {
-		spec.IndexType, spec.Column = job.IndexBTree, "id"
+	if kind != mutation.Drop {
+		spec.IndexType, spec.Column = indextype.BTree, "id"
 		contract = `{"scv":1,"flds":[{"fid":0,"nn":"id","nt":"int64","nul":false}]}`
 	}
 	answer := m.must(t, job.Admit{
 		Header: m.head(),
 		Target: job.Target{
 			Catalog: "c", Store: "s3", Database: "d", Table: "t", Provider: job.Provider, Locator: "s3://b/t",
-			IndexName: index, IndexKey: job.NormalizeIndexName(index),
+			IndexName: index, IndexKey: indextype.NormalizeName(index),
 		},
 		Spec: spec, Snapshot: job.Snapshot{DatasetVersion: 1, SchemaContract: contract, Source: job.SnapshotCaller},
 	})
@@ -191,7 +197,7 @@ func (m *master) admit(t testing.TB, index string, mutation job.Mutation) *job.R
 // running admits a job and marks it RUNNING.
 func (m *master) running(t testing.TB, index string) *job.Record {
 	t.Helper()
-	r := m.admit(t, index, job.MutationCreate)
+	r := m.admit(t, index, mutation.Create)
 	return m.must(t, job.MarkRunning{
 		Header: m.head(), Job: r.ID, Expected: r.Revision, Backend: 1, ProcessEpoch: epoch, InvocationID: "inv-" + index,
 		SecretHash: sha256.Sum256([]byte(secret)), DeadlineAt: millis(m.Now) + 3_600_000,

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
@@ -31,7 +32,7 @@ func wireStructs() map[string]thrift.TStruct {
 		"dispatch-drop": dispatchOf(&job.Invocation{
 			Record: &job.Record{
 				ID: 8, Target: job.Target{IndexName: "Idx", Locator: "s3://b/t"}, Snapshot: job.Snapshot{DatasetVersion: 3},
-				Spec: job.Spec{Mutation: job.MutationDrop, IfExists: true, MaxNumPartitions: 4096, MaxNumSubVectors: 256},
+				Spec: job.Spec{Mutation: mutation.Drop, IfExists: true, MaxNumPartitions: 4096, MaxNumSubVectors: 256},
 			},
 			DispatchRevision: 1, InvocationID: "inv-8", ProcessEpoch: epoch, DeadlineAt: 1_700_000_360_000, Secret: secret,
 		}),

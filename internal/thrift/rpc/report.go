@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -123,7 +124,7 @@ func (s *Reports) serve(ctx context.Context, kind string, r Report) (*shared.TSt
 	fate, code := v.Fate, "OK"
 	switch {
 	case err != nil:
-		fate, code = fateUnavailable, job.CodeUnavailable.String()
+		fate, code = fateUnavailable, refuse.CodeUnavailable.String()
 	case forwarded:
 		fate = fateForwarded
 	default:

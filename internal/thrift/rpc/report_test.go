@@ -15,6 +15,10 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
 // reportOf is an honest report of a job.
@@ -189,7 +193,7 @@ func TestForgedReportsDoNotFillTheLog(t *testing.T) {
 
 func TestReportOfAJobNeverSent(t *testing.T) {
 	b := newBench(t)
-	r := b.admit(t, "a", job.MutationCreate)
+	r := b.admit(t, "a", mutation.Create)
 	w := reportOf(r, nativeOK)
 	w.DispatchRevision, w.InvocationID = 1, "guessed"
 	b.result(t, w, fateUnauthenticated)
@@ -198,7 +202,7 @@ func TestReportOfAJobNeverSent(t *testing.T) {
 	b.result(t, w, fateUnauthenticated)
 	tr := terminationOf(r, reaped)
 	tr.DispatchRevision, tr.InvocationID, tr.InvocationSecret = 1, "guessed", nil
-	b.must(t, job.ChangeSettings{Header: b.head(), Values: []job.SettingValue{{Name: "reports.unauthenticated_termination", Value: "true"}}})
+	b.must(t, job.ChangeSettings{Header: b.head(), Values: []settings.Value{{Name: "reports.unauthenticated_termination", Value: "true"}}})
 	b.termination(t, tr, fateUnauthenticated)
 }
 
@@ -296,7 +300,7 @@ func TestTermination(t *testing.T) {
 func TestBareTerminationBySetting(t *testing.T) {
 	b := newBench(t)
 	r := b.running(t, "a")
-	b.must(t, job.ChangeSettings{Header: b.head(), Values: []job.SettingValue{{Name: "reports.unauthenticated_termination", Value: "true"}}})
+	b.must(t, job.ChangeSettings{Header: b.head(), Values: []settings.Value{{Name: "reports.unauthenticated_termination", Value: "true"}}})
 	w := terminationOf(r, reaped)
 	w.InvocationSecret = ptr("wrong")
 	b.termination(t, w, fateUnauthenticated) // a wrong secret is worse than none
@@ -337,7 +341,7 @@ func TestReportRaces(t *testing.T) {
 	t.Run("the job is never settled", func(t *testing.T) {
 		b := newBench(t)
 		r := b.running(t, "a")
-		b.fail = func(job.Command) error { return &job.Refusal{Code: job.CodeWrongState, Message: "no"} }
+		b.fail = func(job.Command) error { return &refuse.Refusal{Code: refuse.CodeWrongState, Message: "no"} }
 		if _, err := b.reports.ReportLanceIndexJobResult_(t.Context(), reportOf(r, nativeOK)); !errors.Is(err, errNotRecorded) {
 			t.Errorf("answered %v", err)
 		}
@@ -351,11 +355,13 @@ func TestReportRaces(t *testing.T) {
 // backend why.
 func TestReportsThatCannotBeJournaledFail(t *testing.T) {
 	for name, breakIt := range map[string]func(*bench){
-		"not appended":          func(b *bench) { b.fail = func(job.Command) error { return job.ErrNotAppended } },
-		"ambiguous":             func(b *bench) { b.lose = errLost },
-		"an unexpected refusal": func(b *bench) { b.fail = func(job.Command) error { return &job.Refusal{Code: job.CodeNotFormed} } },
-		"the state is closed":   func(b *bench) { b.readFails = errLost },
-		"no barrier":            func(b *bench) { b.barrier = func(context.Context) error { return errLost } },
+		"not appended": func(b *bench) { b.fail = func(job.Command) error { return job.ErrNotAppended } },
+		"ambiguous":    func(b *bench) { b.lose = errLost },
+		"an unexpected refusal": func(b *bench) {
+			b.fail = func(job.Command) error { return &refuse.Refusal{Code: refuse.CodeNotFormed} }
+		},
+		"the state is closed": func(b *bench) { b.readFails = errLost },
+		"no barrier":          func(b *bench) { b.barrier = func(context.Context) error { return errLost } },
 		"never leads": func(b *bench) {
 			b.barrier = func(context.Context) error { return errors.New("another leads") }
 		},
@@ -447,7 +453,7 @@ func TestReportMessagesAreSanitizedAndBounded(t *testing.T) {
 	w.SanitizedMessage = ptr("line\nbreak \x1b[31m password=hunter2 " + strings.Repeat("x", 5000))
 	b.result(t, w, fateApplied)
 	message := b.record(t, r.ID).Result.Message
-	if len(message) > job.MaxMessage || strings.ContainsAny(message, "\n\x1b") || strings.Contains(message, "hunter2") {
+	if len(message) > safetext.MaxMessage || strings.ContainsAny(message, "\n\x1b") || strings.Contains(message, "hunter2") {
 		t.Errorf("stored %q", message)
 	}
 }

@@ -34,7 +34,7 @@ class Operation:
     read_only: bool = False  # so it needs no precautions
 
 
-# By the names in internal/job/kinds.go.
+# By the names in internal/job/mutation/kinds.go.
 OPERATIONS = {
     "CREATE": Operation(create),
     "REPLACE": Operation(create),

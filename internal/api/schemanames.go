@@ -1,0 +1,29 @@
+package api
+
+import (
+	"reflect"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+// releasedNames are those of the schemas whose Go types are called otherwise. Generated clients have them as class names.
+var releasedNames = map[reflect.Type]string{
+	reflect.TypeFor[job.TableRecord]():    "Care",
+	reflect.TypeFor[job.MaintenanceDay](): "CareDay",
+	reflect.TypeFor[job.LatestJob]():      "CareJob",
+	reflect.TypeFor[job.PlannerStatus]():  "TableStatus",
+	reflect.TypeFor[rule.Index]():         "RuleIndex",
+}
+
+func schemaName(t reflect.Type, hint string) string {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if name, ok := releasedNames[t]; ok {
+		return name
+	}
+	return huma.DefaultSchemaNamer(t, hint)
+}

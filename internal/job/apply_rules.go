@@ -1,0 +1,95 @@
+package job
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// ruleView is what changed rules depend on.
+type ruleView interface {
+	Cluster() Cluster
+	Rules() []*rule.Rule
+	Catalog(name string) *catalog.Catalog
+	Settings() settings.Settings
+}
+
+// TryRules returns what given rules would change, or why they would be refused.
+func TryRules(v ruleView, put []rule.Rule) ([]RuleChange, *refuse.Refusal) {
+	change, refusal := changeRules(v, ChangeRules{Put: put})
+	return append([]RuleChange{}, change.Rules...), refusal
+}
+
+// ruleAt refuses to change a rule that is not as the caller has seen it.
+func ruleAt(old *rule.Rule, tables string, expected *times.Millis) *refuse.Refusal {
+	if expected == nil || old == nil && *expected == 0 || old != nil && old.UpdatedAt == *expected {
+		return nil
+	}
+	return refuse.With(refuse.CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %+q meanwhile", safetext.Clipped(tables)),
+		"look at it as it is now, and ask again if you still want the change: lancemaster rule list")
+}
+
+// changeRules changes rules together: all or none. One that says the same as before stays as it is.
+func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
+	var change Change
+	next := map[string]*rule.Rule{}
+	given := map[string]bool{}
+	for _, r := range v.Rules() {
+		next[r.Tables] = r
+	}
+	set := func(tables string, r *rule.Rule) {
+		change.Rules = append(change.Rules, RuleChange{Tables: tables, Old: next[tables], New: r, At: c.At, Actor: c.Actor})
+		setEntry(next, tables, r)
+	}
+	for _, tables := range c.Remove {
+		if next[tables] == nil {
+			return Change{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), "see: lancemaster rule list")
+		}
+		set(tables, nil)
+		given[tables] = true
+	}
+	for _, ru := range c.Put {
+		r, refusal := rule.Check(ru)
+		if refusal != nil {
+			return Change{}, refusal
+		}
+		if !r.Allows(mutation.Check) { // an older master would refuse the word
+			if refusal := mutation.CheckLevel(v.Cluster().Level, mutation.Check); refusal != nil {
+				return Change{}, refusal
+			}
+		}
+		name, _, _ := strings.Cut(r.Tables, "/")
+		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
+			return Change{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", safetext.Clipped(r.Tables)), "see: lancemaster catalog list")
+		}
+		if least := LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
+			return Change{}, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", safetext.Clipped(r.Tables), r.KeepVersions, least),
+				keepLonger(v.Cluster().Level))
+		}
+		if given[r.Tables] {
+			return Change{}, refuse.Invalid("the rule for %+q is given twice", safetext.Clipped(r.Tables))
+		}
+		given[r.Tables] = true
+		if rule.Same(&r, next[r.Tables]) {
+			continue
+		}
+		if refusal := ruleAt(next[r.Tables], r.Tables, c.Expected); refusal != nil {
+			return Change{}, refusal
+		}
+		r.UpdatedAt = c.At
+		r.UpdatedBy = c.Actor
+		set(r.Tables, &r)
+	}
+	if len(next) > rule.MaxRules {
+		return Change{}, refuse.Invalid("a cluster has at most %d rules; let one with ** stand for many", rule.MaxRules)
+	}
+	change.Answer = Answer{Existing: len(change.Rules) == 0, Count: len(change.Rules)}
+	return change, nil
+}

@@ -1,0 +1,116 @@
+// Package estimate says what a build will roughly take: time, memory and space.
+package estimate
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+)
+
+// Estimate is what a build will roughly take. The factors are from runs of pylance 15; time can be off by a factor of 3.
+type Estimate struct {
+	Type     indextype.Type `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
+	Seconds  float64        `json:"cpu_seconds" doc:"of all processors together, with verification"`
+	Memory   int64          `json:"memory_bytes" doc:"at the peak"`
+	Bytes    int64          `json:"bytes" doc:"the size of the index"`
+	TooLarge bool           `json:"too_large,omitzero" doc:"it exceeds max_size, and a larger index is not committed"`
+}
+
+const (
+	// losslessRows is the size of a table up to which a worker chooses an index that loses nothing.
+	losslessRows = 10_000
+	// textBytes stands for the length of a string, which no manifest tells.
+	textBytes = 100
+	// startSeconds is what a job takes on any table.
+	startSeconds = 1
+	// trialSeconds is what the test queries of a vector index take, and the choice of one as much again.
+	trialSeconds = 3
+	// fileBytes is what the files of a vector index take without rows.
+	fileBytes = 16_000
+	// likelyBits for each dimension give IVF_RQ the default recall on most embeddings.
+	likelyBits = 5
+)
+
+// Build is what an estimate depends on beside the column.
+type Build struct {
+	Mutation     mutation.Kind
+	Type         indextype.Type
+	Properties   map[string]string
+	Goal         indextype.Goal
+	OldestReader readers.LanceVersion
+}
+
+// Of estimates a build on a column, or returns nil if its rows are not known.
+func Of(b Build, c indextype.Column) *Estimate {
+	if c.Rows == indextype.RowsUnknown {
+		return nil
+	}
+	kind := b.Type
+	properties := b.Properties
+	vector := kind.IsVector()
+	if vector && b.Goal.Choose {
+		likely := likelyChoice(b, c)
+		kind = likely.kind
+		properties = likely.properties
+	}
+	row := scalarCost(kind, c)
+	least := 170 << 20
+	fixed := float64(startSeconds)
+	if vector {
+		row = vectorCost(kind, properties, c)
+		least = 350 << 20
+		fixed = fixed + trialSeconds
+	}
+	if vector && b.Goal.Choose && c.Rows > losslessRows {
+		fixed += trialSeconds
+	}
+	rows := float64(c.Rows)
+	return &Estimate{
+		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6),
+		Memory: int64(least) + int64(rows*row.memory), Bytes: int64(rows * row.bytes),
+		TooLarge: b.Goal.MaxSize > 0 && rows*row.bytes > float64(b.Goal.MaxSize),
+	}
+}
+
+type candidate struct {
+	kind       indextype.Type
+	properties map[string]string
+}
+
+// likelyChoice follows the engine's choice.py: the first candidate that fits the size bound, or else the smallest.
+func likelyChoice(b Build, c indextype.Column) candidate {
+	size := func(x candidate) float64 { return vectorCost(x.kind, x.properties, c).bytes * float64(c.Rows) }
+	all := candidates(b, c)
+	if i := slices.IndexFunc(all, func(x candidate) bool { return b.Goal.MaxSize == 0 || size(x) <= float64(b.Goal.MaxSize) }); i >= 0 {
+		return all[i]
+	}
+	return slices.MinFunc(all, func(x, y candidate) int { return cmp.Compare(size(x), size(y)) })
+}
+
+func candidates(b Build, c indextype.Column) (all []candidate) {
+	if c.ElementBytes() == 1 {
+		return []candidate{{kind: indextype.IVFFlat}}
+	}
+	if c.Rows <= losslessRows || b.Goal.Recall == 1 {
+		all = append(all, candidate{kind: indextype.IVFFlat})
+	}
+	if c.Dimension%8 != 0 || b.OldestReader.Before(readers.Since(indextype.IVFRQ, b.Mutation)) {
+		all = append(all, candidate{kind: indextype.IVFSQ})
+	} else {
+		for bits := likelyBits; bits > 0; bits-- {
+			all = append(all, candidate{indextype.IVFRQ, map[string]string{"num_bits": strconv.Itoa(bits)}})
+		}
+	}
+	if indextype.OptimizeRuins(indextype.IVFPQ, b.Properties[indextype.Metric]) {
+		return all
+	}
+	for width := 2; width <= 64 && int(c.Dimension)%width == 0; width *= 2 {
+		all = append(all, candidate{indextype.IVFPQ, map[string]string{"num_sub_vectors": strconv.Itoa(int(c.Dimension) / width)}})
+	}
+	return all
+}

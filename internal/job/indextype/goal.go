@@ -1,0 +1,61 @@
+package indextype
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
+
+// DefaultRecall is the target of a vector index whose request names no type.
+const DefaultRecall = 0.95
+
+// Goal is what a build has to achieve. Only our workers heed it.
+type Goal struct {
+	// Choose leaves the type and its parameters to the worker. Spec.IndexType and the properties, but for the metric, are
+	// then only what another backend builds.
+	Choose  bool    `cbor:"1,keyasint,omitzero" json:"choose,omitzero" doc:"the worker chooses the type and its parameters; the result says which"`
+	Recall  float64 `cbor:"2,keyasint,omitzero" json:"recall,omitzero" doc:"the least recall@10 of a query without options; an index below it is not committed"`
+	MaxSize int64   `cbor:"3,keyasint,omitzero" json:"max_size,omitzero" doc:"bytes; a larger index is not committed"`
+	// NoWorse is set where nobody asked for the rebuild.
+	NoWorse bool `cbor:"4,keyasint,omitzero" json:"no_worse,omitzero" doc:"an index with a lower recall than the old one is not committed"`
+	// Inherited keeps the job from setting a target: one that came from a rule or the default must end with that.
+	Inherited bool `cbor:"5,keyasint,omitzero" json:"inherited,omitzero" doc:"the request names no recall, so the job has that of the index that it replaces"`
+}
+
+// Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
+// worker, and lets other backends build what they always did.
+func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 }
+
+// CheckGoal refuses a goal that is malformed, or that the job or the cluster cannot take.
+func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
+	switch {
+	case g == Goal{}:
+		return nil
+	case !m.Builds():
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
+	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
+		return refuse.Invalid("only a REPLACE has an old index to compare with")
+	}
+	if refusal := g.CheckBounds(); refusal != nil {
+		return refusal
+	}
+	if level < 2 {
+		return refuse.AboveLevel("a recall target or a size bound", 2, level)
+	}
+	return nil
+}
+
+// CheckBounds refuses a recall or a size that is none. 0 stands for one that is not set.
+func (g Goal) CheckBounds() *refuse.Refusal {
+	const share = "the recall is a share above 0 and at most 1, not %v"
+	switch {
+	case g.Recall > 1 && g.Recall <= 100:
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf(share, g.Recall), fmt.Sprintf("for %v %% write %.6g", g.Recall, g.Recall/100))
+	case !(g.Recall >= 0 && g.Recall <= 1): // NaN, too
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf(share, g.Recall), "write it as 0.95")
+	case g.MaxSize < 0:
+		return refuse.Invalid("the size bound is negative")
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package job_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+)
+
+// The page is made from the table: go test ./internal/job -run TestIndexTypesPage -rewrite
+func TestIndexTypesPage(t *testing.T) {
+	const file = "../../docs/reference/index-types.md"
+	var b strings.Builder
+	b.WriteString("# Index types\n\nThis page is generated from `internal/job/indextype/types.go`, against which requests are validated.\n\n" +
+		"| type | use | columns | minimum rows | oldest Lance | built by |\n|---|---|---|---|---|---|\n")
+	for _, d := range indextype.All() {
+		name, builders, columns := string(d.Name), "every backend", []string{}
+		for _, alias := range d.Aliases {
+			name += ", also " + alias
+		}
+		if d.Announced {
+			builders = "workers that support it"
+		}
+		for _, kind := range d.Columns {
+			columns = append(columns, kind.Name)
+		}
+		for _, kind := range d.MoreColumns {
+			columns = append(columns, kind.Name+"†")
+		}
+		if d.Extended {
+			name += "†"
+		}
+		if d.Multiple > 0 {
+			columns = append(columns, fmt.Sprintf("with a multiple of %d dimensions", d.Multiple))
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s |\n", name, d.Help, strings.Join(columns, ", "), d.MinRows, readers.Since(d.Name, mutation.Create).Number(), builders)
+	}
+	b.WriteString(pageNotes)
+	writeProperties(&b)
+	b.WriteString(pageEnd)
+	unsupported := readPylance(t).Unsupported
+	for _, name := range slices.Sorted(maps.Keys(unsupported)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", name, unsupported[name])
+	}
+	if *rewrite {
+		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if page, err := os.ReadFile(file); err != nil || string(page) != b.String() {
+		t.Errorf("%s is not what the table says (%v); run with -rewrite\n%s", file, err, firstDifference(string(page), b.String()))
+	}
+}
+
+const pageNotes = `
+† requires feature level 2 and a worker of this release. Other backends never receive such a job.
+
+Without ` + "`--type`" + `, the worker [chooses one](builds.md#how-the-type-is-chosen). Other backends get the first that fits the column.
+
+"Oldest Lance" is the oldest version for which the type is built. Some tables, columns and parameters need a
+[newer one](older-applications.md).
+`
+
+const pageEnd = `
+## Tokenizers
+
+| base_tokenizer | splits | for |
+|---|---|---|
+| simple | at spaces and punctuation | languages with spaces between words |
+| whitespace | at spaces | words with punctuation in them |
+| raw | not at all | exact values |
+| icu | by Unicode's rules and dictionaries | Chinese, Japanese, Thai and mixed text |
+| icu/split | like icu, and at all punctuation | such text with paths or identifiers in it |
+| ngram | into n-grams | substrings |
+| code | into identifiers | source code |
+| auto | as the worker chooses, also in a rebuild | text whose language has changed; it may turn remove_stop_words off |
+
+By default, a rebuild keeps the old tokenizer, and for a new index the worker samples the column. It chooses simple, unless
+over 2 % of the texts are in a script without spaces between words. Then it chooses icu and keeps stop words. If most texts are,
+and the table's oldest reader predates Lance 8, it chooses ngram with 1 to 2 characters. The job's result reports the choice,
+and warns if words of the sample would not be found.
+
+## Unsupported features of pylance 15
+
+| feature | reason |
+|---|---|
+`
+
+// writeProperties lists each property once for the types that have it in the same form.
+func writeProperties(b *strings.Builder) {
+	for _, vector := range []bool{true, false} {
+		var rows []string
+		types := map[string][]string{}
+		count := 0
+		for _, d := range indextype.All() {
+			if d.Name.Takes("metric") != vector {
+				continue
+			}
+			count++
+			for _, p := range d.Params {
+				row := fmt.Sprintf("| `%s`%s | %%s | %s | %s | %s |\n", p.Name, map[bool]string{true: "†"}[p.Optional], p.Help, valuesOf(p), p.Default)
+				if types[row] = append(types[row], string(d.Name)); len(types[row]) == 1 {
+					rows = append(rows, row)
+				}
+			}
+		}
+		title := "other"
+		if vector {
+			title = "vector"
+			slices.Sort(rows)
+		}
+		fmt.Fprintf(b, "\n## Parameters of %s indexes\n\nSet them with `--set NAME=VALUE`.\n\n| parameter | types | meaning | values | default |\n|---|---|---|---|---|\n", title)
+		for _, row := range rows {
+			of := strings.Join(types[row], ", ")
+			if len(types[row]) == count {
+				of = "all"
+			}
+			b.WriteString(strings.Replace(row, "%s", of, 1))
+		}
+	}
+}
+
+func valuesOf(p indextype.Param) (text string) {
+	switch most := fmt.Sprint(p.Max); {
+	case p.Form != "":
+		text = p.Form
+	case p.Words != nil:
+		text = strings.Join(p.Words, ", ")
+	case p.Min == p.Max:
+		text = most
+	case p.Divides:
+		text = fmt.Sprintf("%d to `%s`, a divisor of the dimension", p.Min, p.Setting)
+	case p.Setting != "":
+		text = fmt.Sprintf("%d to `%s`", p.Min, p.Setting)
+	default:
+		text = fmt.Sprintf("%d to %s", p.Min, most)
+	}
+	for _, word := range p.MoreWords {
+		text += ", " + word + "†"
+	}
+	if p.MoreMax > 0 {
+		text += fmt.Sprintf(", or %d to %d†", p.MoreMin, p.MoreMax)
+	}
+	return text
+}
+
+func TestParseIndexType(t *testing.T) {
+	for text, want := range map[string]indextype.Type{
+		"ivf_pq": indextype.IVFPQ, "IVF_PQ": indextype.IVFPQ, "Ivf_Pq": indextype.IVFPQ, "btree": indextype.BTree,
+		"Bitmap": indextype.Bitmap, "inverted": indextype.Inverted, "fts": indextype.Inverted, "": "", "ivfpq": "", " btree": "",
+	} {
+		if got, ok := indextype.Parse(text); got != want || ok != (want != "") {
+			t.Errorf("%q: %q, %v", text, got, ok)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package readers
+
+import (
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+)
+
+// CompatibilityJSON is what `make compatibility` has measured of LanceDB's releases. The worker's engine reads it too.
+//
+//go:embed compatibility.json
+var CompatibilityJSON string
+
+// Compatibility is that table.
+type Compatibility struct {
+	Pylance  string           // whose jobs were measured; workers write with no other major version
+	Releases []LanceDBRelease // the oldest first
+	Findings []Finding
+}
+
+// LanceDBRelease is a release of Python's lancedb.
+type LanceDBRelease struct {
+	LanceDB string
+	Lance   measuredVersion
+	Flags   struct{ Reader, Writer uint64 } // the feature flags that it accepts
+}
+
+// Finding says that a job harms applications up to a version of Lance, on tables that have all of the features.
+type Finding struct {
+	Job      string         // build, optimize, compact or cleanup
+	Type     indextype.Type // empty: whatever indexes the table has
+	Features Features
+	UpTo     measuredVersion `json:"up_to"`
+	Symptoms []string
+}
+
+// measuredVersion is a version as the table spells it. LanceVersion reads its text with the help of the table.
+type measuredVersion string
+
+// Version returns it as a number.
+func (m measuredVersion) Version() LanceVersion {
+	var major, minor int32
+	_, _ = fmt.Sscanf(strings.TrimPrefix(string(m), "lance-"), "%d.%d", &major, &minor) // a test reads each
+	return Lance(major, minor)
+}
+
+// Unreleased stands for the Lance that will fix what the newest one still gets wrong.
+const Unreleased LanceVersion = math.MaxInt32
+
+var (
+	measured = readCompatibility()
+	// CurrentLance is the Lance that workers write with.
+	CurrentLance = measuredVersion(measured.Pylance).Version()
+)
+
+func readCompatibility() (c Compatibility) {
+	if err := json.Unmarshal([]byte(CompatibilityJSON), &c); err != nil {
+		panic("compatibility.json: " + err.Error())
+	}
+	return c
+}
+
+// Measured returns the table.
+func Measured() Compatibility {
+	return Compatibility{measured.Pylance, slices.Clone(measured.Releases), slices.Clone(measured.Findings)}
+}
+
+// Since returns the first Lance that is known to be free of the finding. An application may run any Lance from its
+// oldest reader on, so it does not help that a still older one is free of it, too.
+func (f Finding) Since() LanceVersion {
+	for _, r := range measured.Releases {
+		if r.Lance.Version() > f.UpTo.Version() {
+			return r.Lance.Version()
+		}
+	}
+	return Unreleased
+}

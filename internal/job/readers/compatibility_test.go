@@ -1,0 +1,44 @@
+package readers_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+)
+
+func TestEachMeasuredReleaseCanBeNamed(t *testing.T) {
+	var previous readers.LanceVersion
+	for _, r := range readers.Measured().Releases {
+		var named readers.LanceVersion
+		if err := named.UnmarshalText([]byte("lancedb-" + r.LanceDB)); err != nil || named != r.Lance.Version() || named <= previous {
+			t.Errorf("lancedb %s is %s, after %s: %v", r.LanceDB, named, previous, err)
+		}
+		previous = named
+	}
+	if previous != readers.CurrentLance {
+		t.Errorf("the newest release has %s, and workers write with %s", previous, readers.CurrentLance)
+	}
+	for _, f := range readers.Measured().Findings {
+		if f.Type != "" && !f.Type.Valid() {
+			t.Errorf("%+v names no index type", f)
+		}
+	}
+}
+
+// A type without measurements would pass as harmless to every reader.
+func TestEachIndexTypeIsMeasured(t *testing.T) {
+	for _, r := range readers.Measured().Releases {
+		results, err := os.ReadFile("../../test/compatibility/measured/lancedb-" + r.LanceDB + ".json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, d := range indextype.All() {
+			if !strings.Contains(string(results), `"`+string(d.Name)+" ") {
+				t.Errorf("%s is not measured with lancedb %s; add it to internal/test/compatibility/cases.py", d.Name, r.LanceDB)
+			}
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package readers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
+// Features are what is known of a table and an index, by their names in the table of findings. Those that only the rows
+// show, such as NULLs, are for the worker to find.
+type Features []string
+
+const (
+	stableRowIDs   = "stable_row_ids"
+	manySegments   = "segments"
+	oldTextFormat  = "format_version=1"
+	newTextFormat  = "format_version=2"
+	stableRowIDBit = 2 // in a manifest's feature flags
+)
+
+var (
+	featureWords = map[string]string{
+		stableRowIDs: "stable row ids", manySegments: "several segments", "nulls": "NULLs in the column",
+		"leading_nulls": "NULLs in a column before it", "rewritten_columns": "partial upserts of the column",
+	}
+	measuredJobs = map[mutation.Kind]string{
+		mutation.Create: "build", mutation.Replace: "build", mutation.Optimize: "optimize", mutation.Compact: "compact", mutation.Cleanup: "cleanup",
+	}
+	// newTextFormatSince works with the default format of full-text indexes. Older readers get format 1.
+	newTextFormatSince = worst(func(f Finding) bool { return f.Job == "build" && slices.Contains(f.Features, newTextFormat) }).since
+)
+
+// TableFeatures returns the features that the reader flags of a manifest show.
+func TableFeatures(flags uint64) Features {
+	if flags&stableRowIDBit != 0 {
+		return Features{stableRowIDs}
+	}
+	return nil
+}
+
+func (have Features) String() string {
+	words := make([]string, len(have))
+	for i, feature := range have {
+		words[i] = cmp.Or(featureWords[feature], feature)
+	}
+	return strings.Join(words, " and ")
+}
+
+// need is the Lance that some work needs, and the finding that says so.
+type need struct {
+	since LanceVersion
+	Finding
+}
+
+func worst(applies func(Finding) bool) (n need) {
+	for _, f := range measured.Findings {
+		if applies(f) && f.Since() > n.since {
+			n = need{f.Since(), f}
+		}
+	}
+	return n
+}
+
+// need returns what a job needs of a reader on a table with these features and indexes of these types.
+func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indextype.Type) need {
+	format := newTextFormat
+	if reader.NeedsOldTextFormat() {
+		format = oldTextFormat
+	}
+	lacks := func(feature string) bool { return feature != format && !slices.Contains(have, feature) }
+	n := worst(func(f Finding) bool {
+		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && !slices.ContainsFunc(f.Features, lacks)
+	})
+	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && measuredJobs[m] != "" {
+		return need{oldest, Finding{Symptoms: []string{"not measured"}}}
+	}
+	return n
+}
+
+// Check refuses work after which an application would be worse off. types are those of the indexes that the work writes.
+// One that is not known passes: the worker finds it out, and checks the same table.
+func (have Features) Check(reader LanceVersion, m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
+	reader = cmp.Or(reader, CurrentLance)
+	n := have.need(reader, m, types...)
+	if !reader.Before(n.since) {
+		return nil
+	}
+	what := "this job"
+	if n.Type != "" {
+		what = fmt.Sprintf("the %s index that this writes", n.Type)
+	}
+	if shown := slices.DeleteFunc(slices.Clone(n.Features), isTextFormat); len(shown) > 0 {
+		what += ", with " + shown.String() + ","
+	}
+	faults := strings.Join(n.Symptoms, ", ")
+	if n.since == Unreleased {
+		return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("%s has faults in every release of Lance: %s", what, faults), "use another type of index")
+	}
+	return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer (faults before that: %s)", reader, what, n.since, faults),
+		"upgrade the application; if you have, say so with --oldest-reader lance-"+n.since.Number())
+}
+
+func isTextFormat(feature string) bool { return feature == oldTextFormat || feature == newTextFormat }
+
+// Check is Check for a table of which no feature is known.
+func Check(reader LanceVersion, m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
+	return Features{}.Check(reader, m, types...)
+}
+
+// IndexFeatures returns the features of an index on a column.
+func IndexFeatures(c indextype.Column, properties map[string]string) Features {
+	have := Features(c.Features())
+	for name, text := range properties { //order: sorted below
+		have = append(have, name+"="+safetext.Lower(text))
+	}
+	slices.Sort(have)
+	return have
+}
+
+// UnreadableTypes returns the types that a reader cannot use after a mutation, and which Lance each needs.
+func (have Features) UnreadableTypes(reader LanceVersion, m mutation.Kind) map[string]string {
+	types := map[string]string{}
+	for _, d := range indextype.All() {
+		if since := have.need(reader, m, d.Name).since; reader.Before(since) {
+			types[string(d.Name)] = since.String()
+		}
+	}
+	return types
+}
+
+// Since is the oldest Lance that can use a plain index of a type after a mutation.
+func Since(t indextype.Type, m mutation.Kind) LanceVersion {
+	return Features{}.need(AncientLance, m, t).since
+}
+
+// NeedsOldTextFormat reports whether the version lacks the default format of full-text indexes.
+func (v LanceVersion) NeedsOldTextFormat() bool { return v.Before(newTextFormatSince) }

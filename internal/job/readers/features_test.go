@@ -1,0 +1,40 @@
+package readers_test
+
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
+
+// Each of these faults was first seen in an application, so a suite that no longer finds one has gone blind.
+func TestKnownFaultsAreRefusedAndNothingBeyond(t *testing.T) {
+	stable, cosine := readers.TableFeatures(2), readers.Features{"metric=cosine"}
+	for _, c := range []struct {
+		why      string
+		features readers.Features
+		mutation mutation.Kind
+		kind     indextype.Type
+		affected readers.LanceVersion
+		free     readers.LanceVersion
+	}{
+		{"it can no longer append", stable, mutation.Create, indextype.BTree, readers.Lance(14, 0), readers.Lance(15, 0)},
+		{"it can no longer append", stable, mutation.Optimize, indextype.Bitmap, readers.Lance(14, 0), 0},
+		{"a partial upsert updates no row", readers.Features{"leading_nulls"}, mutation.Create, indextype.BTree, readers.Lance(10, 0), readers.Lance(11, 0)},
+		{"distances are doubled", cosine, mutation.Create, indextype.IVFSQ, readers.Lance(13, 0), readers.Lance(14, 0)},
+		{"distances are doubled", cosine, mutation.Replace, indextype.IVFRQ, readers.Lance(13, 0), readers.Lance(14, 0)},
+		{"AND with a limit loses rows", nil, mutation.Create, indextype.BTree, readers.Lance(7, 0), readers.Lance(8, 0)},
+	} {
+		if refusal := c.features.Check(c.affected, c.mutation, c.kind); refusal == nil || refusal.Code != refuse.CodeReaderTooOld {
+			t.Errorf("%s of %s with %q passes for %s, where %s: %v", c.mutation, c.kind, c.features, c.affected, c.why, refusal)
+		}
+		if refusal := c.features.Check(c.free, c.mutation, c.kind); refusal != nil {
+			t.Errorf("%s of %s with %q is refused for %s: %v", c.mutation, c.kind, c.features, c.free, refusal)
+		}
+		if refusal := readers.Check(c.affected, c.mutation, c.kind); refusal != nil && c.features != nil {
+			t.Errorf("%s of %s is refused without %q: %v", c.mutation, c.kind, c.features, refusal)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package rule
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
+// Bounds on rules.
+const (
+	MaxRules   = 1000
+	MaxIndexes = 64
+	maxText    = 16 << 10 // bytes of one rule; its history holds two
+	minLag     = times.Duration(10 * time.Second)
+)
+
+// Check returns a rule in its stored spelling, or says what is wrong with it.
+func Check(r Rule) (Rule, *refuse.Refusal) {
+	catalog, rest, _ := strings.Cut(r.Tables, "/")
+	_, hours := value.ReadWindow(r.Hours)
+	r.Tables = strings.TrimSuffix(r.Tables, uri.DatasetSuffix)
+	of := fmt.Sprintf("the rule for %+q", safetext.Clipped(r.Tables))
+	switch {
+	case catalog == "" || rest == "" || strings.ContainsAny(catalog, stars) || slices.ContainsFunc(strings.Split(rest, "/"), noName):
+		return r, refuse.With(refuse.CodeInvalid, fmt.Sprintf("%+q does not say in which catalog which tables are", safetext.Clipped(r.Tables)), "write CATALOG/NAME, as lake/items or 'lake/**'")
+	case strings.Count("/"+r.Tables+"/", "/**/") > 1: // to match more could take for ever
+		return r, refuse.Invalid("%s has ** twice; once is enough", of)
+	case r.textSize() > maxText:
+		return r, refuse.Invalid("%s has %d bytes; at most %d are allowed", of, r.textSize(), maxText)
+	case r.Lag != 0 && r.Lag < minLag:
+		return r, refuse.Invalid("%s has a lag of %s; the least is %s", of, r.Lag, minLag)
+	case r.Rows < 0 || r.KeepVersions < 0:
+		return r, refuse.Invalid("%s has a negative number", of)
+	case r.Hours != "" && !hours:
+		return r, refuse.Invalid("%s has the hours %+q; write them as 22:00-06:00, in UTC", of, safetext.Clipped(r.Hours))
+	case len(r.Indexes) > MaxIndexes:
+		return r, refuse.Invalid("%s has %d indexes; at most %d are allowed", of, len(r.Indexes), MaxIndexes)
+	}
+	if refusal := cmp.Or(refuse.CheckName("the pattern", r.Tables), r.checkShare(of)); refusal != nil {
+		return r, refusal
+	}
+	r.Never = slices.Clone(r.Never)
+	for i, word := range r.Never {
+		m, ok := mutation.Parse(safetext.Upper(word))
+		if !ok || !m.Upkeep() && m != mutation.Replace {
+			return r, refuse.Invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, safetext.Clipped(word))
+		}
+		r.Never[i] = m.String()
+	}
+	r.Indexes = slices.Clone(r.Indexes)
+	return r, checkIndexes(r.Indexes, of)
+}
+
+func (r *Rule) textSize() int {
+	size := len(r.Tables) + len(r.Hours) + len(strings.Join(r.Never, ""))
+	for _, x := range r.Indexes {
+		size += len(x.Column) + len(x.Name) + len(x.Type) + len(strings.Join(x.Set, ""))
+	}
+	return size
+}
+
+func (r *Rule) checkShare(of string) *refuse.Refusal {
+	switch {
+	case !(0 <= r.RowsShare && r.RowsShare <= 1):
+		return refuse.Invalid("%s has a rows_share of %v; it is above 0 and at most 1", of, r.RowsShare)
+	case r.RowsShare != 0 && r.Rows != 0:
+		return refuse.Invalid("%s has both rows and rows_share; keep one", of)
+	}
+	return nil
+}
+
+// checkIndexes checks the indexes of a rule, and stores their types in one spelling.
+func checkIndexes(indexes []Index, of string) *refuse.Refusal {
+	names := map[string]bool{}
+	for i := range indexes {
+		x := &indexes[i]
+		if refusal := checkIndex(x, of); refusal != nil {
+			return refusal
+		}
+		key := safetext.Lower(x.IndexName())
+		if names[key] {
+			return refuse.Invalid("%s has the index %s twice", of, safetext.Printable(x.IndexName()))
+		}
+		names[key] = true
+	}
+	return nil
+}
+
+func checkIndex(x *Index, of string) *refuse.Refusal {
+	if refusal := refuse.CheckName("the column of an index in "+of, x.Column); refusal != nil {
+		return refusal
+	}
+	if name := x.IndexName(); len(name) > indextype.MaxIndexName || strings.HasPrefix(safetext.Lower(name), indextype.ReservedPrefix) {
+		return refuse.Invalid("%s cannot have an index called %s: a name has at most %d bytes and does not begin with %s", of, safetext.Printable(name), indextype.MaxIndexName, indextype.ReservedPrefix)
+	}
+	if x.Type != "" {
+		kind, ok := indextype.Parse(string(x.Type))
+		if !ok {
+			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s has an index of the unknown type %+q", of, safetext.Clipped(string(x.Type))), "choose one of "+indextype.Names())
+		}
+		x.Type = kind
+	}
+	if refusal := (indextype.Goal{Recall: x.Recall, MaxSize: x.MaxSize}).CheckBounds(); refusal != nil {
+		refusal.Message = of + ": " + refusal.Message
+		return refusal
+	}
+	if x.Recall != 0 && !x.MayBeVector() {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %+q, which is exact", of, x.Type, safetext.Clipped(x.Column)), "leave it out")
+	}
+	for _, pair := range x.Set {
+		if key, _, ok := strings.Cut(pair, "="); !ok || key == "" {
+			return refuse.Invalid("%s sets %+q; write it as metric=cosine", of, safetext.Clipped(pair))
+		}
+		if advice, ok := x.Type.Accepts(pair); !ok {
+			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s sets %+q on %+q, which no index takes", of, safetext.Clipped(pair), safetext.Clipped(x.Column)), advice)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package rule
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
+// Index is an index that a rule asks for.
+type Index struct {
+	Column string         `cbor:"1,keyasint" json:"column"`
+	Name   string         `cbor:"2,keyasint,omitzero" json:"name,omitzero" doc:"default: COLUMN_idx"`
+	Type   indextype.Type `cbor:"3,keyasint,omitzero" json:"type,omitzero" doc:"default: follows from the column"`
+	Set    []string       `cbor:"4,keyasint,omitzero" json:"set,omitzero" doc:"parameters, as metric=cosine"`
+
+	Recall  float64 `cbor:"5,keyasint,omitzero" json:"recall,omitzero" level:"2" doc:"of a vector index: the recall to reach and to keep; default: 0.95 for a new index without a type"`
+	MaxSize int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built"`
+}
+
+// IndexName is the name that the index gets.
+func (x Index) IndexName() string { return cmp.Or(x.Name, x.Column+"_idx") }
+
+// Properties are the parameters, as a submission has them.
+func (x Index) Properties() map[string]string { return indextype.PairsToProperties(x.Set) }
+
+// MayBeVector reports whether a rule's index is for vectors, as far as the rule tells. It does not know the columns.
+func (x Index) MayBeVector() bool { return x.Type == "" || x.Type.IsVector() }
+
+// FeatureLevel is the feature level of the masters that accept the parameters.
+func (x Index) FeatureLevel() int32 {
+	need := int32(1)
+	for _, pair := range x.Set {
+		need = max(need, x.Type.PairLevel(pair))
+	}
+	return need
+}
+
+// Word is the index as AskFor takes it.
+func (x Index) Word() string {
+	if column, _ := splitIndexWord(x.Column); x.Type == "" && column == x.Column {
+		return x.Column
+	}
+	return x.Column + ":" + safetext.Lower(string(x.Type))
+}
+
+// splitIndexWord takes COLUMN:TYPE apart. A column's name may have colons too, as dc:title. So what follows the last one is
+// a type only if it is empty, the name of a type, or a misspelling of one.
+func splitIndexWord(word string) (column, kind string) {
+	i := strings.LastIndexByte(word, ':')
+	if i < 0 {
+		return word, ""
+	}
+	kind = indextype.Spell(strings.TrimSpace(word[i+1:]))
+	if kind == "" || indextype.ResemblesType(kind) {
+		return word[:i], kind
+	}
+	return word, ""
+}
+
+// AskFor changes which indexes the rule asks for. Each word is COLUMN or COLUMN:TYPE. What the rule says of such an index
+// already, as its name, stays.
+func (r *Rule) AskFor(words []string) {
+	old := r.Indexes
+	r.Indexes = nil
+	for _, word := range words {
+		column, kind := splitIndexWord(strings.TrimSpace(word))
+		if column == "" && kind == "" {
+			continue
+		}
+		x := Index{Column: column}
+		if i := slices.IndexFunc(old, func(o Index) bool {
+			return o.Column == column && (kind == "" || o.Type == "" || safetext.Lower(kind) == safetext.Lower(string(o.Type)))
+		}); i >= 0 {
+			x = old[i]
+			old = slices.Delete(slices.Clone(old), i, i+1)
+		}
+		if kind != "" {
+			x.Type = indextype.Type(kind)
+		}
+		r.Indexes = append(r.Indexes, x)
+	}
+}

@@ -1,0 +1,21 @@
+package rule_test
+
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+func TestColumnsWithColons(t *testing.T) {
+	for word, want := range map[string][2]string{
+		"dc:title": {"dc:title", ""}, "dc:type": {"dc:type", ""}, "dc:title:fts": {"dc:title", "fts"}, "a:b:c": {"a:b:c", ""},
+		"title:BTree": {"title", "BTree"}, "title:invertd": {"title", "invertd"}, "v:ivf": {"v", "ivf"}, "v:hnsw": {"v", "hnsw"}, "odd:json:": {"odd:json", ""},
+	} {
+		var r, again rule.Rule
+		r.AskFor([]string{word})
+		x := r.Indexes[0]
+		if again.AskFor([]string{x.Word()}); x.Column != want[0] || string(x.Type) != want[1] || again.Indexes[0].Column != x.Column {
+			t.Errorf("%s asks for %+v, and its word for %+v", word, x, again.Indexes)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+// Package rule describes how tables are to be maintained: the fields of a rule, which tables it counts for, and the
+// protections that it gives them.
+package rule
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+const (
+	defaultLag  = times.Duration(time.Hour)
+	defaultKeep = times.Duration(7 * times.Day)
+)
+
+// Rule says how the tables under a pattern are to be. What it leaves out has a good default.
+type Rule struct {
+	Tables string `cbor:"1,keyasint" json:"tables" doc:"CATALOG/NAME; * stands for any text in a name, ** for any folders"`
+	// Indexes are created where they are missing. Others that a table has are kept fresh, too.
+	Indexes      []Index              `cbor:"2,keyasint,omitzero" json:"indexes,omitzero" doc:"that each table gets once it has enough rows"`
+	Lag          times.Duration       `cbor:"3,keyasint,omitzero" json:"lag,omitzero" doc:"how long new rows may be missing from an index; default: 1h"`
+	Rows         int64                `cbor:"4,keyasint,omitzero" json:"rows,omitzero" minimum:"0" doc:"how many unindexed rows an index may have; default: 5 % of the table"`
+	RowsShare    float64              `cbor:"11,keyasint,omitzero" json:"rows_share,omitzero" level:"2" doc:"in place of rows: their share of the table, above 0 and at most 1; rows also takes it, as 5%"`
+	KeepVersions times.Duration       `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
+	Hours        string               `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, as 22:00-06:00 in UTC, or 22:00-06:00 Europe/Berlin; default: always"`
+	Never        []string             `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP or CHECK"`
+	OldestReader readers.LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
+	FreshHandles bool                 `cbor:"12,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"applications refresh their open handles, so cleanup need not keep the last version that they wrote"`
+
+	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
+	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
+}
+
+// MaxLag is how long new rows may be missing from an index.
+func (r *Rule) MaxLag() time.Duration { return time.Duration(cmp.Or(r.Lag, defaultLag)) }
+
+// Keeps is how long old versions are kept.
+func (r *Rule) Keeps() times.Duration { return cmp.Or(r.KeepVersions, defaultKeep) }
+
+// Allows reports whether the rule lets a mutation happen by itself.
+func (r *Rule) Allows(m mutation.Kind) bool { return !slices.Contains(r.Never, m.String()) }
+
+// RowLimit is how many unindexed rows are too many in a table of some rows, or 0 if the rule does not say.
+func (r *Rule) RowLimit(rows int64) int64 {
+	if r.RowsShare == 0 {
+		return r.Rows
+	}
+	const noise = 1e-6 // 7 % of 100 is a little more than 7 in binary
+	return max(1, int64(math.Ceil(r.RowsShare*float64(rows)-noise)))
+}
+
+// Same reports whether two rules say the same.
+func Same(a, b *Rule) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Tables == b.Tables && a.Lag == b.Lag && a.Rows == b.Rows && a.RowsShare == b.RowsShare && a.KeepVersions == b.KeepVersions && a.Hours == b.Hours &&
+		a.OldestReader == b.OldestReader && a.FreshHandles == b.FreshHandles && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y Index) bool {
+		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set) &&
+			x.Recall == y.Recall && x.MaxSize == y.MaxSize
+	})
+}
+
+// DefaultRetention reports whether the rule removes old versions without anybody having chosen when.
+func (r *Rule) DefaultRetention() bool { return r.KeepVersions == 0 && r.Allows(mutation.Cleanup) }

@@ -1,0 +1,61 @@
+package rule
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
+// SetRows reads the limit of unindexed rows, as 100k or 5%. Nothing stands for the default.
+func (r *Rule) SetRows(text string) (err error) {
+	r.Rows = 0
+	r.RowsShare = 0
+	if strings.TrimSpace(text) != "" {
+		r.Rows, r.RowsShare, err = value.Rows(text)
+	}
+	return err
+}
+
+// RowsText is the limit of unindexed rows as SetRows reads it.
+func (r *Rule) RowsText() string {
+	switch {
+	case r.RowsShare != 0:
+		return value.FormatShare(r.RowsShare)
+	case r.Rows != 0:
+		return strconv.FormatInt(r.Rows, 10)
+	}
+	return ""
+}
+
+// Respell brings the hours, the forbidden work and the indexes of a rule into spellings that Check reads. Transitions do
+// not call it: an old entry must be refused as it was.
+func (r *Rule) Respell() error {
+	hours, err := value.Hours(r.Hours)
+	if err != nil {
+		return err
+	}
+	if w, known := value.ReadWindow(r.Hours); !known || w.Zoned() {
+		r.Hours = hours
+	}
+	if len(r.Never) > 0 {
+		r.Never = value.List(strings.Join(r.Never, ","))
+	}
+	r.Indexes = slices.Clone(r.Indexes)
+	for i := range r.Indexes {
+		x := &r.Indexes[i]
+		x.Type = indextype.Type(indextype.Spell(string(x.Type)))
+		x.Set = slices.Clone(x.Set)
+		for j, pair := range x.Set {
+			if key, text, ok := strings.Cut(pair, "="); ok {
+				if key, text, err = indextype.SpellProperty(key, text); err != nil {
+					return err
+				}
+				x.Set[j] = key + "=" + text
+			}
+		}
+	}
+	return nil
+}

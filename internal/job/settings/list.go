@@ -1,0 +1,125 @@
+package settings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// The settings that transitions themselves change.
+const (
+	AdmissionEnabled = "admission.enabled"
+	DispatchPaused   = "dispatch.paused"
+)
+
+const (
+	maxQuota = 100_000
+	// minInterval keeps a mistyped interval from making the master spin.
+	minInterval = 100 * time.Millisecond
+)
+
+// defs are all settings this build knows, sorted by name.
+var defs = []Def{
+	flag("admission.any_address", "whether tables outside of every catalog's root are admitted",
+		func(s *Settings) *bool { return &s.AnyAddress }),
+	flag(AdmissionEnabled, "whether new jobs are accepted; jobs that exist are not affected",
+		func(s *Settings) *bool { return &s.AdmissionEnabled }),
+	number("admission.max_num_partitions", "4096", 1, 1<<20, "upper bound on num_partitions of a vector index",
+		func(s *Settings) *int32 { return &s.MaxNumPartitions }),
+	number("admission.max_num_sub_vectors", "256", 1, 1<<16, "upper bound on num_sub_vectors of a vector index",
+		func(s *Settings) *int32 { return &s.MaxNumSubVectors }),
+	number("admission.max_unresolved_global", "256", 1, maxQuota, "unresolved jobs in the cluster, apart from those that rules start",
+		func(s *Settings) *int { return &s.MaxUnresolvedGlobal }),
+	number("admission.max_unresolved_per_catalog", "64", 1, maxQuota, "unresolved jobs in one catalog, apart from those that rules start",
+		func(s *Settings) *int { return &s.MaxUnresolvedPerCatalog }),
+	number("admission.max_unresolved_per_table", "8", 1, maxQuota, "unresolved jobs on one table",
+		func(s *Settings) *int { return &s.MaxUnresolvedPerTable }),
+	choice("admission.nullable_columns", "reject", [2]string{"reject", "allow"},
+		"whether backends other than our workers get indexes on nullable columns: reject or allow",
+		func(s *Settings) *bool { return &s.NullableColumnsAllowed }),
+	period("backend.heartbeat_interval", "5s", 10*time.Minute, "time between two heartbeats to a backend",
+		func(s *Settings) *time.Duration { return &s.HeartbeatInterval }),
+	period("backend.rpc_timeout", "1m", 10*time.Minute, "timeout of one call to a backend",
+		func(s *Settings) *time.Duration { return &s.RPCTimeout }),
+	period("dispatch.execute_deadline", "24h", 30*times.Day, "time a job may run when it asks for no other",
+		func(s *Settings) *time.Duration { return &s.ExecuteDeadline }),
+	period("dispatch.interval", "10s", time.Hour, "rounds of the dispatcher run at least this often",
+		func(s *Settings) *time.Duration { return &s.DispatchInterval }),
+	period("dispatch.max_execute_deadline", "24h", 30*times.Day, "the longest time a job may ask for",
+		func(s *Settings) *time.Duration { return &s.MaxExecuteDeadline }),
+	number("dispatch.max_inflight_per_backend", "2", 1, 1000, "slots of one backend; lancemaster workers announce their own",
+		func(s *Settings) *int { return &s.MaxInflightPerBackend }),
+	number("dispatch.max_per_round", "16", 1, 10_000, "jobs sent in one dispatch.interval to backends other than lancemaster workers",
+		func(s *Settings) *int { return &s.MaxPerRound }),
+	flag(DispatchPaused, "whether the dispatch of PENDING jobs is paused; stops nothing else",
+		func(s *Settings) *bool { return &s.DispatchPaused }),
+	period("dispatch.send_window", "2s", MaxSendWindow,
+		"time between journaling a dispatch and sending it, after which it is not sent",
+		func(s *Settings) *time.Duration { return &s.SendWindow }),
+	number("job.max_attempts", "5", 1, MaxAttempts, "how often lancemaster workers try a job",
+		func(s *Settings) *int32 { return &s.MaxAttempts }),
+	choice("leader_change.running", "keep", [2]string{"keep", "unknown"},
+		"what becomes of RUNNING jobs when the leader changes: keep, or unknown",
+		func(s *Settings) *bool { return &s.LeaderChangeUnknown }),
+	flag("local_datasets.allowed", "whether file: tables are served; needs one master, and workers that see its files",
+		func(s *Settings) *bool { return &s.LocalDatasetsAllowed }),
+	period("refresh.retry_interval", "5m", times.Day, "time between a failed refresh and the next attempt",
+		func(s *Settings) *time.Duration { return &s.RefreshRetryInterval }),
+	flag("reports.unauthenticated_termination", "whether termination reports without a secret are believed",
+		func(s *Settings) *bool { return &s.UnauthenticatedTermination }),
+	period("retention.interval", "1h", 7*times.Day, "time between two removals of old jobs",
+		func(s *Settings) *time.Duration { return &s.RetentionInterval }),
+	period("retention.keep", "168h", 3650*times.Day, "time a job is kept after it was closed",
+		func(s *Settings) *time.Duration { return &s.RetentionKeep }),
+	period("upkeep.interval", "10m", times.Day, "least time between two rounds of maintenance on one table",
+		func(s *Settings) *time.Duration { return &s.UpkeepInterval }),
+	flag("upkeep.paused", "whether maintenance is paused: rules start no jobs, but tables are still polled",
+		func(s *Settings) *bool { return &s.UpkeepPaused }),
+	number("upkeep.requests_per_second", "50", 1, 10_000, "requests to object stores in a second to find and poll tables, for each 10,000 tables",
+		func(s *Settings) *int { return &s.UpkeepRequests }),
+	words("webhook.events", allEvents, webhookEvents, "the events that the webhook gets: "+strings.Join(webhookEvents, ", ")+"; the default stands for all",
+		func(s *Settings) *string { return &s.WebhookEvents }),
+	plain("webhook.secret", "file:PATH or env:NAME on each master: the key that signs the webhook's messages; empty: nothing is signed",
+		reference, func(s *Settings) *string { return &s.WebhookSecret }),
+	plain("webhook.url", "the URL that is notified of jobs that ended and tables that lag; file:PATH or env:NAME if the address is a secret; empty: nowhere",
+		webAddress, func(s *Settings) *string { return &s.WebhookURL }),
+	period("worker.lost_after", "30s", time.Hour, "time that a worker may be silent before its jobs go to others",
+		func(s *Settings) *time.Duration { return &s.LostAfter }),
+}
+
+// All returns every setting this build knows, sorted by name.
+func All() []Def { return slices.Clone(defs) }
+
+// Defaults returns the default of every setting that this build knows, sorted
+// by name. What a command journals are those of some levels, see LevelDefaults.
+func Defaults() []Value {
+	values := make([]Value, len(defs))
+	for i, d := range defs {
+		values[i] = Value{Name: d.Name, Value: d.Default}
+	}
+	return values
+}
+
+func find(name string) (Def, bool) {
+	i, ok := slices.BinarySearchFunc(defs, name, func(d Def, name string) int {
+		return strings.Compare(d.Name, name)
+	})
+	if !ok {
+		return Def{}, false
+	}
+	return defs[i], true
+}
+
+// Check returns the canonical spelling of a setting's value.
+func Check(name, value string) (string, *refuse.Refusal) {
+	d, ok := find(name)
+	if !ok {
+		return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("there is no setting %+q", safetext.Clipped(name)), "see their names with: lancemaster settings list")
+	}
+	return d.check(value)
+}

@@ -1,0 +1,119 @@
+package job
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/settings"
+)
+
+// Properties returns the parameters that the job names.
+func (s *Spec) Properties() map[string]string { return indextype.DecodeProperties(s.PropertiesJSON) }
+
+// Define sets the index that indextype.Choose has returned for a request with the given properties.
+func (s *Spec) Define(kind indextype.Type, properties string, given map[string]string, c indextype.Column, set settings.Settings, level int32) *refuse.Refusal {
+	x, refusal := indextype.Define(indextype.Definition{Type: kind, Properties: properties}, s.Mutation, given, c, set, level)
+	s.IndexType = x.Type
+	s.Column = c.Name
+	s.PropertiesJSON = x.Properties
+	s.Extended = x.Extended
+	return refusal
+}
+
+// Inherited returns the properties that a REPLACE leaves to the old index: those that neither the request nor the manifest
+// says. The worker takes them from there.
+func (s *Spec) Inherited() (names []string) {
+	if s.Mutation != mutation.Replace || s.PropertiesJSON == "" {
+		return nil
+	}
+	names = []string{indextype.TypeProperty}
+	d, _ := indextype.Find(string(s.IndexType))
+	for _, p := range d.Params {
+		if !p.Optional {
+			names = append(names, p.Name)
+		}
+	}
+	named := s.Properties()
+	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
+}
+
+// WorkerProtocol is what the workers of this build announce. Those that announce none ignore the oldest reader and
+// the goal, and inherit no parameters.
+const WorkerProtocol = 2
+
+// NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
+func (s *Spec) NeedsProtocol() bool {
+	rewrites := s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact
+	return s.Extended || s.Goal.Binding() || s.needsChoice() || s.NeedsOldTextFormat() ||
+		s.KeepSince != 0 || rewrites && s.OldestReader.Before(readers.Since(indextype.IVFRQ, s.Mutation)) ||
+		slices.ContainsFunc(s.Inherited(), func(name string) bool { return name != "num_partitions" })
+}
+
+// CheckProtocol refuses such a job while an older master could lead, which would send it to any worker.
+func (s *Spec) CheckProtocol(level int32) *refuse.Refusal {
+	if level < 2 && s.NeedsProtocol() {
+		return refuse.AboveLevel("doing this job without harm to the table's indexes", 2, level)
+	}
+	return nil
+}
+
+// needsChoice reports whether the guess must not be built as it stands.
+func (s *Spec) needsChoice() bool {
+	if !s.Goal.Choose {
+		return false
+	}
+	return s.IndexType == indextype.IVFFlat || s.Features(Snapshot{}).Check(s.OldestReader, s.Mutation, s.IndexType) != nil
+}
+
+// CheckGoalFits refuses a recall target for an index that is exact.
+func CheckGoalFits(spec Spec) *refuse.Refusal {
+	if spec.Goal.Recall != 0 && !spec.IndexType.IsVector() {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("a recall target goes with vector indexes only, and column %+q gets none", safetext.Clipped(spec.Column)),
+			"leave it out: other indexes are exact")
+	}
+	return nil
+}
+
+// Features returns those of the job's column and properties.
+func (s *Spec) Features(snapshot Snapshot) readers.Features {
+	return readers.IndexFeatures(snapshot.column(), s.Properties())
+}
+
+// column reads the type in the contract, if there is one.
+func (s Snapshot) column() (c indextype.Column) {
+	var contract struct {
+		Fields []struct {
+			Type    string `json:"nt"`
+			Element string `json:"vet"`
+		} `json:"flds"`
+	}
+	if json.Unmarshal([]byte(s.SchemaContract), &contract) == nil && len(contract.Fields) == 1 {
+		c.Type = contract.Fields[0].Type
+		if contract.Fields[0].Element != "" {
+			c.Type += " of " + contract.Fields[0].Element
+		}
+	}
+	return c
+}
+
+// UnreadableTypes returns the types of the indexes that a job must not write, and which Lance each needs.
+func (s *Spec) UnreadableTypes(snapshot Snapshot) map[string]string {
+	return s.Features(snapshot).UnreadableTypes(s.OldestReader, s.Mutation)
+}
+
+// NeedsOldTextFormat reports whether the job builds a full-text index for a reader that lacks the default format.
+func (s *Spec) NeedsOldTextFormat() bool {
+	return s.IndexType == indextype.Inverted && s.OldestReader.NeedsOldTextFormat()
+}
+
+// Estimate estimates the job's build on a column, or returns nil if its rows are not known.
+func (s *Spec) Estimate(c indextype.Column) *estimate.Estimate {
+	return estimate.Of(estimate.Build{Mutation: s.Mutation, Type: s.IndexType, Properties: s.Properties(), Goal: s.Goal, OldestReader: s.OldestReader}, c)
+}

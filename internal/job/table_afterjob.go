@@ -1,0 +1,193 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// noteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
+// its first measurement.
+func (c *Change) noteEnd(v View) {
+	if len(c.Jobs) == 0 || v.Cluster().Level < 2 {
+		return
+	}
+	old := c.Jobs[0].Old
+	r := c.Jobs[0].New
+	if old.State.Terminal() || !r.State.Terminal() {
+		return
+	}
+	r = clone(r)
+	r.Spec.Queries = old.Spec.Queries // the ended job has dropped them
+	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
+		if stored.Status != nil || r.Creator == ActorSystem || r.Result != nil && r.WentWell() && len(r.Result.Measurements) > 0 {
+			stored.Status = stored.Status.After(r, v.Settings().UpkeepInterval)
+			stored.Timeline = stored.Timeline.after(r, stored.Status)
+		}
+	})
+}
+
+// After returns the status once a job has ended on the table. interval is the first wait after a failure.
+func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus {
+	s = s.Clone()
+	if r.Result == nil {
+		return s.Next()
+	}
+	s.charge(r)
+	switch {
+	case r.WentWell():
+		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
+		s.succeeded(r)
+	case r.Creator == ActorSystem:
+		s.failed(r, interval)
+	}
+	return s.Next()
+}
+
+func (s *PlannerStatus) succeeded(r *Record) {
+	switch m := r.Spec.Mutation; {
+	case m.Builds():
+		s.built(r)
+	case m == mutation.Drop:
+		s.Indexes = slices.DeleteFunc(s.Indexes, func(x IndexStatus) bool { return x.Name == r.Target.IndexName })
+	case m == mutation.Optimize:
+		s.optimized(r)
+	case m == mutation.Check:
+		s.checked(r)
+	case m == mutation.Compact:
+		s.Compaction.Ended = r.State
+	case m == mutation.Cleanup:
+		s.CleanedBefore = times.MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan)))
+	}
+}
+
+func (s *PlannerStatus) failed(r *Record, interval time.Duration) {
+	b := Backoff{
+		Mutation: r.Spec.Mutation, Index: r.Target.IndexName, TriedAt: r.CreatedAt,
+		Cause: CauseFailed, Message: fmt.Sprintf("job %d failed: %s", r.ID, r.Result.Message),
+	}
+	switch {
+	case r.Cancelled != nil && r.Cancelled.Actor == ActorSystem:
+		b.Cause = CausePreempted
+		b.Message = "a person's job comes first"
+	case r.Cancelled != nil:
+		b.Cause = CauseCancelled
+		b.Message = fmt.Sprintf("%s cancelled job %d", r.Cancelled.Actor, r.ID)
+	case r.Result.Outcome == OutcomeRejected:
+		b.Cause = CauseRejected
+	case r.Result.Outcome.Permanent():
+		b.Cause = CausePermanent
+	case r.Result.Work.Amount > 0 && r.Spec.Mutation != mutation.Cleanup: // it has done a part, and the next one may, too
+		s.clearBackoff(b.Mutation, b.Index)
+	}
+	s.BackOff(b, r.Result.At, interval)
+}
+
+// built resets an index's row counts. The planner fills in the new definition, and what an older worker does not report.
+func (s *PlannerStatus) built(r *Record) {
+	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b Backoff) bool { return b.Index == r.Target.IndexName }) // of the old index
+	x := s.ensure(r.Target.IndexName, r.Spec.Column)
+	if x == nil {
+		return
+	}
+	rows := r.Result.Figures.Get(FigureRows)
+	*x = IndexStatus{
+		Name: r.Target.IndexName, Column: r.Spec.Column, Type: x.Type, Set: x.Set,
+		TrainedAt: r.Result.At, TrainedRows: rows, CoveredRows: rows,
+		Futile: x.Futile, Rebuilt: r.Creator == ActorSystem && r.Spec.Mutation == mutation.Replace,
+		Quality: x.Quality.afterBuild(r),
+	}
+}
+
+// ensure returns the status of an index, which may be new; nil if there is no room for it.
+func (s *PlannerStatus) ensure(name, column string) *IndexStatus {
+	if s.Index(name) == nil && len(s.Indexes) < MaxIndexStatuses && len(name)+len(column) <= safetext.MaxName {
+		s.Indexes = append(s.Indexes, IndexStatus{Name: name, Column: column})
+	}
+	return s.Index(name)
+}
+
+// checked keeps what a CHECK has measured, and what it has read for maintenance.
+func (s *PlannerStatus) checked(r *Record) {
+	measured := r.Result.Measurements
+	if r.Creator == ActorSystem {
+		read := min(max(r.Result.Figures.Get(FigureBytesRead), 0), 1000*CheckBudget) // so that no wait is endless
+		s.ReadsPaidAt = max(s.ReadsPaidAt, r.Result.At) + times.Millis(read/(CheckBudget/times.Day.Milliseconds()))
+		if len(measured) == 0 { // or it would be ordered again and again
+			measured = []Measurement{{Index: r.Target.IndexName}}
+		}
+	}
+	for _, m := range measured {
+		if x := s.ensure(m.Index, m.Column); x != nil {
+			x.Quality = x.afterCheck(r, m)
+		}
+	}
+}
+
+// optimized credits each index with its rows. A job on all indexes reports those of the one that was furthest behind.
+func (s *PlannerStatus) optimized(r *Record) {
+	var done []*IndexStatus
+	for i, x := range s.Indexes {
+		if x.Name == r.Target.IndexName || r.Target.IndexName == "" && x.TrainedAt != 0 && !x.Unoptimizable() {
+			done = append(done, &s.Indexes[i])
+		}
+	}
+	if len(done) == 0 {
+		return
+	}
+	least := slices.MinFunc(done, func(a, b *IndexStatus) int { return cmp.Compare(a.CoveredRows, b.CoveredRows) }).CoveredRows
+	for _, x := range done {
+		if x.CoveredRows == 0 && x.StaleSince != 0 {
+			x.Futile++
+		}
+		added := max(r.Result.Work.Amount-(x.CoveredRows-least), 0)
+		x.AddedRows = x.AddedRows + added
+		x.CoveredRows = x.CoveredRows + added
+		x.StaleSince = 0
+		x.OptimizedAt = r.Result.At
+		x.OptimizedVersion = r.Snapshot.DatasetVersion
+	}
+}
+
+// charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
+// asked for it.
+func (s *PlannerStatus) charge(r *Record) {
+	figures := r.Result.Figures
+	c := Charge{
+		First: r.Dispatch.StartedAt, Last: r.Result.At,
+		Written: figures.Get(FigureBytesWritten) + r.Result.Work.Wasted, Replaced: figures.Get(FigureBytesReplaced),
+	}
+	if c.Written == 0 || r.Spec.Mutation == mutation.Create {
+		return
+	}
+	if r.Spec.Mutation == mutation.Optimize {
+		// The estimate grows slowly, since a large merge is rare. The forecast covers the indexes that had no work this time.
+		usual := min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+		if !r.WentWell() { // it may have stopped before the large indexes
+			usual = max(usual, s.OptimizeBytes)
+		}
+		c.Indexed = c.Written
+		s.OptimizeBytes = max(usual, figures.Get(FigureBytesNextOptimize))
+	}
+	if r.Spec.Mutation == mutation.Compact && r.Result.Work.Amount > 0 {
+		c.Fragments = r.Result.Work.Amount
+		s.Compaction.NeededSince = 0
+	}
+	s.Charges = append(s.Charges, c)
+	if len(s.Charges) <= maxCharges {
+		return
+	}
+	closest := 0
+	span := func(i int) times.Millis { return s.Charges[i+1].Last - s.Charges[i].First }
+	for i := range maxCharges {
+		if span(i) < span(closest) {
+			closest = i
+		}
+	}
+	s.Charges = slices.Replace(s.Charges, closest, closest+2, s.Charges[closest].Plus(s.Charges[closest+1]))
+}

@@ -1,0 +1,184 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// Bounds of an index's quality. With MaxIndexStatuses of them, a table's status must fit a record.
+const (
+	MaxSamples    = 8
+	maxSampleWord = 32
+	maxSampleText = 256
+)
+
+// Quality is what an index was built for, and what its builds and checks have measured. It is replaced, never changed.
+type Quality struct {
+	// Goal has the bounds that a person has set, and whether the worker chose the definition. Those of a rule are not
+	// kept, so that they end with it.
+	Goal     indextype.Goal `cbor:"1,keyasint,omitzero"`
+	BuiltFor float64        `cbor:"2,keyasint,omitzero"` // the recall that its build aimed at
+	Set      string         `cbor:"3,keyasint,omitzero"` // the parameters that its build reported, with spaces between
+
+	Baseline *Sample  `cbor:"4,keyasint,omitzero"` // of its build, or else its first check
+	History  []Sample `cbor:"5,keyasint,omitzero"` // the oldest first; it goes on across rebuilds
+	// OwnQueries is the last check with a caller's vectors. It is not comparable with the others, so nothing follows from it.
+	OwnQueries *Sample `cbor:"6,keyasint,omitzero"`
+
+	Wrong    string `cbor:"7,keyasint,omitzero"` // what the newest sample found
+	Repaired bool   `cbor:"8,keyasint,omitzero"` // maintenance rebuilt it for being wrong, and no check has passed since
+}
+
+// Sample is the part of a Measurement that a table's status keeps.
+type Sample struct {
+	At          times.Millis `cbor:"1,keyasint" json:"at"`
+	Job         ID           `cbor:"2,keyasint,omitzero" json:"job_id"`
+	Built       bool         `cbor:"3,keyasint,omitzero" json:"built,omitzero" doc:"measured by the index's build, and not by a check"`
+	Type        string       `cbor:"4,keyasint,omitzero" json:"type,omitzero"`
+	Metric      string       `cbor:"5,keyasint,omitzero" json:"metric,omitzero"`
+	Rows        int64        `cbor:"6,keyasint,omitzero" json:"rows" doc:"of the table"`
+	Bytes       int64        `cbor:"7,keyasint,omitzero" json:"bytes" doc:"the size of the index"`
+	Recall      *float64     `cbor:"8,keyasint,omitzero" json:"recall,omitzero" doc:"recall@10 of a query without options; missing: the index is exact, or could not be measured"`
+	RecallError float64      `cbor:"9,keyasint,omitzero" json:"recall_error,omitzero" doc:"half the width of its 95 % confidence interval"`
+	QueryMillis float64      `cbor:"10,keyasint,omitzero" json:"query_ms,omitzero"`
+	ScanMillis  float64      `cbor:"11,keyasint,omitzero" json:"scan_ms,omitzero" doc:"the same query without the index"`
+
+	// Version is that of the table, and Transaction the one that made it. 0: the table was overwritten since.
+	Version     int64  `cbor:"12,keyasint,omitzero" json:"-"`
+	Transaction string `cbor:"13,keyasint,omitzero" json:"-"`
+	AddedRows   int64  `cbor:"14,keyasint,omitzero" json:"-"` // IndexStatus.AddedRows then
+	Unindexed   int64  `cbor:"15,keyasint,omitzero" json:"-"` // about how many rows its queries had to scan
+}
+
+// OtherKind reports whether an index is known to have another type or metric than was measured. The sample may be nil.
+func (s *Sample) OtherKind(kind, metric string) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	return s != nil && (differ(s.Type, kind) || differ(s.Metric, metric))
+}
+
+// Newest returns the last sample of the history, or nil.
+func (q Quality) Newest() *Sample {
+	if len(q.History) == 0 {
+		return nil
+	}
+	return &q.History[len(q.History)-1]
+}
+
+// Builds returns the samples of the builds since a time. The newest is among them also when checks have displaced it from
+// the history.
+func (q Quality) Builds(since times.Millis) []Sample {
+	list := slices.Clone(q.History)
+	if b := q.Baseline; b != nil && !slices.ContainsFunc(list, func(s Sample) bool { return s.Job == b.Job }) {
+		list = append(list, *b)
+	}
+	return slices.DeleteFunc(list, func(s Sample) bool { return !s.Built || s.At < since })
+}
+
+// Voided returns the quality once the index that was measured is gone. Its goal and its history stay.
+func (q Quality) Voided() Quality {
+	history := slices.Clone(q.History)
+	for i := range history {
+		history[i].Version = 0
+	}
+	return Quality{Goal: q.Goal, History: history}
+}
+
+func (q Quality) with(s Sample) Quality {
+	q.History = append(slices.Clone(q.History[max(len(q.History)-MaxSamples+1, 0):]), s)
+	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.OtherKind(s.Type, s.Metric) {
+		q.Baseline = &s
+	}
+	return q
+}
+
+// afterBuild returns the quality of the index that a job has built in the place of this one.
+func (q Quality) afterBuild(r *Record) Quality {
+	goal := r.Spec.Goal
+	m := Measurement{}
+	if len(r.Result.Measurements) > 0 {
+		m = r.Result.Measurements[0]
+	}
+	next := q.Voided()
+	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
+	next.BuiltFor = goal.Recall
+	next.Repaired = r.Creator == ActorSystem && (q.Wrong != "" || q.Repaired)
+	if goal.Choose {
+		next.BuiltFor = cmp.Or(goal.Recall, indextype.DefaultRecall)
+	}
+	// A plain rebuild, or one by maintenance, leaves what a person has asked for.
+	same := r.Spec.Mutation == mutation.Replace && !q.redefinedBy(m)
+	switch {
+	case goal.Inherited:
+		next.Goal.Choose = goal.Choose || q.Goal.Choose
+		next.Goal.MaxSize = goal.MaxSize
+	case r.Creator == ActorSystem || same && !goal.Binding():
+		next.Goal.Choose = goal.Choose || same && q.Goal.Choose
+	default:
+		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize}
+	}
+	if len(r.Result.Measurements) == 0 { // an older worker, or another backend
+		next.Goal.Choose = false
+		next.BuiltFor = 0
+		return next
+	}
+	s := sampleOf(r, m)
+	s.Built = true
+	s.Version = cmp.Or(r.Result.Commit.Version, r.Snapshot.DatasetVersion+1)
+	s.Transaction = r.Result.Commit.Transaction
+	return next.with(s)
+}
+
+// afterCheck returns the quality of an index once a CHECK has measured it.
+func (x IndexStatus) afterCheck(r *Record, m Measurement) Quality {
+	q := x.Quality
+	s := sampleOf(r, m)
+	if last := q.Newest(); last != nil && last.Built && last.At > r.CreatedAt && last.Version > s.Version {
+		return q // it ran beside a rebuild, and may have measured the old index
+	}
+	s.AddedRows = x.AddedRows
+	if x.StaleSince != 0 {
+		s.Unindexed = max(m.Rows-x.CoveredRows, 0)
+	}
+	if r.Spec.Queries != "" && m.Recall != nil {
+		q.OwnQueries = &s
+	}
+	if r.Spec.Queries != "" {
+		return q
+	}
+	if q.Baseline.OtherKind(s.Type, s.Metric) {
+		q = Quality{History: q.Voided().History} // somebody else has built another index under this name
+	}
+	q.Wrong = safetext.Cut(m.Wrong, maxSampleText)
+	q.Repaired = q.Repaired && m.Wrong != ""
+	return q.with(s)
+}
+
+func sampleOf(r *Record, m Measurement) Sample {
+	s := Sample{
+		At: r.Result.At, Job: r.ID, Type: safetext.Cut(m.Type, maxSampleWord), Rows: m.Rows, Bytes: m.Bytes,
+		Recall: m.Recall, RecallError: m.RecallError, QueryMillis: m.QueryMillis, ScanMillis: m.ScanMillis,
+		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
+	}
+	for _, pair := range m.Set {
+		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {
+			s.Metric = safetext.Cut(name, maxSampleWord)
+		}
+	}
+	return s
+}
+
+// redefinedBy reports whether a build has changed the type or a parameter. Those of the partitions follow the table, and
+// the metric follows the queries.
+func (q Quality) redefinedBy(m Measurement) bool {
+	was := indextype.PairsToProperties(strings.Fields(q.Set))
+	return q.Newest().OtherKind(m.Type, "") || slices.ContainsFunc(m.Set, func(pair string) bool {
+		name, value, _ := strings.Cut(pair, "=")
+		return was[name] != "" && was[name] != value && name != indextype.Metric && !strings.Contains(name, "partition")
+	})
+}

@@ -1,0 +1,255 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// maintenanceDays is how many days with upkeep are kept of a table.
+const maintenanceDays = 30
+
+// maxBuilt is the longest list that a record can store.
+const maxBuilt = 256
+
+// TableRecord is all that the journal keeps of one table:
+//
+//   - the totals of its maintenance. Those jobs are many and alike, so only the newest of each kind is kept as a job;
+//   - its [SafetyFacts], which keep jobs from harming the application;
+//   - its [PlannerStatus], from which the planner decides what is due;
+//   - its [Timeline], for charts.
+type TableRecord struct {
+	Store   string           `cbor:"1,keyasint" json:"-"`
+	Locator string           `cbor:"2,keyasint" json:"-"`
+	Days    []MaintenanceDay `cbor:"3,keyasint,omitzero" json:"days" doc:"the newest 30 with maintenance, the oldest first"`
+	Newest  []LatestJob      `cbor:"4,keyasint,omitzero" json:"newest" doc:"the newest job of each kind that went well"`
+	Lost    int32            `cbor:"5,keyasint,omitzero" json:"lost,omitzero" doc:"compactions in a row that lost against other writers"`
+	LostAt  times.Millis     `cbor:"6,keyasint,omitzero" json:"lost_at,omitzero"`
+	// Folded counts the rows that optimize has ever folded into the indexes. Built says how many it was when an index was
+	// built since.
+	Folded int64        `cbor:"7,keyasint,omitzero" json:"rows_folded,omitzero"`
+	Built  []BuiltIndex `cbor:"8,keyasint,omitzero" json:"-"`
+
+	Facts  SafetyFacts    `cbor:"9,keyasint,omitzero" json:"-" level:"2"`
+	Status *PlannerStatus `cbor:"10,keyasint,omitzero" json:"-" level:"2"`
+	// Timeline is kept while there is a status.
+	Timeline Timeline `cbor:"11,keyasint,omitzero" json:"-" level:"2"`
+}
+
+// BuiltIndex is an index that was built after upkeep had begun.
+type BuiltIndex struct {
+	Key    string `cbor:"1,keyasint"`
+	Folded int64  `cbor:"2,keyasint"`
+}
+
+// MaintenanceDay is what upkeep did on one day, in UTC.
+type MaintenanceDay struct {
+	Day       times.Millis `cbor:"1,keyasint" json:"day"`
+	Jobs      int64        `cbor:"2,keyasint,omitzero" json:"jobs"`
+	Rows      int64        `cbor:"3,keyasint,omitzero" json:"rows_indexed"`
+	Fragments int64        `cbor:"4,keyasint,omitzero" json:"fragments_rewritten"`
+	Freed     int64        `cbor:"5,keyasint,omitzero" json:"bytes_freed"`
+	Wasted    int64        `cbor:"6,keyasint,omitzero" json:"bytes_wasted" doc:"in files of compactions that lost; they go after 7 days"`
+}
+
+// Work is what an upkeep job has done.
+type Work struct {
+	Amount int64 `cbor:"1,keyasint,omitzero" json:"amount,omitzero" doc:"rows indexed, fragments rewritten, or bytes freed"`
+	Wasted int64 `cbor:"2,keyasint,omitzero" json:"wasted_bytes,omitzero" doc:"in files that a lost commit has left; they go after 7 days"`
+}
+
+// LatestJob is an upkeep job that went well.
+type LatestJob struct {
+	Mutation mutation.Kind `cbor:"1,keyasint" json:"mutation"`
+	Job      ID            `cbor:"2,keyasint" json:"job_id"`
+	At       times.Millis  `cbor:"3,keyasint" json:"at"`
+}
+
+// Last returns when a mutation last went well, or 0.
+func (c *TableRecord) Last(m mutation.Kind) times.Millis {
+	if c != nil {
+		for _, j := range c.Newest {
+			if j.Mutation == m {
+				return j.At
+			}
+		}
+	}
+	return 0
+}
+
+// FoldedInto returns about how many rows were folded into an index since it was built.
+func (c *TableRecord) FoldedInto(index string) int64 {
+	if c == nil {
+		return 0
+	}
+	for _, b := range c.Built {
+		if b.Key == indextype.NormalizeName(index) {
+			return c.Folded - b.Folded
+		}
+	}
+	return c.Folded
+}
+
+// Wasted returns how many bytes lost compactions have left since a time.
+func (c *TableRecord) Wasted(since times.Millis) (bytes int64) {
+	if c != nil {
+		for _, d := range c.Days {
+			if d.Day > since {
+				bytes += d.Wasted
+			}
+		}
+	}
+	return bytes
+}
+
+// WentWell reports whether a job did what it was for, or found nothing to do.
+func (r *Record) WentWell() bool {
+	return r.State == StateCommitted || r.State == StateNotCommitted && r.Result.Reason == ReasonIfConditionNoop
+}
+
+// countMaintenance adds an ended upkeep job to what is known of its table. The master's own job of the same kind before it is
+// forgotten.
+func countMaintenance(v View, c Complete, change Change) Change {
+	r := change.Jobs[0].New
+	old := v.TableRecord(change.Jobs[0].New.Target.TableKey())
+	builds := old != nil && r.Spec.Mutation.Builds() && r.State == StateCommitted
+	if !builds && !r.Spec.Mutation.Upkeep() || !r.State.Terminal() {
+		return change
+	}
+	next := TableRecord{Store: r.Target.Store, Locator: r.Target.Locator}
+	if old != nil {
+		next = *old
+		next.Days = slices.Clone(old.Days)
+		next.Newest = slices.Clone(old.Newest)
+		next.Built = slices.Clone(old.Built)
+	}
+	if builds {
+		next.Built = slices.DeleteFunc(next.Built, func(b BuiltIndex) bool { return b.Key == r.Target.IndexKey })
+		next.Built = append(next.Built[max(len(next.Built)-maxBuilt+1, 0):], BuiltIndex{Key: r.Target.IndexKey, Folded: next.Folded})
+		change.Tables = []TableChange{{Table: r.Target.TableKey(), New: &next}}
+		return change
+	}
+	next.add(r.Spec.Mutation, c)
+	if r.WentWell() {
+		now := LatestJob{Mutation: r.Spec.Mutation, Job: r.ID, At: c.At}
+		i := slices.IndexFunc(next.Newest, func(j LatestJob) bool { return j.Mutation == now.Mutation })
+		if i < 0 {
+			next.Newest = append(next.Newest, now)
+		} else {
+			if old := v.Job(next.Newest[i].Job); old != nil && old.Creator == ActorSystem && !old.Live() {
+				change.Jobs = append(change.Jobs, JobChange{Old: old})
+			}
+			next.Newest[i] = now
+		}
+	}
+	change.Tables = []TableChange{{Table: r.Target.TableKey(), New: &next}}
+	return change
+}
+
+// forget takes a removed job out of what is known of its table. When none is left, nothing has been done there for long, and
+// the table may be gone. So its record goes, too, but for its facts. One with a status stays as long as its table.
+func (c *Change) forget(v View, r *Record) {
+	key := r.Target.TableKey()
+	i := slices.IndexFunc(c.Tables, func(changed TableChange) bool { return changed.Table == key })
+	stored := v.TableRecord(key)
+	if i >= 0 {
+		stored = c.Tables[i].New
+	}
+	if stored == nil || stored.Status != nil {
+		return
+	}
+	unsuccessful := len(stored.Newest) == 0 && (len(stored.Days) == 0 || stored.Days[len(stored.Days)-1].Day <= r.ClosedAt)
+	if !unsuccessful && !slices.ContainsFunc(stored.Newest, func(j LatestJob) bool { return j.Job == r.ID }) {
+		return
+	}
+	next := *stored
+	next.Newest = slices.DeleteFunc(slices.Clone(stored.Newest), func(j LatestJob) bool { return j.Job == r.ID })
+	changed := TableChange{Table: key, New: &next}
+	if len(next.Newest) == 0 {
+		changed.New = next.onlyFacts()
+	}
+	if i >= 0 {
+		c.Tables[i] = changed
+	} else {
+		c.Tables = append(c.Tables, changed)
+	}
+}
+
+func (c *TableRecord) add(m mutation.Kind, done Complete) {
+	const day = 24 * 60 * 60 * 1000
+	today := done.At - done.At%day
+	if n := len(c.Days); n == 0 || c.Days[n-1].Day < today {
+		c.Days = append(c.Days, MaintenanceDay{Day: today})
+		c.Days = c.Days[max(len(c.Days)-maintenanceDays, 0):]
+	}
+	d := &c.Days[len(c.Days)-1]
+	d.Jobs++
+	d.Wasted += done.Work.Wasted
+	switch m {
+	case mutation.Optimize:
+		d.Rows += done.Work.Amount
+		c.Folded += done.Work.Amount
+	case mutation.Compact:
+		d.Fragments += done.Work.Amount
+		c.Lost++
+		c.LostAt = done.At
+		if done.Work.Wasted == 0 {
+			c.Lost = 0
+			c.LostAt = 0
+		}
+	case mutation.Cleanup:
+		d.Freed += done.Work.Amount
+	default:
+	}
+}
+
+// SafetyFacts returns the facts of a table, which may have no record.
+func (c *TableRecord) SafetyFacts() SafetyFacts {
+	if c == nil {
+		return SafetyFacts{}
+	}
+	return c.Facts
+}
+
+// PlannerStatus returns the status of a table, or nil.
+func (c *TableRecord) PlannerStatus() *PlannerStatus {
+	if c == nil {
+		return nil
+	}
+	return c.Status
+}
+
+// RecordedTimeline returns the timeline of a table, which may have no record.
+func (c *TableRecord) RecordedTimeline() Timeline {
+	if c == nil {
+		return Timeline{}
+	}
+	return c.Timeline
+}
+
+// editTable adds an edit of a table's record to a change that is about this table alone.
+func (c *Change) editTable(v View, table TableKey, edit func(*TableRecord)) {
+	old := v.TableRecord(table)
+	if len(c.Tables) > 0 {
+		old = c.Tables[0].New
+	}
+	next := cmp.Or(clone(old), &TableRecord{Store: table.Store, Locator: table.Locator})
+	edit(next)
+	if len(next.Days) == 0 {
+		next = next.onlyFacts()
+	}
+	if old != nil || next != nil {
+		c.Tables = []TableChange{{Table: table, New: next}}
+	}
+}
+
+// onlyFacts returns what is left of the record when the table's jobs are forgotten, or nil.
+func (c *TableRecord) onlyFacts() *TableRecord {
+	if c.Facts.IsZero() && c.Status == nil {
+		return nil
+	}
+	return &TableRecord{Store: c.Store, Locator: c.Locator, Facts: c.Facts, Status: c.Status, Timeline: c.Timeline}
+}

@@ -1,0 +1,69 @@
+package job
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+func ended(m mutation.Kind, at times.Millis, result Result) *Record {
+	result.At = at
+	return &Record{State: StateNotCommitted, Creator: ActorSystem, Spec: Spec{Mutation: m}, Dispatch: Dispatch{StartedAt: at}, Result: &result}
+}
+
+func TestBackoffDoublesUnlessAPartWasDone(t *testing.T) {
+	for amount, want := range map[int64]time.Duration{0: 160 * time.Minute, 5: 10 * time.Minute} {
+		var s *PlannerStatus
+		for range 5 {
+			s = s.After(ended(mutation.Optimize, 1, Result{Work: Work{Amount: amount}, Message: strings.Repeat("é", safetext.MaxMessage/2)}), 10*time.Minute)
+		}
+		b := s.Backoff(mutation.Optimize, "")
+		if wait := b.RetryAt.Time().Sub(times.Millis(1).Time()); wait != want || len(b.Message) > safetext.MaxMessage || s.Revision != 5 {
+			t.Errorf("after jobs that did %d, the next waits %s, in %+v", amount, wait, s)
+		}
+	}
+}
+
+// A rebuilt index can be several times as large as the application's, so one on request is charged, too.
+func TestChargesAreBoundedAndLoseNothing(t *testing.T) {
+	var s *PlannerStatus
+	for i := range 1000 {
+		r := ended([]mutation.Kind{mutation.Replace, mutation.Optimize, mutation.Create, mutation.Compact}[i%4], times.Millis(1+i*60_000), Result{
+			Figures: Figures{{FigureBytesReplaced, 1}, {FigureBytesWritten, 3}},
+		})
+		r.Creator = "ann"
+		s = s.After(r, time.Minute)
+	}
+	var sum Charge
+	for _, c := range s.Charges {
+		if sum = sum.Plus(c); c.Last-c.First > 1000*60_000/8 {
+			t.Errorf("the charge %+v spans too much to expire in time", c)
+		}
+	}
+	if len(s.Charges) != maxCharges || sum.Written != 750*3 || sum.Replaced != 750 || sum.Indexed != 250*3 {
+		t.Errorf("%d charges add up to %+v", len(s.Charges), sum)
+	}
+}
+
+// One that is stopped has done only some indexes, and has made no forecast.
+func TestOnlyAFinishedOptimizeLowersTheEstimate(t *testing.T) {
+	for state, want := range map[State]int64{StateCommitted: 10, StateNotCommitted: 900} {
+		r := ended(mutation.Optimize, 1, Result{Figures: Figures{{FigureBytesWritten, 10}}})
+		r.State = state
+		if got := (&PlannerStatus{OptimizeBytes: 900}).After(r, time.Minute).OptimizeBytes; got != want {
+			t.Errorf("after a job that is %s the estimate is %d", state, got)
+		}
+	}
+}
+
+func TestACleanupCorrectsTheCutoffOfAWrongClock(t *testing.T) {
+	r := ended(mutation.Cleanup, 9000, Result{})
+	r.State, r.CreatedAt, r.Spec.OlderThan = StateCommitted, 8000, times.Duration(time.Second)
+	if got := (&PlannerStatus{CleanedBefore: 1e12}).After(r, time.Minute).CleanedBefore; got != 7000 {
+		t.Errorf("the cutoff is %d", got)
+	}
+}

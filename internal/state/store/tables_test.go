@@ -1,0 +1,37 @@
+package store
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+func TestRulesAndTableRecords(t *testing.T) {
+	w := &writer{s: open(t)}
+	first, second := &rule.Rule{Tables: "lake/**", Rows: 1}, &rule.Rule{Tables: "lake/**", Rows: 2}
+	stored := &job.TableRecord{Store: "s3", Locator: "s3://lake/a.lance", Lost: 2}
+	key := job.TableKey{Store: "s3", Locator: stored.Locator}
+	w.write(t,
+		job.Change{Rules: []job.RuleChange{{Tables: "lake/**", New: first, At: 1, Actor: "ann"}, {Tables: "lake/b", New: &rule.Rule{Tables: "lake/b"}, At: 1, Actor: "ann"}}},
+		job.Change{Rules: []job.RuleChange{{Tables: "lake/**", Old: first, New: second, At: 2, Actor: "ben"}}, Tables: []job.TableChange{{Table: key, New: &job.TableRecord{Store: "s3", Locator: stored.Locator}}, {Table: job.TableKey{Store: "s3", Locator: "s3://lake/b.lance"}, New: stored}}},
+		job.Change{Rules: []job.RuleChange{{Tables: "lake/b", Old: &rule.Rule{Tables: "lake/b"}, At: 3, Actor: "ben"}}, Tables: []job.TableChange{{Table: key, New: stored}, {Table: job.TableKey{Store: "s3", Locator: "s3://lake/b.lance"}}}},
+	)
+	if rules := read(t, w.s, (*Reader).Rules); len(rules) != 1 || rules[0].Rows != 2 {
+		t.Errorf("the rules are %+v", rules)
+	}
+	history := read(t, w.s, func(r *Reader) ([]Entry[job.RuleChange], error) { return r.RulesHistory("lake/**", 9) })
+	if len(history) != 2 || history[0].Index != 2 || history[0].Change.Old.Rows != 1 || history[1].Change.Old != nil {
+		t.Errorf("the history is %+v", history)
+	}
+	for locator, want := range map[string]*job.TableRecord{stored.Locator: stored, "s3://lake/b.lance": nil} {
+		got := read(t, w.s, func(r *Reader) (*job.TableRecord, error) {
+			return r.TableRecord(job.TableKey{Store: "s3", Locator: locator})
+		})
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %+v", locator, got)
+		}
+	}
+	check(t, w.s)
+}
