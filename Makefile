@@ -73,7 +73,7 @@ $(BIN)/python/pylance: internal/worker/install.go deploy/demo/python.sh
 
 .PHONY: pytest
 pytest: pylance
-	@'$(LANCEMASTER_PYTHON)' -c 'import numpy, pytest' 2>/dev/null || $(PIP_INSTALL) numpy pytest==9.2.0
+	@'$(LANCEMASTER_PYTHON)' -c 'import numpy, pytest, xdist' 2>/dev/null || $(PIP_INSTALL) numpy pytest==9.2.0 pytest-xdist==3.9.0
 
 .PHONY: demo
 demo: ## Build three indexes on 200,000 rows and compare query times
@@ -146,12 +146,23 @@ lint-workflows: $(BIN)/tools/actionlint ## actionlint
 
 ##@ Unit tests
 
-# The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
-.PHONY: test
-test: pytest ## Run the unit tests, Go and Python
-	LANCEMASTER_NEED_PYLANCE=1 $(GO) test -p 4 -parallel 8 -timeout 20m ./...
+ENGINE_TESTS = '$(LANCEMASTER_PYTHON)' -B -m pytest -q -p no:cacheprovider --numprocesses auto --maxprocesses 8 internal/worker/engine
 
-# The race detector has nothing to find in packages that start no goroutine, or in the engine's Python. It crashes when
+.PHONY: test
+test: ## Run the short unit tests, Go and Python
+	@$(MAKE) --no-print-directory --keep-going test-go test-python
+
+# The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
+# Property tests draw the same cases each time here, and new ones in `make race` and `make nextlevel`.
+.PHONY: test-go
+test-go: pylance ## Only those of Go
+	LANCEMASTER_NEED_PYLANCE=1 RAPID_SEED=1 $(GO) test -short -p 4 -parallel 8 -timeout 10m ./...
+
+.PHONY: test-python
+test-python: pytest ## Only those of the engine
+	$(ENGINE_TESTS) --short
+
+# The race detector has nothing to find in packages that start no goroutine. It crashes when
 # two processors fire timers of one bubble of testing/synctest (golang/go#78156), so packages with long bubbles get one
 # processor. It finds the same races there: it goes by what happens before what.
 NO_GOROUTINES := job|job/.*|lance|lance/datafile|test/archtest
@@ -167,12 +178,12 @@ race: export LANCEMASTER_NEED_PYLANCE := 1
 race: pylance ## Run them under the race detector; PACKAGES=patterns (gcc)
 	packages=$$($(GO) list $(PACKAGES) | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
 	long=$$(grep -E '/($(LONG_BUBBLES))$$' <<<"$$packages" || true); rest=$$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages" || true); \
-	[ -z "$$rest" ] || $(GO) test -race -p 4 -parallel 8 -timeout 10m -skip '^TestEngine$$' $$rest; \
+	[ -z "$$rest" ] || $(GO) test -race -p 4 -parallel 8 -timeout 10m $$rest; \
 	[ -z "$$long" ] || $(GO) test -race -p 4 -parallel 8 -timeout 10m -exec 'env GOMAXPROCS=1' $$long
 
 .PHONY: engine-test
-engine-test: pytest ## Run only the engine's tests
-	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine
+engine-test: pytest ## Run all tests of the engine, with Lance's own random training
+	$(ENGINE_TESTS)
 
 # A build that is a feature level ahead, as rolling upgrades are tested with.
 .PHONY: nextlevel
