@@ -53,8 +53,8 @@ func TestVerdicts(t *testing.T) {
 	}
 	// Some ends are so rare that one round of histories may lack them.
 	unseen := []string{"COMMITTED", "NOT_COMMITTED", "UNKNOWN", "committed after it was lost", "refused by the seal", "restored"}
-	for round := 0; round < 20 && len(unseen) > 0; round++ {
-		rapid.Check(t, history)
+	for round := 0; round < 100 && len(unseen) > 0; round++ {
+		checkMore(t, history)
 		unseen = slices.DeleteFunc(unseen, func(what string) bool { return seen[what] > 0 })
 	}
 	if len(unseen) > 0 {

@@ -42,12 +42,31 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// checkMore is rapid.Check for a test that calls it again and again. With a fixed seed, each call would draw the same
+// cases, so the seed moves on until the test ends.
+func checkMore(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	rapid.Check(t, property)
+	option := flag.Lookup("rapid.seed").Value
+	seed, err := strconv.ParseUint(option.String(), 10, 64)
+	if err != nil || seed == 0 {
+		return
+	}
+	set := func(seed uint64) {
+		if err := option.Set(strconv.FormatUint(seed, 10)); err != nil {
+			t.Error(err)
+		}
+	}
+	set(seed + 1<<32)
+	t.Cleanup(func() { set(seed) })
+}
+
 // TestRandom runs random commands against the transitions and the model, and
 // holds the invariants of the contract after each.
 func TestRandom(t *testing.T) {
 	var seen reached
 	// Some hundred runs may miss the rare cases. Then more runs follow.
-	for range 5 {
+	for range 50 {
 		seen.random(t)
 		if t.Failed() {
 			return
@@ -74,7 +93,7 @@ func (r *reached) random(t *testing.T) {
 	if r.refused == nil {
 		r.refused = map[refuse.Code]int{}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	checkMore(t, func(t *rapid.T) {
 		w := newWorld(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"admit":       w.admit,
