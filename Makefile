@@ -156,7 +156,7 @@ test: ## Run the short unit tests, Go and Python
 # Property tests draw the same cases each time here, and new ones in `make race` and `make nextlevel`.
 .PHONY: test-go
 test-go: pylance ## Only those of Go
-	LANCEMASTER_NEED_PYLANCE=1 RAPID_SEED=1 $(GO) test -short -p 4 -parallel 8 -timeout 10m ./...
+	RAPID_SEED=1 $(GO) test -short -p 4 -parallel 8 -timeout 10m ./...
 
 .PHONY: test-python
 test-python: pytest ## Only those of the engine
@@ -174,7 +174,6 @@ race: export CGO_ENABLED := 1
 race: export GOGC := 400
 # More random rounds of the same code rarely show another race, and are slow here. `make test-full` has them.
 race: override GOFLAGS += -short
-race: export LANCEMASTER_NEED_PYLANCE := 1
 race: pylance ## Run them under the race detector; PACKAGES=patterns (gcc)
 	packages=$$($(GO) list $(PACKAGES) | grep -vE 'internal/($(NO_GOROUTINES))$$'); \
 	long=$$(grep -E '/($(LONG_BUBBLES))$$' <<<"$$packages" || true); rest=$$(grep -vE '/($(LONG_BUBBLES))$$' <<<"$$packages" || true); \
