@@ -13,7 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // TableNames is one page of the tables in a catalog, by name.
@@ -22,7 +22,7 @@ type TableNames struct {
 	Next   string   `json:"next_page_token,omitzero" doc:"give it as page_token to read on; missing on the last page"`
 
 	Namespaces []string         `json:"namespaces,omitzero" doc:"those at and below the folder that a directory namespace has registered, also empty ones; from the root"`
-	Skipped    []upkeep.Skipped `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; on the first page"`
+	Skipped    []report.Skipped `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; on the first page"`
 }
 
 func (s *Server) catalogTables(ctx context.Context, in *struct {
@@ -62,11 +62,11 @@ func (s *Server) catalogTables(ctx context.Context, in *struct {
 			out.Tables = append(out.Tables, name)
 		}
 		if f.Aside != "" && in.PageToken == "" && len(out.Skipped) < in.Limit {
-			out.Skipped = append(out.Skipped, upkeep.SkippedOf(own, f))
+			out.Skipped = append(out.Skipped, report.SkippedOf(own, f))
 		}
 	}
 	if err != nil {
-		out.Skipped = append(out.Skipped, upkeep.Skipped{Table: folder, Locator: below, Reason: "not all tables could be found: " + err.Error()})
+		out.Skipped = append(out.Skipped, report.Skipped{Table: folder, Locator: below, Reason: "not all tables could be found: " + err.Error()})
 	}
 	slices.Sort(out.Tables)
 	if len(out.Tables) > in.Limit {

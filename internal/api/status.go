@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -22,8 +22,8 @@ const (
 // Status is what needs attention, what runs, and what was gained.
 type Status struct {
 	Warnings  []members.Warning    `json:"warnings" doc:"about masters, workers and settings; the urgent ones first"`
-	Summary   upkeep.Summary       `json:"summary" doc:"of the tables under a rule"`
-	Attention []upkeep.TableHealth `json:"attention" doc:"the 10 worst tables that need attention or are behind their rule"`
+	Summary   report.Summary       `json:"summary" doc:"of the tables under a rule"`
+	Attention []report.TableHealth `json:"attention" doc:"the 10 worst tables that need attention or are behind their rule"`
 	Gaps      []string             `json:"gaps,omitzero" doc:"rules that count for no table, or name a column that none has"`
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
@@ -33,7 +33,7 @@ type Status struct {
 	Waiting    int         `json:"waiting_jobs"`
 	Workers    int         `json:"workers" doc:"that are online and take jobs"`
 
-	Gains upkeep.Gains `json:"gains" doc:"of the last 30 days; recall and speed-up are the current ones"`
+	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall and speed-up are the current ones"`
 }
 
 // FailedJob is the newest of the jobs that failed at one task.
@@ -51,9 +51,9 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 		return Status{}, err
 	}
 	s.cfg.Upkeep.Audit(ctx, "")
-	tables := s.cfg.Upkeep.List(upkeep.Query{Limit: statusRows})
+	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows})
 	out := Status{Warnings: append([]members.Warning{}, s.warnings(cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Running: []Job{}}
-	out.Attention = slices.DeleteFunc(tables.Tables, func(t upkeep.TableHealth) bool { return t.Condition != upkeep.Attention && t.Condition != upkeep.Late })
+	out.Attention = slices.DeleteFunc(tables.Tables, func(t report.TableHealth) bool { return t.Condition != report.Attention && t.Condition != report.Late })
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const lookAtRules = "look at the rules before asking again: lancemaster rule list"
@@ -41,7 +41,7 @@ type Rules struct {
 
 // ToChange returns the rule with a pattern, for a client to change. If there is none, it is a new one with the protections
 // of those that it overrides. plan finds those that only overlap with it.
-func (all Rules) ToChange(tables string, plan func(PlanBody) (upkeep.Plan, error)) (rule.Rule, error) {
+func (all Rules) ToChange(tables string, plan func(PlanBody) (report.Plan, error)) (rule.Rule, error) {
 	if i := slices.IndexFunc(all.Rules, func(r rule.Rule) bool { return r.Tables == tables }); i >= 0 {
 		return all.Rules[i], nil
 	}
@@ -117,15 +117,15 @@ type PlanBody struct {
 	CatchUp bool `json:"catch_up,omitzero" doc:"say which jobs a catch-up would run"`
 }
 
-func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (upkeep.Plan, error) {
+func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (report.Plan, error) {
 	if in.Body.CatchUp && !in.Body.Prune {
 		return s.cfg.Upkeep.PlanCatchUp(ctx, in.Body.Rules)
 	}
 	return s.cfg.Upkeep.Plan(ctx, in.Body.Rules, in.Body.Prune)
 }
 
-func (s *Server) listTables(ctx context.Context, q *upkeep.Query) (upkeep.Listing, error) {
-	if q.Condition == upkeep.NoRule {
+func (s *Server) listTables(ctx context.Context, q *report.Query) (report.Listing, error) {
+	if q.Condition == report.NoRule {
 		return s.cfg.Upkeep.ListUnruled(ctx, *q), nil
 	}
 	s.cfg.Upkeep.Audit(ctx, q.Search)
@@ -134,12 +134,12 @@ func (s *Server) listTables(ctx context.Context, q *upkeep.Query) (upkeep.Listin
 
 // Backlog is how far a catch-up is.
 type Backlog struct {
-	upkeep.Backlog
+	report.Backlog
 	OpenJobs  []Job `json:"open_jobs"`
 	EndedJobs []Job `json:"ended_jobs" doc:"since the catch-up began, but for those that the caller has seen"`
 }
 
-func (s *Server) catchUp(_ context.Context, in *struct{ Body upkeep.CatchUp }) (out Backlog, err error) {
+func (s *Server) catchUp(_ context.Context, in *struct{ Body report.CatchUp }) (out Backlog, err error) {
 	if in.Body.Folder, err = uri.Normalize(in.Body.Folder); err != nil {
 		return out, err
 	}
@@ -156,10 +156,10 @@ func (s *Server) catchUp(_ context.Context, in *struct{ Body upkeep.CatchUp }) (
 
 func (s *Server) showTable(ctx context.Context, in *struct {
 	Table string `query:"table" required:"true" doc:"as in a submission: lake/items, an address or a path"`
-}) (upkeep.TableHealth, error) {
+}) (report.TableHealth, error) {
 	target, err := s.cfg.Find(ctx, in.Table, "")
 	if err != nil {
-		return upkeep.TableHealth{}, admission.DatasetRefusal(err)
+		return report.TableHealth{}, admission.DatasetRefusal(err)
 	}
 	t, err := s.cfg.Upkeep.Show(ctx, target)
 	if err != nil {

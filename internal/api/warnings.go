@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Codes of warnings about what the masters look after. Those about the masters themselves are in package members.
@@ -142,7 +142,7 @@ func (s *Server) warnOfUpkeep(settings settings.Settings, warn warner) {
 	if stalled := time.Duration(u.Stalled); stalled > longPending {
 		warn(false, WarnUpkeep, "see what waits with: lancemaster table list", "nothing has been done for the tables under rules for %s, though something is due", stalled.Truncate(time.Minute))
 	}
-	if overdue := time.Duration(u.Overdue); overdue > upkeep.Tolerance {
+	if overdue := time.Duration(u.Overdue); overdue > report.Tolerance {
 		warn(false, WarnUpkeep, "see why with: lancemaster table list", "indexes lag longer than their rules allow: those of %d tables, by up to %s", u.Late, overdue.Truncate(time.Minute))
 	}
 	if u.Wrong > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func (a *cli) keepCmd() *cobra.Command {
@@ -130,7 +130,7 @@ func (a *cli) changeRule(ctx context.Context, tables string, change func(*rule.R
 		err := a.withClient(func(c *client.Client) error {
 			all, err := c.Rules(ctx)
 			if err == nil {
-				r, err = all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) { return c.Plan(ctx, b) })
+				r, err = all.ToChange(tables, func(b api.PlanBody) (report.Plan, error) { return c.Plan(ctx, b) })
 			}
 			return err
 		})

@@ -11,11 +11,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // lostText warns of the protections that tables lose.
-func lostText(out *page, lost []upkeep.LostProtection) {
+func lostText(out *page, lost []report.LostProtection) {
 	const few = 5
 	for _, l := range lost {
 		shown := l.Tables
@@ -52,8 +52,8 @@ func takeOverText(out *page, before, after api.Rules) {
 }
 
 // cleanupText says how much history the next cleanups delete, and how to prevent it.
-func cleanupText(out *page, p upkeep.Plan) {
-	list := slices.DeleteFunc(slices.Clone(p.Cleanups), func(c upkeep.PlannedCleanup) bool { return c.Bytes == 0 && c.Error == "" })
+func cleanupText(out *page, p report.Plan) {
+	list := slices.DeleteFunc(slices.Clone(p.Cleanups), func(c report.PlannedCleanup) bool { return c.Bytes == 0 && c.Error == "" })
 	if len(list) == 0 {
 		return
 	}
@@ -85,7 +85,7 @@ func cleanupText(out *page, p upkeep.Plan) {
 		}
 		fmt.Fprintf(out, "  %s, %s: %s\n", clean(c.Table), when, what)
 	}
-	if slices.ContainsFunc(list, func(c upkeep.PlannedCleanup) bool { return !c.At.Time().After(out.now) }) {
+	if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return !c.At.Time().After(out.now) }) {
 		fmt.Fprintln(out, "What is due now goes as soon as the rule applies.")
 	}
 	fmt.Fprintf(out, "To prevent it, give a longer --keep-versions, or run: %s\n", strings.Join(advice, "; "))

@@ -22,7 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const manyHelp = `TABLE may be a pattern in quotes, as 'lake/**'. Each table that fits gets a job, as far as the quotas allow; with --wait
@@ -217,7 +217,7 @@ func (b *batch) submit(ctx context.Context, t *tableOutcome) error {
 const rulesLast = 5 * time.Second
 
 // ruleOf returns the rule whose protections a table has, or nil.
-func (b *batch) ruleOf(ctx context.Context, t upkeep.TableHealth) (*rule.Rule, error) {
+func (b *batch) ruleOf(ctx context.Context, t report.TableHealth) (*rule.Rule, error) {
 	if now := b.a.now(); b.read.IsZero() || now.Sub(b.read) > rulesLast {
 		all, err := b.c.Rules(ctx)
 		if err != nil {
@@ -235,7 +235,7 @@ func (b *batch) ruleOf(ctx context.Context, t upkeep.TableHealth) (*rule.Rule, e
 }
 
 // skips says why a table is left alone, or nothing.
-func (b *batch) skips(t upkeep.TableHealth, rule *rule.Rule) string {
+func (b *batch) skips(t report.TableHealth, rule *rule.Rule) string {
 	switch now, do := b.a.now(), b.s.Mutation; {
 	case t.Blocked != "" && do != mutation.Check:
 		return t.Blocked

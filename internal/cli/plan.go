@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func (a *cli) planCmd() *cobra.Command {
@@ -59,12 +59,12 @@ what will happen with: lancemaster plan FILE
 
 // planRules shows what rules would lead to.
 func (a *cli) planRules(ctx context.Context, rules []rule.Rule, prune bool) error {
-	return show(a, func(c *client.Client) (upkeep.Plan, error) {
+	return show(a, func(c *client.Client) (report.Plan, error) {
 		if err := (&namer{c: c}).rules(ctx, rules); err != nil {
-			return upkeep.Plan{}, err
+			return report.Plan{}, err
 		}
 		return c.Plan(ctx, api.PlanBody{Rules: rules, Prune: prune})
-	}, func(out *page, p upkeep.Plan) {
+	}, func(out *page, p report.Plan) {
 		planText(out, p, "would follow", "would follow")
 		fmt.Fprintln(out, "\nThis is a preview: nothing was changed.")
 	})
@@ -72,9 +72,9 @@ func (a *cli) planRules(ctx context.Context, rules []rule.Rule, prune bool) erro
 
 // applyRules puts rules in force, and shows what follows. With prune it also drops what no rule names.
 func (a *cli) applyRules(ctx context.Context, change api.RulesBody, prune bool) error {
-	return show(a, func(c *client.Client) (upkeep.Plan, error) {
+	return show(a, func(c *client.Client) (report.Plan, error) {
 		if err := (&namer{c: c}).rules(ctx, change.Rules); err != nil {
-			return upkeep.Plan{}, err
+			return report.Plan{}, err
 		}
 		plan, err := c.Plan(ctx, api.PlanBody{Rules: change.Rules, Prune: prune})
 		if err != nil {
@@ -93,10 +93,10 @@ func (a *cli) applyRules(ctx context.Context, change api.RulesBody, prune bool) 
 			}
 		}
 		return plan, nil
-	}, func(out *page, p upkeep.Plan) { planText(out, p, "follows", "follow") })
+	}, func(out *page, p report.Plan) { planText(out, p, "follows", "follow") })
 }
 
-func planText(out *page, p upkeep.Plan, follows, follow string) {
+func planText(out *page, p report.Plan, follows, follow string) {
 	for _, c := range p.Rules {
 		fmt.Fprintf(out, "%s rule for %s: %s\n", changeOf(c), c.Tables, text.Rule(*c.New))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -35,21 +35,21 @@ type runResult struct {
 	Unruled int          `json:"tables_without_rule"`
 	Jobs    []api.Job    `json:"jobs"` // that have ended, in that order
 	Failed  int          `json:"failed_jobs"`
-	Gains   upkeep.Gains `json:"gains"`
-	upkeep.Remainder
+	Gains   report.Gains `json:"gains"`
+	report.Remainder
 	Finished bool    `json:"finished"`
 	Left     int     `json:"tables_left"`
 	Seconds  float64 `json:"seconds"`
 	Advice   string  `json:"advice,omitzero"` // what only the application can do
 
-	ask   upkeep.CatchUp
-	tally upkeep.Tally
+	ask   report.CatchUp
+	tally report.Tally
 	known map[job.ID]bool
 }
 
 // catchUp has the master do what is pending, and shows each job as it ends.
 func (r *runner) catchUp(ctx context.Context) error {
-	r.result.ask, r.result.known = upkeep.CatchUp{Folder: string(r.folder)}, map[job.ID]bool{}
+	r.result.ask, r.result.known = report.CatchUp{Folder: string(r.folder)}, map[job.ID]bool{}
 	bars := r.newProgress()
 	defer bars.clear()
 	needsWorker, moving := r.own != nil, r.now()
@@ -166,7 +166,7 @@ func (r *runner) countUnruled(ctx context.Context) {
 	}) {
 		return
 	}
-	if l, err := r.master.Tables(ctx, upkeep.Query{Condition: upkeep.NoRule, Search: name, Limit: 1}); err == nil {
+	if l, err := r.master.Tables(ctx, report.Query{Condition: report.NoRule, Search: name, Limit: 1}); err == nil {
 		r.result.Unruled = len(l.Tables) + l.More
 	}
 }

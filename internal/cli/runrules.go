@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // name is what the run's folder is called in its catalog.
@@ -111,7 +111,7 @@ func (r *runner) withFlags(ctx context.Context, all api.Rules, given []rule.Rule
 		return nil, asked, err
 	}
 	if ruleAt(given, asked.Tables) < 0 {
-		rule, err := all.ToChange(asked.Tables, func(b api.PlanBody) (upkeep.Plan, error) { return r.master.Plan(ctx, b) })
+		rule, err := all.ToChange(asked.Tables, func(b api.PlanBody) (report.Plan, error) { return r.master.Plan(ctx, b) })
 		if err != nil {
 			return nil, asked, err
 		}
@@ -180,7 +180,7 @@ func (r *runner) preview(ctx context.Context, rules []rule.Rule) error {
 	if err != nil {
 		return err
 	}
-	if r.own != nil && plan.Halted == upkeep.NoWorker {
+	if r.own != nil && plan.Halted == report.NoWorker {
 		plan.Halted = "" // a real run starts one
 	}
 	err = r.print(plan, func(out *page) {
@@ -203,7 +203,7 @@ func (r *runner) applyChanges(ctx context.Context, given []rule.Rule) error {
 		checked, refusal := rule.Check(ru)
 		return refusal == nil && slices.ContainsFunc(all.Rules, func(old rule.Rule) bool { return rule.Same(&checked, &old) })
 	})
-	var plan upkeep.Plan
+	var plan report.Plan
 	if len(changed) > 0 {
 		if plan, err = r.master.Plan(ctx, api.PlanBody{Rules: changed, CatchUp: true}); err != nil { // which a master without runs refuses
 			return err

@@ -23,7 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -89,7 +89,7 @@ func scanLocator(address string) (string, error) {
 type scanned struct {
 	Tables   []scannedTable   `json:"tables"` // the worst first
 	Failures []scanFailure    `json:"failures"`
-	Skipped  []upkeep.Skipped `json:"skipped,omitzero"`
+	Skipped  []report.Skipped `json:"skipped,omitzero"`
 }
 
 type scannedTable struct {
@@ -140,7 +140,7 @@ func (s *scan) add(found lance.Found) {
 		return
 	}
 	if found.Aside != "" {
-		s.found.Skipped = append(s.found.Skipped, upkeep.Skipped{Table: address, Locator: found.Locator, Reason: found.Aside})
+		s.found.Skipped = append(s.found.Skipped, report.Skipped{Table: address, Locator: found.Locator, Reason: found.Aside})
 		return
 	}
 	s.found.Tables = append(s.found.Tables, t)
@@ -220,7 +220,7 @@ func (s *scan) end() error {
 		return cmp.Or(cmp.Compare(b.degree, a.degree), cmp.Compare(a.Table, b.Table))
 	})
 	slices.SortFunc(failures, func(a, b scanFailure) int { return cmp.Compare(a.Table, b.Table) })
-	slices.SortFunc(s.found.Skipped, func(a, b upkeep.Skipped) int { return cmp.Compare(a.Table, b.Table) })
+	slices.SortFunc(s.found.Skipped, func(a, b report.Skipped) int { return cmp.Compare(a.Table, b.Table) })
 	if err := s.print(s.found, s.people); err != nil {
 		return err
 	}

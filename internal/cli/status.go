@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // statusShown bounds each list of the status, so that it fits a screen.
@@ -71,7 +71,7 @@ func attentionText(out *page, s api.Status) {
 	for _, t := range tables {
 		out.item("%s: %s", t.Name, cmp.Or(t.Trouble(), "its indexes lag by "+text.Span(time.Duration(t.Lag))))
 	}
-	if more := s.Summary.Conditions[upkeep.Attention] + s.Summary.Conditions[upkeep.Late] - len(tables); more > 0 {
+	if more := s.Summary.Conditions[report.Attention] + s.Summary.Conditions[report.Late] - len(tables); more > 0 {
 		out.item("and %d more; see: lancemaster table list", more)
 	}
 	for _, f := range failed {

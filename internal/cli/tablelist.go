@@ -13,12 +13,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
 func (a *cli) tableListCmd() *cobra.Command {
-	var q upkeep.Query
+	var q report.Query
 	var state string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "list",
@@ -32,34 +32,34 @@ are listed; --state no-rule lists the others.`,
 		if err := readTableQuery(&q, state); err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (upkeep.Listing, error) {
+		return show(a, func(c *client.Client) (report.Listing, error) {
 			l, err := c.Tables(ctx, q)
 			if err == nil && l.Summary.Rules == 0 && q.Condition == "" {
-				q.Condition = upkeep.NoRule
+				q.Condition = report.NoRule
 				return c.Tables(ctx, q)
 			}
 			return l, err
-		}, func(out *page, l upkeep.Listing) { tableListing(out, l, q) })
+		}, func(out *page, l report.Listing) { tableListing(out, l, q) })
 	})
 	f := cmd.Flags()
 	f.StringVar(&q.Search, "search", "", "only tables with this text in their name")
 	f.StringVar(&state, "state", "", "only tables in this state: "+strings.Join(tableStates, ", "))
-	f.StringVar(&q.Sort, "sort", "worst", strings.Join(upkeep.Sorts, ", ")+"; the largest first, and the lowest recall")
+	f.StringVar(&q.Sort, "sort", "worst", strings.Join(report.Sorts, ", ")+"; the largest first, and the lowest recall")
 	f.IntVar(&q.Limit, "limit", 100, "tables at most, 1 to 10000")
 	a.complete(cmd, "state", tableStates...)
-	a.complete(cmd, "sort", upkeep.Sorts...)
+	a.complete(cmd, "sort", report.Sorts...)
 	return cmd
 }
 
 var tableStates = []string{"attention", "behind", "due", "healthy", "no-rule"}
 
-func readTableQuery(q *upkeep.Query, state string) error {
-	sort, known := value.Word(q.Sort, upkeep.Sorts...)
+func readTableQuery(q *report.Query, state string) error {
+	sort, known := value.Word(q.Sort, report.Sorts...)
 	if !known {
-		return usagef("--sort %q is none of %s", q.Sort, strings.Join(upkeep.Sorts, ", "))
+		return usagef("--sort %q is none of %s", q.Sort, strings.Join(report.Sorts, ", "))
 	}
 	q.Sort, q.Descending = sort, !slices.Contains([]string{"worst", "name", "recall"}, sort)
-	for _, c := range upkeep.Conditions {
+	for _, c := range report.Conditions {
 		if _, is := value.Word(state, string(c), c.Words()); is {
 			q.Condition = c
 		}
@@ -70,7 +70,7 @@ func readTableQuery(q *upkeep.Query, state string) error {
 	return nil
 }
 
-func tableListing(out *page, l upkeep.Listing, q upkeep.Query) {
+func tableListing(out *page, l report.Listing, q report.Query) {
 	s := l.Summary
 	switch {
 	case len(l.Tables) > 0:
@@ -101,10 +101,10 @@ func tableListing(out *page, l upkeep.Listing, q upkeep.Query) {
 }
 
 // tableCounts says how many tables under rules are in each state.
-func tableCounts(s upkeep.Summary) string {
+func tableCounts(s report.Summary) string {
 	var counts []string
-	for _, c := range upkeep.Conditions {
-		words := map[upkeep.Condition]string{upkeep.Due: "with work due", upkeep.Late: "behind their rule", upkeep.Attention: "in need of attention"}[c]
+	for _, c := range report.Conditions {
+		words := map[report.Condition]string{report.Due: "with work due", report.Late: "behind their rule", report.Attention: "in need of attention"}[c]
 		if n := s.Conditions[c]; n > 0 {
 			counts = append(counts, fmt.Sprintf("%s %s", text.Grouped(int64(n)), cmp.Or(words, c.Words())))
 		}
@@ -112,7 +112,7 @@ func tableCounts(s upkeep.Summary) string {
 	return text.Counted(s.Tables, "table") + " under rules: " + strings.Join(counts, ", ")
 }
 
-func tableRows(out *page, tables []upkeep.TableHealth) {
+func tableRows(out *page, tables []report.TableHealth) {
 	t := newTable(out, "TABLE", "STATE", "ROWS", "SIZE", "INDEXES", "RECALL", "NEXT").wide("UNINDEXED", "RECLAIMABLE", "RULE", "POLLED").last("PROBLEM")
 	for _, v := range tables {
 		var next, rows, size, indexes string
@@ -137,7 +137,7 @@ func tableRows(out *page, tables []upkeep.TableHealth) {
 }
 
 // gapsText says where rules and tables do not meet.
-func gapsText(out *page, warnings []string, skipped []upkeep.Skipped) {
+func gapsText(out *page, warnings []string, skipped []report.Skipped) {
 	for _, w := range warnings {
 		fmt.Fprintf(out, "warning: %s\n", w)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func (a *cli) tableShowCmd() *cobra.Command {
@@ -27,11 +27,11 @@ func (a *cli) tableShowCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (upkeep.TableHealth, error) { return c.TableHealth(ctx, table) }, tableHealth)
+		return show(a, func(c *client.Client) (report.TableHealth, error) { return c.TableHealth(ctx, table) }, tableHealth)
 	})
 }
 
-func tableHealth(out *page, v upkeep.TableHealth) {
+func tableHealth(out *page, v report.TableHealth) {
 	fmt.Fprintf(out, "%s\n", v.Name)
 	c := newCard(out)
 	c.addf("rows", "%d in %s, version %d", v.Health.Rows, text.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
@@ -72,7 +72,7 @@ func tableHealth(out *page, v upkeep.TableHealth) {
 }
 
 // nextLines says what will be done for a table, or why nothing is.
-func nextLines(out *page, c *card, v upkeep.TableHealth) {
+func nextLines(out *page, c *card, v report.TableHealth) {
 	for i, n := range v.Next {
 		text := n.Text
 		if n.At.Time().After(out.now) {

@@ -1,6 +1,8 @@
-// Package lance reads what admission and upkeep must know of a Lance dataset: the latest version, the fields, the
-// indexes and the fragments. All of that is in the newest manifest under _versions/. The package never opens data,
-// deletion or index files, and it never writes. It also finds the datasets below a folder.
+// Package lance reads what a master must know of a Lance table, and finds the tables below a folder. It never writes.
+//
+// The latest version, the fields, the indexes and the fragments are all in the newest manifest under _versions/. Beside
+// manifests it reads only metadata: tags and branches, the end of an index file for a definition that the manifest lacks,
+// and the small table in which a directory namespace registers its names. It reads no rows of a user's table.
 //
 // # What it promises
 //
@@ -25,11 +27,12 @@
 // Versions are named in one of two schemes. V1 is the version in decimal. V2 is 2^64-1 minus the version in twenty
 // digits, so that an object store lists the newest first. See [NamingScheme].
 //
-// Where the bytes come from is behind [Source]. [Reader] chooses one by the locator, and reads S3 as well: one small
-// listing and mostly one or two reads.
+// Where the bytes come from is behind [Source]. [Reader] chooses one by the locator: a local disk, Amazon S3, Google Cloud
+// Storage or Azure Blob Storage. In an object store, the newest version takes one small listing and mostly one or two reads.
 //
 // # Beyond the newest version
 //
 // To keep maintenance from doing harm, [Reader] also reads older manifests, in outline: who wrote a table, what its
-// clones and branches need, what a cleanup would remove, and which files are missing. That takes memory for each file.
+// clones, branches and open handles need, what a cleanup would remove, and which files are missing. That takes memory for
+// each file.
 package lance

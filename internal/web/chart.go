@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // chart is what assets/charts.js draws. Its texts are also the figures for those who do not see the picture.
@@ -71,7 +71,7 @@ func (c *chart) add(label string, points []point) {
 func seconds(m times.Millis) float64 { return float64(m) / 1000 }
 
 // timeCharts are a table's recall, unindexed rows and size, over the same time and with the same marks.
-func timeCharts(t upkeep.TableHealth) []chart {
+func timeCharts(t report.TableHealth) []chart {
 	if t.Timeline == nil {
 		return nil
 	}

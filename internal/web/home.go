@@ -5,7 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // homeRows is how many tables and failed jobs the home page names.
@@ -26,7 +26,7 @@ type home struct {
 
 // share is the part of all tables that has a condition. X and Width are in percent.
 type share struct {
-	upkeep.Condition
+	report.Condition
 	Count    int
 	X, Width float64
 }
@@ -47,7 +47,7 @@ func homePage(v *visit) (string, any, error) {
 		return "", nil, err
 	}
 	counts := status.Summary.Conditions
-	d := home{Status: status, Troubled: counts[upkeep.Attention] + counts[upkeep.Late], Shares: shares(counts), Failures: len(status.Failed) + status.MoreFailed}
+	d := home{Status: status, Troubled: counts[report.Attention] + counts[report.Late], Shares: shares(counts), Failures: len(status.Failed) + status.MoreFailed}
 	d.Attention = d.Attention[:min(len(d.Attention), homeRows)]
 	if slices.ContainsFunc(d.Warnings, func(w members.Warning) bool { return w.Code == api.WarnNoBackend }) {
 		d.Summary.Halted = "" // which says the same
@@ -62,15 +62,15 @@ func homePage(v *visit) (string, any, error) {
 	if d.Catalogs, err = v.catalogNames(); err != nil {
 		return "", nil, err
 	}
-	d.Unruled, err = v.tables(upkeep.Query{Condition: upkeep.NoRule, Limit: homeRows})
+	d.Unruled, err = v.tables(report.Query{Condition: report.NoRule, Limit: homeRows})
 	return "home.html", d, err
 }
 
 // shares divides a bar. One table among 100,000 still gets a part that can be seen.
-func shares(counts map[upkeep.Condition]int) (list []share) {
+func shares(counts map[report.Condition]int) (list []share) {
 	const least = 1.0
 	all, x := 0, 0.0
-	for _, c := range upkeep.Conditions {
+	for _, c := range report.Conditions {
 		if n := counts[c]; n > 0 {
 			list, all = append(list, share{Condition: c, Count: n}), all+n
 		}

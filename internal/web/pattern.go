@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // pattern returns the pattern of the tables that a person means. A rule may come before its table.
@@ -45,7 +45,7 @@ func (v *visit) pattern(typed string) (string, error) {
 
 // tableName is the name of a table that is given in any way, as by its URI or with a suffix, or nothing if there is none.
 func (v *visit) tableName(given string) string {
-	t, err := get[upkeep.TableHealth](v, "/tables/health", url.Values{"table": {given}})
+	t, err := get[report.TableHealth](v, "/tables/health", url.Values{"table": {given}})
 	if err != nil {
 		return ""
 	}
@@ -56,8 +56,8 @@ func (v *visit) tableName(given string) string {
 // each catalog. A first folder that leads to no table is rather a misspelt catalog, so then there is nothing.
 func (v *visit) complete(r rule.Rule, catalogs []string) (found []string) {
 	end := "/" + strings.TrimSuffix(strings.TrimPrefix(r.Tables, "~/"), lance.Suffix)
-	for _, c := range []upkeep.Condition{"", upkeep.NoRule} {
-		l, _ := v.tables(upkeep.Query{Search: end[strings.LastIndexByte(end, '/'):], Condition: c, Limit: fewTables}) // an error comes again, later
+	for _, c := range []report.Condition{"", report.NoRule} {
+		l, _ := v.tables(report.Query{Search: end[strings.LastIndexByte(end, '/'):], Condition: c, Limit: fewTables}) // an error comes again, later
 		for _, t := range l.Tables {
 			if strings.HasSuffix(t.Name, end) || strings.HasSuffix(uri.UnescapePath(t.Locator), end+lance.Suffix) {
 				found = append(found, rule.OnlyTable(t.Name))

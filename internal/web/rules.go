@@ -18,7 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // A preview reads every table of a rule. Its time ends before that of the request, so that the form can come back.
@@ -47,7 +47,7 @@ func rulesPage(v *visit) (string, any, error) {
 	if d.Catalogs, err = v.catalogNames(); err != nil {
 		return "", nil, err
 	}
-	tables, err := v.tables(upkeep.Query{Limit: 1})
+	tables, err := v.tables(report.Query{Limit: 1})
 	d.Gaps = tables.Warnings
 	return "rules.html", d, err
 }
@@ -126,8 +126,8 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 		r.Tables = tables
 		return e, r, nil
 	}
-	r, err = all.ToChange(tables, func(b api.PlanBody) (upkeep.Plan, error) {
-		return ask[upkeep.Plan](v, http.MethodPost, "/rules/plan", nil, b)
+	r, err = all.ToChange(tables, func(b api.PlanBody) (report.Plan, error) {
+		return ask[report.Plan](v, http.MethodPost, "/rules/plan", nil, b)
 	})
 	return e, r, err
 }
@@ -185,7 +185,7 @@ func digest(r rule.Rule) string {
 
 // preview is what a rule would lead to.
 type preview struct {
-	upkeep.Plan
+	report.Plan
 	Digest      string
 	Changed     bool // the form was changed after the last preview, and so was not saved
 	TimedOut    bool
@@ -197,7 +197,7 @@ type preview struct {
 func (v *visit) preview(r rule.Rule) (*preview, error) {
 	ctx, cancel := context.WithTimeout(v.ctx, previewTime)
 	defer cancel()
-	plan, err := ask[upkeep.Plan](&visit{v.site, ctx, v.r}, http.MethodPost, "/rules/plan", nil, api.PlanBody{Rules: []rule.Rule{r}})
+	plan, err := ask[report.Plan](&visit{v.site, ctx, v.r}, http.MethodPost, "/rules/plan", nil, api.PlanBody{Rules: []rule.Rule{r}})
 	p := &preview{Plan: plan, Digest: digest(r), Changed: v.form("do") == "save", TimedOut: err != nil && ctx.Err() != nil, Jobs: plan.More}
 	if err != nil && !p.TimedOut {
 		return nil, err
@@ -209,7 +209,7 @@ func (v *visit) preview(r rule.Rule) (*preview, error) {
 			p.Jobs++
 		}
 	}
-	p.Cleanups = slices.DeleteFunc(p.Cleanups, func(c upkeep.PlannedCleanup) bool { return c.Bytes == 0 && c.Versions == 0 && c.Error == "" })
+	p.Cleanups = slices.DeleteFunc(p.Cleanups, func(c report.PlannedCleanup) bool { return c.Bytes == 0 && c.Versions == 0 && c.Error == "" })
 	for _, c := range p.Cleanups {
 		p.Deleted.Versions, p.Deleted.Bytes, p.AtLeast = p.Deleted.Versions+c.Versions, p.Deleted.Bytes+c.Bytes, p.AtLeast || c.Error != ""
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // tableJobs is how many of a table's jobs its page shows.
 const tableJobs = 10
 
 type table struct {
-	upkeep.TableHealth
+	report.TableHealth
 	Unread  *api.Problem // why only its jobs can be shown
 	Indexes []index
 	Charts  []chart
@@ -59,7 +59,7 @@ func (t *table) BeingChecked() bool {
 func (t *table) OwnRule() string { return rule.OnlyTable(t.Name) }
 
 // Gains sums up the days of maintenance.
-func (t *table) Gains() (sum upkeep.Gains) {
+func (t *table) Gains() (sum report.Gains) {
 	if t.Done != nil {
 		for _, d := range t.Done.Days {
 			sum.Rows, sum.Fragments, sum.Freed = sum.Rows+d.Rows, sum.Fragments+d.Fragments, sum.Freed+d.Freed
@@ -98,7 +98,7 @@ func tablePage(v *visit) (string, any, error) {
 	unread := d.read(v, name)
 	if unread != nil {
 		d = table{Unread: problemOf(unread)}
-		d.Name, d.Condition = name, upkeep.Attention
+		d.Name, d.Condition = name, report.Attention
 	}
 	jobs, err := get[api.Jobs](v, "/jobs", url.Values{"table": {name}, "limit": {"100"}})
 	if unread != nil && (err != nil || len(jobs.Jobs) == 0 && d.Unread.Status == http.StatusNotFound) {
@@ -113,7 +113,7 @@ func tablePage(v *visit) (string, any, error) {
 }
 
 func (t *table) read(v *visit, name string) (err error) {
-	if t.TableHealth, err = get[upkeep.TableHealth](v, "/tables/health", url.Values{"table": {name}}); err != nil {
+	if t.TableHealth, err = get[report.TableHealth](v, "/tables/health", url.Values{"table": {name}}); err != nil {
 		return err
 	}
 	inspected, err := get[api.Table](v, "/tables/inspect", url.Values{"table": {name}})

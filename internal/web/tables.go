@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // fewTables is up to how many tables under a rule each list also looks for those without one, which lists the catalogs.
@@ -16,8 +16,8 @@ const fewTables = 1000
 
 // tableList is one page of tables. The leader searches, sorts and cuts it.
 type tableList struct {
-	upkeep.Listing
-	upkeep.Query
+	report.Listing
+	report.Query
 }
 
 type tables struct {
@@ -28,20 +28,20 @@ type tables struct {
 func (tables) refresh() int { return seldom }
 
 // tableQuery reads the parameters of the page. What it does not know has its default.
-func tableQuery(query url.Values) upkeep.Query {
+func tableQuery(query url.Values) report.Query {
 	offset, _ := strconv.ParseInt(query.Get("offset"), 10, 32)
-	q := upkeep.Query{Search: strings.TrimSpace(query.Get("search")), Offset: max(int(offset), 0), Limit: perPage}
-	if c := upkeep.Condition(query.Get("condition")); slices.Contains(upkeep.Conditions, c) {
+	q := report.Query{Search: strings.TrimSpace(query.Get("search")), Offset: max(int(offset), 0), Limit: perPage}
+	if c := report.Condition(query.Get("condition")); slices.Contains(report.Conditions, c) {
 		q.Condition = c
 	}
-	if by := query.Get("sort"); slices.Contains(upkeep.Sorts, by) {
+	if by := query.Get("sort"); slices.Contains(report.Sorts, by) {
 		q.Sort, q.Descending = by, query.Get("descending") == "true"
 	}
 	return q
 }
 
 // parameters are the names and values of a query, for this page and for the API.
-func parameters(q upkeep.Query) []string {
+func parameters(q report.Query) []string {
 	var descending, offset string
 	if q.Descending {
 		descending = "true"
@@ -52,11 +52,11 @@ func parameters(q upkeep.Query) []string {
 	return []string{"search", q.Search, "condition", string(q.Condition), "sort", q.Sort, "descending", descending, "offset", offset}
 }
 
-func tablesLink(q upkeep.Query) string { return link("/tables", parameters(q)...) }
+func tablesLink(q report.Query) string { return link("/tables", parameters(q)...) }
 
-func (v *visit) tables(q upkeep.Query) (l tableList, err error) {
+func (v *visit) tables(q report.Query) (l tableList, err error) {
 	l.Query = q
-	l.Listing, err = get[upkeep.Listing](v, "/tables", given(append(parameters(q), "limit", strconv.Itoa(q.Limit))...))
+	l.Listing, err = get[report.Listing](v, "/tables", given(append(parameters(q), "limit", strconv.Itoa(q.Limit))...))
 	return l, err
 }
 
@@ -69,7 +69,7 @@ func tablesPage(v *visit) (_ string, _ any, err error) {
 	if q.Condition != "" || q.Offset > 0 || d.More > 0 || len(d.Tables) > 0 && d.Summary.Tables > fewTables {
 		return "tables.html", d, nil
 	}
-	q.Condition = upkeep.NoRule
+	q.Condition = report.NoRule
 	unruled, err := v.tables(q)
 	if d.Summary.Rules == 0 {
 		d.tableList = unruled
@@ -81,14 +81,14 @@ func tablesPage(v *visit) (_ string, _ any, err error) {
 
 // Filters are the links to the tables of each condition.
 func (l tableList) Filters() (list []choice) {
-	for _, c := range append([]upkeep.Condition{""}, upkeep.Conditions...) {
+	for _, c := range append([]report.Condition{""}, report.Conditions...) {
 		q, n := l.Query, l.Summary.Conditions[c]
 		q.Condition, q.Offset = c, 0
 		f := choice{Label: capital(c.Words()), Link: tablesLink(q), Current: c == l.Condition}
 		if c == "" {
 			f.Label, n = "Under a rule", l.Summary.Tables
 		}
-		if c != upkeep.NoRule && l.Search == "" {
+		if c != report.NoRule && l.Search == "" {
 			f.Count = text.Grouped(int64(n))
 		}
 		list = append(list, f)
@@ -105,7 +105,7 @@ type heading struct {
 // Headings are those of the list. The first click puts first what matters most: the largest figure, or the lowest recall.
 func (l tableList) Headings() (list []heading) {
 	sorted := cmp.Or(l.Sort, "worst")
-	if l.Condition == upkeep.NoRule {
+	if l.Condition == report.NoRule {
 		sorted = "name"
 	}
 	for _, c := range []struct {
@@ -123,7 +123,7 @@ func (l tableList) Headings() (list []heading) {
 				h.Order, q.Descending = "descending", false
 			}
 		}
-		if l.Condition != upkeep.NoRule || c.by == "name" {
+		if l.Condition != report.NoRule || c.by == "name" {
 			h.Link = tablesLink(q)
 		}
 		list = append(list, h)

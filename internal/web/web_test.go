@@ -24,7 +24,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/web"
 )
@@ -140,9 +140,9 @@ func (b *browser) awaitRead(name string) {
 	b.t.Helper()
 	b.master.Config.Upkeep.Applied(job.Change{Rules: []job.RuleChange{{}}}) // which the journal tells a real master
 	await.Until(b.t, time.Minute, "the tables are read", func() bool {
-		l := b.master.Config.Upkeep.List(upkeep.Query{Limit: 1000}).Tables
-		return slices.ContainsFunc(l, func(t upkeep.TableHealth) bool { return strings.HasSuffix(t.Name, name) }) &&
-			!slices.ContainsFunc(l, func(t upkeep.TableHealth) bool { return t.LookedAt == 0 && t.Error == "" })
+		l := b.master.Config.Upkeep.List(report.Query{Limit: 1000}).Tables
+		return slices.ContainsFunc(l, func(t report.TableHealth) bool { return strings.HasSuffix(t.Name, name) }) &&
+			!slices.ContainsFunc(l, func(t report.TableHealth) bool { return t.LookedAt == 0 && t.Error == "" })
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // words are what the templates call.
@@ -151,8 +151,8 @@ func tablePath(name string) string {
 	return (&url.URL{Path: "/tables/" + name}).EscapedPath()
 }
 
-func conditionBadge(c upkeep.Condition) badge {
-	tones := map[upkeep.Condition]string{upkeep.Attention: "bad", upkeep.Late: "warn", upkeep.Due: "busy", upkeep.Healthy: "good"}
+func conditionBadge(c report.Condition) badge {
+	tones := map[report.Condition]string{report.Attention: "bad", report.Late: "warn", report.Due: "busy", report.Healthy: "good"}
 	return badge{tones[c], c.Words()}
 }
 

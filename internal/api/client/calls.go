@@ -20,7 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func get[T any](ctx context.Context, c *Client, what string, query url.Values, path string, args ...any) (T, error) {
@@ -360,16 +360,16 @@ func (c *Client) RulesHistory(ctx context.Context, tables string, limit int) (ap
 }
 
 // Plan says what rules would change, and which jobs would follow.
-func (c *Client) Plan(ctx context.Context, b api.PlanBody) (upkeep.Plan, error) {
-	return call[upkeep.Plan](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/rules/plan", body: b, what: "the plan", repeatable: true, waits: planTime})
+func (c *Client) Plan(ctx context.Context, b api.PlanBody) (report.Plan, error) {
+	return call[report.Plan](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/rules/plan", body: b, what: "the plan", repeatable: true, waits: planTime})
 }
 
 // planTime is how long a plan may take beyond other calls: it reads every table.
 const planTime = time.Minute
 
 // Tables lists one page of tables.
-func (c *Client) Tables(ctx context.Context, q upkeep.Query) (upkeep.Listing, error) {
-	return get[upkeep.Listing](ctx, c, "listing tables", url.Values{
+func (c *Client) Tables(ctx context.Context, q report.Query) (report.Listing, error) {
+	return get[report.Listing](ctx, c, "listing tables", url.Values{
 		"search": {q.Search}, "condition": {string(q.Condition)}, "sort": {q.Sort}, "descending": {strconv.FormatBool(q.Descending)},
 		"offset": {strconv.Itoa(q.Offset)}, "limit": {strconv.Itoa(q.Limit)},
 	}, "/tables")
@@ -381,13 +381,13 @@ func (c *Client) Status(ctx context.Context) (api.Status, error) {
 }
 
 // CatchUp begins one, or says how far it is.
-func (c *Client) CatchUp(ctx context.Context, ask upkeep.CatchUp) (api.Backlog, error) {
+func (c *Client) CatchUp(ctx context.Context, ask report.CatchUp) (api.Backlog, error) {
 	return call[api.Backlog](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/tables/catch-up", body: ask, what: "the run", repeatable: true})
 }
 
 // TableHealth says how healthy a table is, and what will be done for it.
-func (c *Client) TableHealth(ctx context.Context, table string) (upkeep.TableHealth, error) {
-	return get[upkeep.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}}, "/tables/health")
+func (c *Client) TableHealth(ctx context.Context, table string) (report.TableHealth, error) {
+	return get[report.TableHealth](ctx, c, "looking at the table", url.Values{"table": {table}}, "/tables/health")
 }
 
 // AllTables returns the names of all tables in a catalog, page by page.

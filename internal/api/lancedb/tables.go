@@ -13,7 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func (f *front) routes() {
@@ -109,7 +109,7 @@ func (c *call) indexes() ([]index, error) {
 	if err != nil {
 		return nil, err
 	}
-	health, err := ask[upkeep.TableHealth](c, http.MethodGet, "/tables/health", url.Values{"table": {name}}, nil)
+	health, err := ask[report.TableHealth](c, http.MethodGet, "/tables/health", url.Values{"table": {name}}, nil)
 	list := indexesOf(health)
 	for i, x := range list {
 		if slices.ContainsFunc(held.Jobs, func(j api.Job) bool {
@@ -134,7 +134,7 @@ type index struct {
 	Segments  int      `json:"num_segments"`
 }
 
-func indexesOf(t upkeep.TableHealth) []index {
+func indexesOf(t report.TableHealth) []index {
 	list := []index{}
 	for _, x := range t.Health.Indexes {
 		out := index{Name: x.Name, UUID: x.UUID, Columns: x.Columns, Status: "done", Type: typeName(x.Type), Segments: x.Segments}

@@ -5,14 +5,14 @@ import (
 	"strconv"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Gain is one figure of what was gained, as "1.2 GB" and "freed".
 type Gain struct{ Figure, Of string }
 
 // Gains returns the figures that are not zero.
-func Gains(g upkeep.Gains) (list []Gain) {
+func Gains(g report.Gains) (list []Gain) {
 	if g.SpeedUp >= 1.05 {
 		list = append(list, Gain{SpeedUp(g.SpeedUp), "faster queries than a scan"})
 	}

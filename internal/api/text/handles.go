@@ -5,7 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // OpenHandles says what only an application can do to gain from maintenance.
@@ -15,7 +15,7 @@ After a compaction it must do so before it adds a column or builds an index.
 Cleanup keeps the last version that it wrote. Once its handles refresh, add --fresh-handles to release that space.`
 
 // Held says what cleanup keeps for a table's open handles, and how to release it.
-func Held(t upkeep.TableHealth) string {
+func Held(t report.TableHealth) string {
 	command := "lancemaster table cleanup " + safetext.Quoted(rule.OnlyTable(t.Name))
 	if t.Rule != "" {
 		command = "lancemaster keep " + safetext.Quoted(t.Rule)

@@ -30,10 +30,10 @@ func auditPause(tables int) time.Duration {
 func (v *visit) auditDue(work bool) bool {
 	age := v.began.Sub(v.audited)
 	switch {
-	case v.suspect, work && age >= inspectEvery:
+	case v.events.suspect, work && age >= inspectEvery:
 		return true
 	case v.Loss.String() != "":
-		return v.outdated || age >= auditLocally
+		return v.events.outdated() || age >= auditLocally
 	case local(v.target.Locator):
 		return age >= auditLocally
 	case v.audited.IsZero(): // the tables that a new leader has found take turns
@@ -74,7 +74,7 @@ func (r *run) startAudits(text string) (done []chan struct{}) {
 	defer r.mu.Unlock()
 	var oldest []*table
 	for _, t := range r.tables {
-		if t.absent || t.polled.IsZero() || t.failed != "" || t.auditing || !mentions(t.name, text) {
+		if t.absent || t.Polled.IsZero() || t.Failed != "" || t.auditing || !mentions(t.Name, text) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(oldest, t, func(a, b *table) int {
@@ -107,11 +107,11 @@ func (r *run) audited(t *table, v *visit, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t.auditing = false; err == nil {
-		t.unused = v.unused
+		t.Unused = v.unused
 	}
 	if err == nil && v.Loss.String() != t.cache.Loss.String() {
 		t.cache.Loss, t.events.suspect = v.Loss, true
-		t.outlook.blocked = t.lost()
+		t.Outlook.Blocked = t.lost()
 		r.hurry(t)
 	}
 }

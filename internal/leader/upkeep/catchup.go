@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -21,33 +22,7 @@ const (
 	maxCatchUps, maxEnded = 64, 1000
 	// mostPutOff is how many submissions for a table may fail before a catch-up gives it up.
 	mostPutOff = 2
-	// reportRows bounds each list of a report.
-	reportRows = 100
 )
-
-// CatchUp asks for all that is pending for the tables in a folder, and for how far that is. It is sent again until the answer
-// says done. A new leader takes it up where the last one stopped.
-type CatchUp struct {
-	Folder string       `json:"folder" doc:"a URI or an absolute path"`
-	Since  times.Millis `json:"since,omitzero" doc:"of the first answer; missing: the catch-up begins now"`
-	Seen   []job.ID     `json:"seen,omitzero" doc:"the ended jobs of the last answer, which are then not sent again"`
-	Last   bool         `json:"last,omitzero" doc:"end it, also if it is not done"`
-}
-
-// Backlog is how far a catch-up is.
-type Backlog struct {
-	Since  times.Millis `json:"since"`
-	Done   bool         `json:"done"`
-	Tables int          `json:"tables" doc:"under a rule, as far as they were found"`
-	Left   int          `json:"tables_left" doc:"that are still to be read, or have work"`
-	// Work says that a worker is needed.
-	Work   bool   `json:"work" doc:"a job is due, or has not ended"`
-	Halted string `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Paused bool   `json:"paused,omitzero" doc:"an operator has halted it"`
-
-	Open, Ended []*job.Record `json:"-"`
-	Report      *Remainder    `json:"report,omitempty" doc:"in the last answer"`
-}
 
 type catchUpKey struct {
 	folder string
@@ -65,33 +40,33 @@ type catchUp struct {
 }
 
 func (c *catchUp) covers(t *table) bool {
-	return uri.Within(t.locator, c.folder) || uri.Within(t.place(), c.folder)
+	return uri.Within(t.Locator, c.folder) || uri.Within(t.place(), c.folder)
 }
 
 // CatchUp begins one, or says how far it is. The folder is a locator.
-func (s *Service) CatchUp(ask CatchUp) (Backlog, error) {
+func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 	r := s.current()
 	if r == nil {
-		return Backlog{Since: ask.Since}, nil // the next leader is asked
+		return report.Backlog{Since: ask.Since}, nil // the next leader is asked
 	}
 	out, err := r.catchUp(ask)
-	if report := out.Report; report != nil {
+	if left := out.Report; left != nil {
 		gaps, skipped := r.gaps()
 		for _, g := range gaps {
 			switch {
 			case !overlap(g.folder, ask.Folder):
 			case g.column: // most likely a typing error, which would go unnoticed in a cron job
-				report.Attention = append(report.Attention, UnreadTable{g.rule, g.text})
+				left.Attention = append(left.Attention, report.UnreadTable{Table: g.rule, Error: g.text})
 			default:
-				report.Warnings = append(report.Warnings, g.text)
+				left.Warnings = append(left.Warnings, g.text)
 			}
 		}
-		report.Skipped = slices.DeleteFunc(skipped, func(s Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
+		left.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
 	}
 	return out, err
 }
 
-func (r *run) catchUp(ask CatchUp) (Backlog, error) {
+func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.cfg.Now()
@@ -100,14 +75,14 @@ func (r *run) catchUp(ask CatchUp) (Backlog, error) {
 	c := r.catchUps[key]
 	if c == nil {
 		if len(r.catchUps) >= maxCatchUps {
-			return Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Next: "try again when one has ended"}
+			return report.Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Next: "try again when one has ended"}
 		}
 		c = r.beginCatchUp(key, now)
 	}
 	c.heard, c.ended = now, slices.DeleteFunc(c.ended, func(rec *job.Record) bool { return slices.Contains(ask.Seen, rec.ID) })
 	out := r.backlog(c)
 	if out.Done || ask.Last {
-		out.Report = r.report(c, now)
+		out.Report = r.remainder(c, now)
 	}
 	if ask.Last {
 		delete(r.catchUps, key)
@@ -174,8 +149,8 @@ func (r *run) collect(rec *job.Record) {
 
 // backlog also notes the tables that are through. They stay so, or tables that are written all the time would keep a
 // catch-up from ending.
-func (r *run) backlog(c *catchUp) Backlog {
-	out := Backlog{Since: c.since, Ended: slices.Clone(c.ended)}
+func (r *run) backlog(c *catchUp) report.Backlog {
+	out := report.Backlog{Since: c.since, Ended: slices.Clone(c.ended)}
 	var busy map[string]bool
 	r.cfg.State.Read(func(l *job.Live) {
 		out.Halted, out.Paused = r.halted(l), paused(l) != ""
@@ -189,8 +164,8 @@ func (r *run) backlog(c *catchUp) Backlog {
 		if out.Tables++; !t.caughtUp.Before(c.began) {
 			continue
 		}
-		if busy[t.locator] || c.waitsFor(t) {
-			out.Left, out.Work = out.Left+1, out.Work || len(t.ready) > 0 && !t.events.outdated && !t.planning
+		if busy[t.Locator] || c.waitsFor(t) {
+			out.Left, out.Work = out.Left+1, out.Work || len(t.ready) > 0 && !t.events.outdated() && t.poll != pollPlanning
 		} else {
 			t.caughtUp = c.began
 		}
@@ -218,13 +193,13 @@ func (r *run) awaited(c *catchUp, l *job.Live) (jobs []*job.Record, busy map[str
 
 func (c *catchUp) waitsFor(t *table) bool {
 	switch {
-	case t.planned.Before(c.began), t.planning, t.ordering:
+	case t.planned.Before(c.began), t.poll == pollPlanning, t.tasks == tasksSubmitting:
 		return true
-	case t.failed != "", t.putOff >= mostPutOff: // the report says so
+	case t.Failed != "", t.putOff >= mostPutOff: // the report says so
 		return false
 	}
 	soon := c.began.Add(nearlyDue)
-	return t.events.outdated || len(t.ready) > 0 || !t.outlook.nextTask(t.cache.read).After(soon)
+	return t.events.outdated() || len(t.ready) > 0 || !nextTask(&t.Outlook, t.cache.read).After(soon)
 }
 
 func overlap(a, b string) bool { return uri.Within(a, b) || uri.Within(b, a) }
@@ -237,4 +212,28 @@ func (r *run) listing(folder string) bool {
 		}
 	}
 	return false
+}
+
+func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
+	out := &report.Remainder{Attention: []report.UnreadTable{}, Later: []report.PlannedJob{}}
+	for at, l := range r.listings {
+		if l.failure != "" && overlap(c.folder, at.Locator) {
+			out.Attention = append(out.Attention, report.UnreadTable{Table: at.Locator, Error: "not all tables could be found: " + l.failure})
+		}
+	}
+	lacking := map[string][]string{} // tables, by column
+	for _, t := range r.tables {
+		if !t.absent && c.covers(t) {
+			out.Add(&t.Table, t.details(now), c.progress(t), now)
+			for _, column := range t.cache.lacks {
+				lacking[column] = append(lacking[column], t.Name)
+			}
+		}
+	}
+	out.Finish(lacking)
+	return out
+}
+
+func (c *catchUp) progress(t *table) report.Progress {
+	return report.Progress{Unfinished: t.caughtUp.Before(c.began), NotSubmitted: t.putOff >= mostPutOff}
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // catchUp is a run in a folder. each is called between its questions. It returns the jobs that it was told of, by kind and table.
-func (w *world) catchUp(folder string, each func()) (map[string]int, Backlog) {
+func (w *world) catchUp(folder string, each func()) (map[string]int, report.Backlog) {
 	w.t.Helper()
 	w.wait(time.Second)
-	ask, jobs := CatchUp{Folder: folder}, map[string]int{}
+	ask, jobs := report.CatchUp{Folder: folder}, map[string]int{}
 	for range 3600 {
 		b, err := w.service.CatchUp(ask)
 		if err != nil {
@@ -39,10 +40,10 @@ func (w *world) catchUp(folder string, each func()) (map[string]int, Backlog) {
 		}
 	}
 	w.t.Fatalf("the catch-up goes on after an hour, with the jobs %v", jobs)
-	return nil, Backlog{}
+	return nil, report.Backlog{}
 }
 
-func (w *world) expectRun(folder string, want map[string]int) Backlog {
+func (w *world) expectRun(folder string, want map[string]int) report.Backlog {
 	w.t.Helper()
 	jobs, b := w.catchUp(folder, nil)
 	if !maps.Equal(jobs, want) {
@@ -201,7 +202,7 @@ func TestACatchUpWarnsOfAPoorIndexAndOfAMissingColumn(t *testing.T) {
 		if len(b.Report.Attention) > 0 || !strings.Contains(said, "lake/t: index vec_idx has recall 0.700") || !strings.Contains(said, `"vec" to index in lake/other`) {
 			t.Errorf("got %+v", b.Report)
 		}
-		if worst := w.worst(); worst.Name != "lake/t" || worst.Condition != Attention {
+		if worst := w.worst(); worst.Name != "lake/t" || worst.Condition != report.Attention {
 			t.Errorf("the worst table is %+v", worst)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // An index that is built anew stays what it was, as far as the rule says nothing else.
@@ -91,7 +92,7 @@ func TestFewRowsRaiseNoAlert(t *testing.T) {
 		w.index(lance.Index{Name: "vec_idx", Covers: roaring.New()})
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(24 * hour)
-		if late := w.service.List(Query{Limit: 1}).Summary.Late; late != 0 {
+		if late := w.service.List(report.Query{Limit: 1}).Summary.Late; late != 0 {
 			t.Errorf("%d tables are late", late)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -45,7 +46,7 @@ type listing struct {
 	busy     bool
 	complete bool  // the last time
 	requests int64 // that the last time took
-	skipped  []Skipped
+	skipped  []report.Skipped
 	failure  string // of the last time
 }
 
@@ -191,7 +192,7 @@ func (r *run) tablesIn(folder string, p places) (list []*table) {
 	for name, c := range r.catalogs {
 		if root := p.catalog(name).Root; uri.Within(folder, root) || uri.Within(root, folder) {
 			for t := range c.tables {
-				if uri.Within(t.locator, folder) || uri.Within(t.place(), folder) {
+				if uri.Within(t.Locator, folder) || uri.Within(t.place(), folder) {
 					list = append(list, t)
 				}
 			}
@@ -201,11 +202,11 @@ func (r *run) tablesIn(folder string, p places) (list []*table) {
 }
 
 func (r *run) reassign(t *table, was places, now time.Time) {
-	target, name, rule := r.places.ruled(t.locator, t.alias)
+	target, name, rule := r.places.ruled(t.Locator, t.alias)
 	switch {
 	case rule == nil:
 		r.drop(t)
-	case rule != t.rule || r.places.catalog(target.Catalog) != was.catalog(t.catalog.name):
+	case rule != t.Rule || r.places.catalog(target.Catalog) != was.catalog(t.catalog.name):
 		r.track(t, target, name, rule)
 		r.refresh(t, now)
 	}
@@ -238,7 +239,7 @@ func (r *run) list(folder job.Target, l *listing) {
 	}
 	for _, f := range found {
 		if f.Aside != "" && r.places.concerns(r.places.rules, f) {
-			l.skipped = append(l.skipped, SkippedOf(r.places.catalogs, f))
+			l.skipped = append(l.skipped, report.SkippedOf(r.places.catalogs, f))
 		}
 	}
 	if complete {
@@ -252,7 +253,7 @@ func (r *run) list(folder job.Target, l *listing) {
 		delete(r.listings, folder)
 		for outer, standing := range r.listings { // it says so until its own next time
 			if standing.repeats && outer.Catalog == folder.Catalog && uri.Within(folder.Locator, outer.Locator) {
-				standing.skipped = slices.DeleteFunc(standing.skipped, func(s Skipped) bool { return uri.Within(s.Locator, folder.Locator) })
+				standing.skipped = slices.DeleteFunc(standing.skipped, func(s report.Skipped) bool { return uri.Within(s.Locator, folder.Locator) })
 				standing.skipped = append(standing.skipped, l.skipped...)
 			}
 		}
@@ -304,7 +305,7 @@ func (r *run) dropUnregistered(folder job.Target, found []tables.Found) {
 		}
 	}
 	for _, t := range r.byName {
-		if t.alias != "" && !listed[t.locator] && t.catalog.name == folder.Catalog && uri.Within(t.alias, folder.Locator) {
+		if t.alias != "" && !listed[t.Locator] && t.catalog.name == folder.Catalog && uri.Within(t.alias, folder.Locator) {
 			r.drop(t)
 		}
 	}
@@ -321,7 +322,7 @@ func (r *run) admit(locator, alias string, pollAt time.Time) *table {
 	if rule == nil || r.tables[locator] != nil || r.ctx.Err() != nil {
 		return nil
 	}
-	t := &table{locator: locator, alias: alias, pollAt: pollAt}
+	t := &table{Table: report.Table{Locator: locator}, alias: alias, pollAt: pollAt}
 	r.track(t, target, name, rule)
 	r.refresh(t, pollAt)
 	return t

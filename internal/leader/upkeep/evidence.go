@@ -117,10 +117,10 @@ func (v *visit) definition(uuid string) *lance.Definition {
 
 // noticeOthers sees what no job has done: somebody else maintains the table, too. That does no harm.
 func (v *visit) noticeOthers(previous cache, plan planner.Plan) {
-	if previous.version == 0 || v.worked || v.hasJobs() {
+	if previous.version == 0 || v.events.ended != noJob || v.hasJobs() {
 		return
 	}
-	before, now := v.before.report, plan.Report
+	before, now := v.before.Report, plan.Report
 	for _, was := range before.Indexes {
 		if plan.Status.Clone().Index(was.Name) == nil && len(now.Indexes) < job.MaxIndexStatuses {
 			v.note("removed index " + was.Name + ", which comes back only if the rule names its column")

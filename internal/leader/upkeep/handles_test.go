@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // withAppIndex makes a table that needs a compaction and an optimize, and whose history shows builds of its index.
@@ -66,7 +67,7 @@ func TestWhichIndexesAreLeftToTheApplication(t *testing.T) {
 			w.keep(rule.Rule{Tables: "lake/t"})
 			w.expectMaintenance(3*hour, !c.left, !c.left)
 			shown := w.show("t")
-			if shown.Condition != Healthy || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
+			if shown.Condition != report.Healthy || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
 				t.Errorf("%+v: the table is %s, and next are %+v", c, shown.Condition, shown.Next)
 			}
 		})

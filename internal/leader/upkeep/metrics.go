@@ -116,7 +116,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	send(waitingDesc, float64(sum.Waiting))
 	send(stalledDesc, time.Duration(sum.Stalled).Seconds())
 	send(lowDesc, float64(sum.LowRecall))
-	for _, x := range sum.recalls {
+	for _, x := range sum.Recalls {
 		if x.Recall != nil {
 			send(recallDesc, *x.Recall, x.Table, x.Index)
 		}
@@ -124,8 +124,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			send(targetDesc, x.Target, x.Table, x.Index)
 		}
 	}
-	for _, w := range sum.worst {
-		send(worstRows, float64(w.rows), w.name)
-		send(worstLag, w.late.Seconds(), w.name)
+	for _, w := range sum.Worst {
+		send(worstRows, float64(w.Rows), w.Name)
+		send(worstLag, w.Late.Seconds(), w.Name)
 	}
 }

@@ -24,7 +24,7 @@ func (r *run) notified(locators []string) (ruled int) {
 		if t := cmp.Or(r.tables[locator], r.byName[locator]); t == nil {
 			unknown = append(unknown, locator)
 		} else {
-			r.pollBy(t, times.Later(now, t.polled.Add(soonestPoll)))
+			r.pollBy(t, times.Later(now, t.Polled.Add(soonestPoll)))
 			ruled++
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // visit is one reading of a table. It works on copies, so it needs no lock.
@@ -29,10 +30,10 @@ type visit struct {
 	tables int  // under rules
 	forJob bool // it reads just before or after one, so the workers set the pace, and not the budget
 
-	events
+	events events
 	cache
 	polled   time.Time
-	before   outlook
+	before   report.Outlook
 	catchUp  time.Time // see planner.Evidence
 	wasDue   bool      // a task has been waiting for its turn
 	unused   int64
@@ -48,16 +49,16 @@ func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rul
 
 // visit begins one for the loop.
 func (r *run) visit(t *table) *visit {
-	v := r.newVisit(r.ctx, r.places, job.TargetAs(r.places.catalogs, t.locator, t.alias), t.rule)
-	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.worked && t.faults == 0
+	v := r.newVisit(r.ctx, r.places, job.TargetAs(r.places.catalogs, t.Locator, t.alias), t.Rule)
+	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.ended != noJob && t.faults == 0
 	v.recall(t)
 	v.fleet, v.tables, v.catchUp = r.fleet, len(r.tables), r.catchingUp(t)
 	return v
 }
 
 func (v *visit) recall(t *table) {
-	v.cache, v.polled, v.before, v.volatile = t.cache, t.polled, t.outlook, t.volatile
-	v.wasDue, v.unused = !t.dueSince.IsZero(), t.unused
+	v.cache, v.polled, v.before, v.volatile = t.cache, t.Polled, t.Outlook, t.volatile
+	v.wasDue, v.unused = !t.DueSince.IsZero(), t.Unused
 }
 
 // reconcile plans a table, and journals its status if that has changed. Before any task is ordered, the table is inspected

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -33,21 +34,26 @@ var never = time.Unix(1<<40, 0)
 // startPolls starts those of a catalog that are due.
 func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 	for t := c.next(now); t != nil && c.polling < atOnce; t = c.next(now) {
-		if t.pollAt.After(now) && !t.events.urgent {
+		if t.pollAt.After(now) && !t.events.urgent() {
 			return t.pollAt
 		}
 		c.dequeue(t)
 		r.cfg.State.Read(func(l *job.Live) { r.updateFleet(l, now) })
 		c.polling, c.turns = c.polling+1, c.turns+1
 		v := r.visit(t)
-		t.polling, t.planning, t.events, t.pollAt = true, t.events.outdated, events{}, never
+		t.poll = pollProbing
+		if t.events.outdated() {
+			t.poll = pollPlanning
+		}
+		t.events, t.pollAt = events{}, never
 		r.running.Go(func() {
 			plan, err := v.poll()
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			c.polling--
 			c.poller.send()
-			if t.polling, t.planning = false, false; r.tracks(t) && r.ctx.Err() == nil {
+			t.poll = pollQueued
+			if r.tracks(t) && r.ctx.Err() == nil {
 				r.polled(t, v, plan, err)
 			}
 		})
@@ -57,7 +63,7 @@ func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 
 // poll plans the table again if it has changed, or if its plan is outdated. Otherwise the plan is nil.
 func (v *visit) poll() (*planner.Plan, error) {
-	if !v.outdated && !v.expired() {
+	if !v.events.outdated() && !v.expired() {
 		if changed, err := v.probe(); !changed || err != nil {
 			return nil, err
 		}
@@ -72,13 +78,13 @@ func (v *visit) expired() bool {
 	if local(v.target.Locator) {
 		every = readLocally
 	}
-	return v.began.Sub(v.read) >= every || v.NoChecks != v.fleet.noChecks() || v.auditDue(false) || !v.before.nextTask(v.read).After(v.began)
+	return v.began.Sub(v.read) >= every || v.NoChecks != v.fleet.noChecks() || v.auditDue(false) || !nextTask(&v.before, v.read).After(v.began)
 }
 
 // nextTask is when the first task becomes due that was not at a time.
-func (o *outlook) nextTask(after time.Time) time.Time {
+func nextTask(o *report.Outlook, after time.Time) time.Time {
 	next := never
-	for _, c := range o.tasks {
+	for _, c := range o.Tasks {
 		if !c.Stuck && !c.Due(after) {
 			next = times.Earlier(next, c.At.Time())
 		}
@@ -114,79 +120,76 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 	now := r.cfg.Now()
 	switch {
 	case refuse.Is(err, refuse.CodeRevisionMismatch): // a job has ended meanwhile
-		t.events.add(v.events)
+		t.events.restore(v.events)
 		r.hurry(t)
 	case err != nil:
 		t.planned = v.began
 		r.pollFailed(t, v, err, now)
 	default:
-		first := t.polled.IsZero()
+		first := t.Polled.IsZero()
 		if plan == nil && v.ChangedAt.Equal(v.polled) {
 			v.ChangedAt = v.began
 		}
-		t.cache, t.polled, t.failed, t.faults = v.cache, v.began, "", 0
+		t.cache, t.Polled, t.Failed, t.faults = v.cache, v.began, "", 0
 		if v.audited.Equal(v.began) {
-			t.unused = v.unused
+			t.Unused = v.unused
 		}
 		r.setAbsent(t, false)
 		if plan != nil {
-			t.outlook, t.planned = outlookOf(*plan), v.began
-			t.outlook.revision, t.ready = v.revision, planner.Candidates(plan.Tasks, v.read)
+			t.Outlook, t.planned = report.OutlookOf(*plan), v.began
+			t.Outlook.Revision, t.ready = v.revision, planner.Candidates(plan.Tasks, v.read)
 		}
 		pause := t.pace(r.places.settings, now)
 		if first { // spread the tables that were found together
-			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.locator))%1000)
+			pause -= pause / 2000 * time.Duration(crc32.ChecksumIEEE([]byte(t.Locator))%1000)
 		}
-		if !t.events.outdated { // a notice that came during the poll
+		if !t.events.outdated() { // a notice that came during the poll
 			t.pollAt = times.Later(t.pollAt, now.Add(min(soonestPoll, pause)))
 		}
 		next := now.Add(pause)
 		if t.local() && pause >= soonestPoll { // waking up costs more than such a poll, so many share one instant
 			next = next.Round(soonestPoll / 2)
 		}
-		r.pollBy(t, times.Earlier(next, t.outlook.nextTask(v.read)))
+		r.pollBy(t, times.Earlier(next, nextTask(&t.Outlook, v.read)))
 		r.offer(t)
 	}
 }
 
 func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 	if lance.CodeOf(err) != lance.DatasetMissing {
-		if t.failed != err.Error() {
-			r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.name, "error", err.Error())
+		if t.Failed != err.Error() {
+			r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
 		}
-		t.failed = err.Error()
+		t.Failed = err.Error()
 	} else {
 		if !t.absent {
-			t.faults, t.cache, t.outlook = 0, cache{}, outlook{}
+			t.faults, t.cache, t.Outlook = 0, cache{}, report.Outlook{}
 		}
 		r.setAbsent(t, true)
 	}
-	if t.absent && (t.polled.IsZero() || t.faults >= absentPolls) {
+	if t.absent && (t.Polled.IsZero() || t.faults >= absentPolls) {
 		r.drop(t) // a listing finds it if it comes back
-		r.doubt(t.locator)
+		r.doubt(t.Locator)
 		return
 	}
-	t.events.add(v.events)
-	t.pollAt, t.ready, t.dueSince, t.events.urgent = never, nil, time.Time{}, false
-	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.rule.MaxLag()/2, soonestPoll), latestPoll)))
+	t.events.restore(v.events)
+	t.pollAt, t.ready, t.DueSince = never, nil, time.Time{}
+	t.events.plan = planOutdated // and no longer urgent
+	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.Rule.MaxLag()/2, soonestPoll), latestPoll)))
 	t.faults++
-}
-
-func (e *events) add(o events) {
-	e.worked, e.reshaped, e.suspect = e.worked || o.worked, e.reshaped || o.reshaped, e.suspect || o.suspect
 }
 
 // pace is the time between two polls. In an object store, where they cost money, it also grows with the time for which the
 // table has been under its rule: no job could follow sooner than the interval anyway.
 func (t *table) pace(s settings.Settings, now time.Time) time.Duration {
-	pause, most := now.Sub(t.cache.Written)/quietParts, min(latestLocalPoll, t.rule.MaxLag()/2)
+	pause, most := now.Sub(t.cache.Written)/quietParts, min(latestLocalPoll, t.Rule.MaxLag()/2)
 	if !t.local() {
-		most = min(latestPoll, t.rule.MaxLag()/2)
+		most = min(latestPoll, t.Rule.MaxLag()/2)
 		created := t.cache.FirstWritten
 		if t.cache.version == 1 {
 			created = cmp.Or(created, t.cache.Written)
 		}
-		watched := now.Sub(times.Later(t.rule.UpdatedAt.Time(), created))
+		watched := now.Sub(times.Later(t.Rule.UpdatedAt.Time(), created))
 		pause = max(pause, min(watched/quietParts, s.UpkeepInterval/2, most/2))
 	}
 	return min(max(pause, soonestPoll), most)

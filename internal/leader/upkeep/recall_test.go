@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 func aiming(recall float64, columns ...string) rule.Rule {
@@ -180,7 +181,7 @@ func TestAPoorIndexIsShownAndLeftAlone(t *testing.T) {
 			rule.Indexes[0].Type = kind
 			w.keep(rule)
 			w.expect(10*day, "replace t", 0)
-			l := w.service.List(Query{Limit: 1})
+			l := w.service.List(report.Query{Limit: 1})
 			if want := "index vec_idx has recall 0.700; " + cure; !slices.Equal(l.Tables[0].Problems, []string{want}) {
 				t.Errorf("the problems are %q", l.Tables[0].Problems)
 			}
@@ -203,7 +204,7 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 			for step, wrong := range []int{0, 1, 1} { // 3 % of the rows are unindexed, then 6 %
 				w.fill(1)
 				w.wait(day)
-				if s := w.service.List(Query{Limit: 1}).Summary; s.Late+s.Waiting > 0 || s.Wrong != wrong && target == 0 || s.Wrong > 0 && target != 0 {
+				if s := w.service.List(report.Query{Limit: 1}).Summary; s.Late+s.Waiting > 0 || s.Wrong != wrong && target == 0 || s.Wrong > 0 && target != 0 {
 					t.Errorf("with the target %g, at step %d the summary is %+v", target, step, s)
 				}
 			}
@@ -275,7 +276,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 				w.restart()
 			}
 			w.wait(hour)
-			if l := w.service.List(Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(l.Tables[0].Undone(), "half of the rows") {
+			if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(l.Tables[0].Undone(), "half of the rows") {
 				t.Errorf("a person is told %+v", l)
 			}
 			w.fill(5)
@@ -283,7 +284,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 			w.keep(aiming(0.995, "vec"))
 			w.expect(10*day, kind, 1)
 			w.keep(aiming(0.95, "vec"))
-			if w.wait(hour); w.service.List(Query{Limit: 1}).Summary.Wrong != 0 {
+			if w.wait(hour); w.service.List(report.Query{Limit: 1}).Summary.Wrong != 0 {
 				t.Errorf("with a target that can be met, a person is told %q", w.worst().Undone())
 			}
 		})
@@ -467,7 +468,7 @@ func TestAWrongIndexIsRebuiltOnce(t *testing.T) {
 		rule.Never = append(rule.Never, "REPLACE")
 		w.keep(rule)
 		w.expect(day, "replace t", 0)
-		if l := w.service.List(Query{Limit: 1}); l.Summary.Wrong != 1 || !slices.Equal(l.Tables[0].Problems, []string{"index vec_idx gives wrong rows: a row is found twice"}) {
+		if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || !slices.Equal(l.Tables[0].Problems, []string{"index vec_idx gives wrong rows: a row is found twice"}) {
 			t.Errorf("a person is told %+v", l)
 		}
 		w.keep(aiming(0))
@@ -541,7 +542,7 @@ func TestWithoutChecksNewRowsDecide(t *testing.T) {
 				w.wait(day)
 			}
 			want := map[bool]int{true: 2}[level > 1] // level 1 has no rebuild that is known to do no harm
-			if s, jobs := w.service.List(Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] < want || jobs["replace t"] > 2 || s.Wrong+s.Waiting > 0 {
+			if s, jobs := w.service.List(report.Query{Limit: 1}).Summary, w.jobs(); jobs["check t"] > 0 || jobs["replace t"] < want || jobs["replace t"] > 2 || s.Wrong+s.Waiting > 0 {
 				t.Errorf("with %s the jobs were %v, and the summary is %+v", how, jobs, s)
 			}
 		})

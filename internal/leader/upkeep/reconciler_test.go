@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -290,7 +291,7 @@ func TestNothingIsOverdueWhenTheHoursBegin(t *testing.T) {
 		w.write("t", 1000)
 		w.wait(14*hour + time.Minute)
 		for _, want := range []time.Duration{0, 7 * hour, 9*hour + time.Minute} { // at 22:01, at 11:01, and at 00:01
-			if got := w.service.List(Query{Limit: 1}).Summary.Overdue; got != times.Duration(want) {
+			if got := w.service.List(report.Query{Limit: 1}).Summary.Overdue; got != times.Duration(want) {
 				t.Errorf("at %s the table is %s overdue, want %s", time.Now().UTC().Format(time.Kitchen), got, want)
 			}
 			w.wait(13 * hour)
@@ -330,7 +331,7 @@ func TestAnEventCostsWhatItChanged(t *testing.T) {
 			w.locked(func() { w.reads, w.lists = 0, 0 })
 			c.do()
 			w.wait(time.Second)
-			if tables := w.service.List(Query{Limit: 1}).Summary.Tables; w.reads != c.reads || w.lists != c.lists || tables != c.tables {
+			if tables := w.service.List(report.Query{Limit: 1}).Summary.Tables; w.reads != c.reads || w.lists != c.lists || tables != c.tables {
 				t.Errorf("%s costs %d reads and %d listings, and there are %d tables", c.what, w.reads, w.lists, tables)
 			}
 		}
@@ -387,7 +388,7 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		}
 		w.keep(r)
 		w.expect(time.Minute, "create t", 0)
-		for _, v := range []TableHealth{w.worst(), w.show("t")} {
+		for _, v := range []report.TableHealth{w.worst(), w.show("t")} {
 			if !strings.Contains(v.Undone(), "a clone") {
 				t.Errorf("a person is told %q", v.Undone())
 			}
@@ -441,7 +442,7 @@ func TestWhatABusyTableCosts(t *testing.T) {
 			w.write("t", 10)
 			w.wait(time.Minute)
 		}
-		jobs, said := w.jobs()["optimize t"], w.service.List(Query{Limit: 1}).Summary.Requests
+		jobs, said := w.jobs()["optimize t"], w.service.List(report.Query{Limit: 1}).Summary.Requests
 		if jobs < 100 || w.notes > jobs+2 {
 			t.Errorf("%d jobs, and %d notes", jobs, w.notes)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // meter counts the requests of one operation.
@@ -59,14 +60,6 @@ func paid[T any](v *visit, read func(context.Context) (T, error)) (none T, _ err
 	return answer, err
 }
 
-// Requests estimates what finding and polling tables takes in a day, at the present pace. Those of jobs come on top.
-type Requests struct {
-	Head int64   `json:"head"`
-	Get  int64   `json:"get"`
-	List int64   `json:"list"`
-	USD  float64 `json:"usd" doc:"at the prices of Amazon S3 Standard"`
-}
-
 // estimate counts requests a day.
 type estimate struct{ head, get, list, local float64 }
 
@@ -83,14 +76,14 @@ func (e *estimate) poll(t *table, s settings.Settings, tables int, now time.Time
 		return
 	}
 	if now.Sub(t.cache.Written) < 2*pace {
-		reads = polls + daily(min(s.UpkeepInterval, t.rule.MaxLag()/2)) // and after each job
+		reads = polls + daily(min(s.UpkeepInterval, t.Rule.MaxLag()/2)) // and after each job
 	}
 	const auditLists = 4
 	audits := daily(auditPause(tables))
 	e.head, e.get, e.list = e.head+2*polls, e.get+reads+audits, e.list+reads+auditLists*audits
 }
 
-func (e *estimate) requests() Requests {
+func (e *estimate) requests() report.Requests {
 	usd := e.head*lance.Head.Price() + e.get*lance.Get.Price() + e.list*lance.List.Price()
-	return Requests{Head: int64(e.head), Get: int64(e.get), List: int64(e.list), USD: float64(int64(usd*1e4)) / 1e4}
+	return report.Requests{Head: int64(e.head), Get: int64(e.get), List: int64(e.list), USD: float64(int64(usd*1e4)) / 1e4}
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // idle is the longest time for which a loop sleeps.
@@ -22,7 +23,7 @@ type run struct {
 	budget   *rate.Limiter // of requests to object stores
 	asked    asked
 	lineages lineages
-	gains    memo[Gains]
+	gains    memo[report.Gains]
 	census   memo[census]
 
 	discoverer, scheduler signal
@@ -125,7 +126,11 @@ func (r *run) released(rec *job.Record, ended bool) {
 	if r.places.level < 2 {
 		t.volatile = t.volatile.After(rec, r.places.settings.UpkeepInterval)
 	}
-	t.unused, t.events.reshaped = unusedAfter(t.unused, rec), t.events.reshaped || reshapes(rec.Spec.Mutation)
-	t.events.worked, t.events.suspect = true, t.events.suspect || !rec.WentWell() && rec.Cancelled == nil
+	t.Unused = unusedAfter(t.Unused, rec)
+	t.events.ended = max(t.events.ended, routineJob)
+	if reshapes(rec.Spec.Mutation) {
+		t.events.ended = reshapingJob
+	}
+	t.events.suspect = t.events.suspect || !rec.WentWell() && rec.Cancelled == nil
 	r.hurry(t)
 }

@@ -51,29 +51,39 @@ func (l *lane) remove(t *table) {
 // offer queues a table for the slots that its due tasks need.
 func (r *run) offer(t *table) {
 	r.withdraw(t)
-	if t.events.outdated || t.ordering || !r.tracks(t) {
+	if t.events.outdated() || t.tasks == tasksSubmitting || !r.tracks(t) {
 		return
 	}
 	if len(t.ready) == 0 {
-		t.dueSince = time.Time{}
+		t.DueSince = time.Time{}
 		return
 	}
-	if t.dueSince.IsZero() {
-		t.dueSince = r.cfg.Now()
+	if t.DueSince.IsZero() {
+		t.DueSince = r.cfg.Now()
 	}
+	t.tasks = tasksQueued
 	rows := slices.MaxFunc(t.ready, func(a, b planner.Chore) int { return int(a.Rows - b.Rows) }).Rows
 	for _, c := range t.ready {
 		l := &r.lanes[slotFor(c.Mutation)]
 		l.byRows.put(t, -rows)
-		l.byAge.put(t, t.dueSince.UnixNano())
+		l.byAge.put(t, t.DueSince.UnixNano())
 	}
 	r.scheduler.send()
 }
 
+// withdraw takes a table out of the queues for slots.
 func (r *run) withdraw(t *table) {
-	for i := range r.lanes {
-		r.lanes[i].remove(t)
+	switch t.tasks {
+	case tasksQueued:
+		for i := range r.lanes {
+			r.lanes[i].remove(t)
+		}
+	case tasksHeld:
+		t.catalog.held.remove(t)
+	case tasksIdle, tasksSubmitting:
+		return
 	}
+	t.tasks = tasksIdle
 }
 
 // schedule submits due tasks as far as the workers have slots. People's jobs are dispatched before these.
@@ -102,11 +112,11 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 
 // order starts to submit the first of a table's tasks that has a slot, and that no lock is in the way of.
 func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
-	target := job.TargetIn(r.places.catalogs, t.locator)
+	target := job.TargetIn(r.places.catalogs, t.Locator)
 	switch {
 	case r.cfg.OnDemand && r.catchingUp(t).IsZero():
 		return false
-	case t.rule.Opens(now).After(now), t.cache.NoChecks != room.fleet.noChecks(): // it was planned for other workers
+	case t.Rule.Opens(now).After(now), t.cache.NoChecks != room.fleet.noChecks(): // it was planned for other workers
 		r.refresh(t, now)
 		return false
 	case room.waiting[t.catalog.name] >= room.mayWait:
@@ -116,7 +126,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		return false
 	}
 	for _, c := range t.ready {
-		s, kind := c.Submission(target, t.rule), slotFor(c.Mutation)
+		s, kind := c.Submission(target, t.Rule), slotFor(c.Mutation)
 		lock := target
 		lock.IndexName, lock.IndexKey = s.IndexName, job.FenceName(s.Mutation, s.IndexName)
 		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil || building(l, lock) {
@@ -125,7 +135,7 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		r.withdraw(t)
 		room.take(kind, t.catalog.name)
 		r.ordering[kind]++
-		t.ordering, t.dueSince, r.started = true, time.Time{}, now
+		t.tasks, t.DueSince, r.started = tasksSubmitting, time.Time{}, now
 		v := r.visit(t)
 		r.running.Go(func() { r.submitted(t, c, v.submit(s)) })
 		return true
@@ -144,20 +154,18 @@ func building(l *job.Live, target job.Target) bool {
 // hold puts a table aside until fewer of its catalog's jobs wait.
 func (r *run) hold(t *table) {
 	r.withdraw(t)
-	if !t.held {
-		t.held, t.catalog.held = true, append(t.catalog.held, t)
-		put(&r.crowded, t.catalog, struct{}{})
-	}
+	t.tasks = tasksHeld
+	t.catalog.held.put(t, t.DueSince.UnixNano())
+	put(&r.crowded, t.catalog, struct{}{})
 }
 
+// releaseHeld queues the held tables for which their catalogs have room again, those that have waited longest first.
 func (r *run) releaseHeld(room *room) {
 	for c := range r.crowded {
-		n := min(len(c.held), max(room.mayWait-room.waiting[c.name], 0))
-		for _, t := range c.held[:n] {
-			t.held = false
-			r.offer(t)
+		for n := room.mayWait - room.waiting[c.name]; n > 0 && c.held.first() != nil; n-- {
+			r.offer(c.held.first())
 		}
-		if c.held = c.held[n:]; len(c.held) == 0 {
+		if c.held.first() == nil {
 			delete(r.crowded, c)
 		}
 	}
@@ -183,7 +191,7 @@ func (v *visit) submit(s job.Submission) verdict {
 		}
 		status = stored.PlannerStatus()
 	}
-	if status.Rev() != v.before.revision { // a job has ended since the plan, and may have done this
+	if status.Rev() != v.before.Revision { // a job has ended since the plan, and may have done this
 		return outdated
 	}
 	ctx, cancel := context.WithTimeout(v.ctx, submitTime)
@@ -237,7 +245,7 @@ func (r *run) submitted(t *table, c planner.Chore, v verdict) {
 	defer r.mu.Unlock()
 	defer r.scheduler.send()
 	r.ordering[slotFor(c.Mutation)]--
-	t.ordering = false
+	t.tasks = tasksIdle
 	switch v {
 	case admitted:
 		t.putOff = 0
@@ -246,8 +254,8 @@ func (r *run) submitted(t *table, c planner.Chore, v verdict) {
 	case outdated:
 		r.hurry(t)
 	case misplaced:
-		r.doubt(t.locator)
-		r.listSoon(job.Target{Catalog: t.catalog.name, Locator: t.locator})
+		r.doubt(t.Locator)
+		r.listSoon(job.Target{Catalog: t.catalog.name, Locator: t.Locator})
 		r.discoverer.send()
 		fallthrough
 	case postponed:

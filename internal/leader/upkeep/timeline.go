@@ -26,7 +26,7 @@ func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Chore) 
 		return transition
 	}
 	before := !v.wasDue && slices.ContainsFunc(due, func(c planner.Chore) bool { return reshapes(c.Mutation) })
-	return !p.Like(last) && (transition || before || v.reshaped || v.read.Sub(last.At.Time()) >= pointEvery)
+	return !p.Like(last) && (transition || before || v.events.ended == reshapingJob || v.read.Sub(last.At.Time()) >= pointEvery)
 }
 
 func reshapes(m mutation.Kind) bool { return m != mutation.Optimize && m != mutation.Check }

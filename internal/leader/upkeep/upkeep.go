@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -105,14 +106,11 @@ func (s *Service) Stop() {
 	}
 }
 
-// NoWorker is why work is halted when nobody has paused it.
-const NoWorker = "no worker takes jobs; see: lancemaster worker list"
-
 // halted says why no work begins anywhere, or nothing.
 func (s *Service) halted(l *job.Live) string {
 	why := paused(l)
 	if why == "" && len(s.countFleet(l, time.Time{}).workers) == 0 {
-		return NoWorker
+		return report.NoWorker
 	}
 	return why
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/spare"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 	"github.com/lancemaster/lancemaster/internal/test/await"
@@ -420,7 +421,7 @@ func (w *world) jobs() map[string]int {
 }
 
 // worst is the first table of the list.
-func (w *world) worst() TableHealth { return w.service.List(Query{Limit: 1}).Tables[0] }
+func (w *world) worst() report.TableHealth { return w.service.List(report.Query{Limit: 1}).Tables[0] }
 
 // edit changes the table t, as another program would.
 func (w *world) edit(change func(*lance.Dataset)) {
@@ -436,7 +437,7 @@ func (w *world) index(x lance.Index) {
 	w.edit(func(d *lance.Dataset) { d.Indexes = append(d.Indexes, x) })
 }
 
-func (w *world) show(name string) TableHealth {
+func (w *world) show(name string) report.TableHealth {
 	w.t.Helper()
 	var target job.Target
 	w.Read(func(l *job.Live) { target = job.TargetIn(l.Catalogs(), "s3://lake/"+name+".lance") })

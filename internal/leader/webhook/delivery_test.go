@@ -14,7 +14,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -147,7 +147,7 @@ func TestARefusedEventHoldsNoneBack(t *testing.T) {
 func TestARefusedMessageAboutTablesHoldsNoneBack(t *testing.T) {
 	play(t, func(w *world) {
 		w.set("webhook.url", "https://host/x")
-		w.low, w.behind = []upkeep.IndexRecall{{Locator: "s3://b/t"}}, []upkeep.Behind{{Locator: "s3://b/t"}}
+		w.low, w.behind = []report.IndexRecall{{Locator: "s3://b/t"}}, []report.Behind{{Locator: "s3://b/t"}}
 		w.answer = func(e event) error { return map[string]error{"lancemaster.indexes.low_recall": status(422, 0)}[e.Type] }
 		defer w.lead().Stop()
 		await.Pass(30 * time.Minute)

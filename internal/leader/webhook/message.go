@@ -18,7 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // event is the body, a CloudEvent in JSON.
@@ -130,7 +130,7 @@ func signature(key []byte, id, at string, body []byte) string {
 }
 
 // sumOf is the same for the same tables.
-func sumOf(tables []upkeep.Behind) string {
+func sumOf(tables []report.Behind) string {
 	locators := make([]string, 0, len(tables))
 	for _, b := range tables {
 		locators = append(locators, b.Locator)

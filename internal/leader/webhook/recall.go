@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/settings"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 type indexKey struct{ locator, index string }
@@ -16,7 +16,7 @@ type indexKey struct{ locator, index string }
 type lowRecall struct {
 	told map[indexKey]bool
 	// fresh are being told; a retry has the same ones, and so the same id.
-	fresh   []upkeep.IndexRecall
+	fresh   []report.IndexRecall
 	freshAt time.Time
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 const (
@@ -35,7 +35,7 @@ type teller struct {
 	told    map[string]time.Time // when a table was said to be behind, by its locator
 	looked  time.Time
 	rest    time.Duration   // the pause after the last failure; 0 after a message was accepted
-	fresh   []upkeep.Behind // tables that are being told; a retry has the same ones, and so the same id
+	fresh   []report.Behind // tables that are being told; a retry has the same ones, and so the same id
 	freshAt time.Time
 	low     lowRecall
 
@@ -251,7 +251,7 @@ func (t *teller) tellBehind(ctx context.Context) error {
 }
 
 // names names the worst table, and says how many others there are.
-func names(tables []upkeep.Behind) string {
+func names(tables []report.Behind) string {
 	switch others := len(tables) - 1; others {
 	case 0:
 		return tables[0].Table

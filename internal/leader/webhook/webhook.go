@@ -17,7 +17,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // State is what is read of the replicated state.
@@ -40,9 +40,9 @@ type Config struct {
 	Resolver refresh.Resolver
 	Post     func(context.Context, refresh.Message) (evidence string, err error)
 	// Behind are the tables that are behind their rules, the worst first.
-	Behind func() []upkeep.Behind
+	Behind func() []report.Behind
 	// LowRecall are the indexes whose recall is too low, the worst first.
-	LowRecall func() []upkeep.IndexRecall
+	LowRecall func() []report.IndexRecall
 	// Describe says in a sentence how a job ended, and gives all that is known of it.
 	Describe   func(*job.Record) (text string, details any)
 	Now        func() time.Time // the cluster's time

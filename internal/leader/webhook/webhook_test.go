@@ -24,7 +24,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
@@ -34,8 +34,8 @@ type world struct {
 	mu       sync.Mutex
 	state    *jobtest.State
 	changed  chan struct{}
-	behind   []upkeep.Behind
-	low      []upkeep.IndexRecall
+	behind   []report.Behind
+	low      []report.IndexRecall
 	received []event
 	// take says what the receiver makes of a message, and journal what becomes of a command. What they say can be an error
 	// although it was done.
@@ -64,8 +64,8 @@ func (w *world) lead() *Service {
 	w.t.Helper()
 	s, err := New(Config{
 		State: w, Journal: w, Resolver: w, Post: w.post, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
-		Behind:    func() []upkeep.Behind { w.mu.Lock(); defer w.mu.Unlock(); return w.behind },
-		LowRecall: func() []upkeep.IndexRecall { w.mu.Lock(); defer w.mu.Unlock(); return w.low },
+		Behind:    func() []report.Behind { w.mu.Lock(); defer w.mu.Unlock(); return w.behind },
+		LowRecall: func() []report.IndexRecall { w.mu.Lock(); defer w.mu.Unlock(); return w.low },
 		Describe:  func(r *job.Record) (string, any) { return "job " + r.State.String(), r.ID },
 	})
 	if err == nil {
@@ -289,7 +289,7 @@ func TestALowRecallIsToldOnce(t *testing.T) {
 			w.mu.Lock()
 			w.low = nil
 			for _, name := range names {
-				w.low = append(w.low, upkeep.IndexRecall{Table: "lake/t", Locator: "s3://b/t", Index: name, Job: measured, Problem: "it is low"})
+				w.low = append(w.low, report.IndexRecall{Table: "lake/t", Locator: "s3://b/t", Index: name, Job: measured, Problem: "it is low"})
 			}
 			w.mu.Unlock()
 			await.Pass(48 * time.Hour)
@@ -320,7 +320,7 @@ func TestTablesBehind(t *testing.T) {
 			defer w.mu.Unlock()
 			w.behind = nil
 			for _, name := range names {
-				w.behind = append(w.behind, upkeep.Behind{Table: "lake/" + name, Locator: "s3://b/" + name, Rows: 7, Overdue: times.Duration(time.Hour)})
+				w.behind = append(w.behind, report.Behind{Table: "lake/" + name, Locator: "s3://b/" + name, Rows: 7, Overdue: times.Duration(time.Hour)})
 			}
 		}
 		late("a", "b")
@@ -398,9 +398,9 @@ func TestAReceiverWithALimit(t *testing.T) {
 func TestARetryHasTheSameID(t *testing.T) {
 	play(t, func(w *world) {
 		w.set("webhook.url", "https://host/x")
-		w.behind = []upkeep.Behind{{Locator: "s3://b/a"}}
+		w.behind = []report.Behind{{Locator: "s3://b/a"}}
 		w.take = func() (bool, error) {
-			w.behind, w.take = append(w.behind, upkeep.Behind{Locator: "s3://b/b"}), works
+			w.behind, w.take = append(w.behind, report.Behind{Locator: "s3://b/b"}), works
 			return true, errors.New("the answer is lost")
 		}
 		defer w.lead().Stop()

@@ -19,7 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 	"github.com/lancemaster/lancemaster/internal/test/simworker"
 )
@@ -187,7 +187,7 @@ func (c *cluster) maintain(l *lake) {
 
 // checkHealth fails a run in which the leader had less to do, because it could not use some tables.
 func (c *cluster) checkHealth(tables int) {
-	list, err := c.Tables(c.b.Context(), upkeep.Query{Search: "lake/busy/", Limit: 1})
+	list, err := c.Tables(c.b.Context(), report.Query{Search: "lake/busy/", Limit: 1})
 	must(c.b, err)
 	if s := list.Summary; s.Tables != tables || s.Unreadable > 0 || s.Wrong > 0 {
 		c.b.Errorf("not all of %d tables are maintained: %+v", tables, list)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -84,7 +84,7 @@ func (tb *table) answer(args ...string) string {
 func (tb *table) awaitMeasured(rows int64) (q planner.IndexQuality) {
 	tb.t.Helper()
 	programs.Eventually(tb.t, patience, func() string {
-		var shown upkeep.TableHealth
+		var shown report.TableHealth
 		answer := tb.answer("table", "show", tb.name)
 		if err := json.Unmarshal([]byte(answer), &shown); err != nil {
 			tb.t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -82,10 +82,10 @@ func (tb *table) checkNames(want layout) {
 	if want := []string{"store/empty", "store/shop", "store/shop/eu"}; !slices.Equal(listed.Namespaces, want) {
 		tb.t.Errorf("the namespaces are %q, want %q", listed.Namespaces, want)
 	}
-	plan := decoded[upkeep.Plan](tb.t, tb.says("", "keep", tb.name+"/**", "--index", "idd", "--dry-run", "-o", "json"))
-	for _, skipped := range [][]upkeep.Skipped{listed.Skipped, plan.Skipped} {
+	plan := decoded[report.Plan](tb.t, tb.says("", "keep", tb.name+"/**", "--index", "idd", "--dry-run", "-o", "json"))
+	for _, skipped := range [][]report.Skipped{listed.Skipped, plan.Skipped} {
 		for name := range want.Skipped {
-			if len(skipped) != len(want.Skipped) || !slices.ContainsFunc(skipped, func(s upkeep.Skipped) bool { return strings.HasSuffix(s.Table, name) }) {
+			if len(skipped) != len(want.Skipped) || !slices.ContainsFunc(skipped, func(s report.Skipped) bool { return strings.HasSuffix(s.Table, name) }) {
 				tb.t.Fatalf("skipped are %q; want %q among %d", skipped, name, len(want.Skipped))
 			}
 		}
@@ -94,8 +94,8 @@ func (tb *table) checkNames(want layout) {
 		tb.t.Errorf("for %d tables the plan is %+v", len(names), plan)
 	}
 	for _, name := range names {
-		shown := decoded[upkeep.TableHealth](tb.t, tb.says("", "table", "show", tb.name+"/"+name, "-o", "json"))
-		byAddress := decoded[upkeep.TableHealth](tb.t, tb.says("", "table", "show", want.Tables[name], "-o", "json"))
+		shown := decoded[report.TableHealth](tb.t, tb.says("", "table", "show", tb.name+"/"+name, "-o", "json"))
+		byAddress := decoded[report.TableHealth](tb.t, tb.says("", "table", "show", want.Tables[name], "-o", "json"))
 		if shown.Name != tb.name+"/"+name || byAddress.Name != shown.Name || byAddress.Locator != shown.Locator {
 			tb.t.Errorf("%s is shown as %s at %s, and by its address as %s at %s", name, shown.Name, shown.Locator, byAddress.Name, byAddress.Locator)
 		}
@@ -205,7 +205,7 @@ open(f"{uri}/_deletions/own/x.bin", "wb").write(fragment.deletion_file.inline)
 fragment.deletion_file = lance.fragment.DeletionFile(ds.version, 7, "bitmap", 30, path="_deletions/own/x.bin")
 ds.commit(uri, lance.LanceOperation.Delete([fragment], [], "true"), read_version=ds.version)
 `)
-	if shown := decoded[upkeep.TableHealth](t, tb.says("", "table", "show", tb.name, "-o", "json")); shown.Blocked != "" || shown.Health.Rows != 140 {
+	if shown := decoded[report.TableHealth](t, tb.says("", "table", "show", tb.name, "-o", "json")); shown.Blocked != "" || shown.Health.Rows != 140 {
 		t.Errorf("the table is %+v", shown)
 	}
 	tb.says("COMMITTED", "index", "create", tb.name, "id", "--wait")

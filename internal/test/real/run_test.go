@@ -11,14 +11,14 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/leader/upkeep"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
 type ran struct {
 	Master string
 	Jobs   []api.Job
-	Gains  upkeep.Gains
+	Gains  report.Gains
 }
 
 // launchRun starts lancemaster run on the table's folder.

@@ -1,4 +1,4 @@
-package upkeep
+package report
 
 import (
 	"slices"
@@ -36,36 +36,37 @@ func (c Condition) Words() string {
 	}
 }
 
-func (t *table) condition(now time.Time) Condition {
+// Condition says in a word how the table is.
+func (t *Table) Condition(now time.Time) Condition {
 	switch {
-	case t.rule == nil:
+	case t.Rule == nil:
 		return NoRule
 	case t.attention() > 0, (t.lowRecall() || t.poorRecall() != "") && !t.due(now):
 		return Attention
-	case t.overdue(now) > 0:
+	case t.Overdue(now) > 0:
 		return Late
-	case t.polled.IsZero(), t.due(now):
+	case t.Polled.IsZero(), t.due(now):
 		return Due
 	}
 	return Healthy
 }
 
-func (t *table) due(now time.Time) bool {
-	for i := range t.outlook.tasks {
-		if t.outlook.tasks[i].Due(now) {
+func (t *Table) due(now time.Time) bool {
+	for i := range t.Outlook.Tasks {
+		if t.Outlook.Tasks[i].Due(now) {
 			return true
 		}
 	}
 	return false
 }
 
-func (t *table) lowRecall() bool {
-	return slices.ContainsFunc(t.outlook.quality, func(q planner.IndexQuality) bool { return q.Low != "" })
+func (t *Table) lowRecall() bool {
+	return slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Low != "" })
 }
 
 // poorRecall names an index that has no target and finds few neighbours, or is empty.
-func (t *table) poorRecall() string {
-	for _, q := range t.outlook.quality {
+func (t *Table) poorRecall() string {
+	for _, q := range t.Outlook.Quality {
 		if poor := q.Poor(); poor != "" {
 			return poor
 		}
@@ -74,9 +75,9 @@ func (t *table) poorRecall() string {
 }
 
 // lowestRecall is above 1 for a table without any, so that it is sorted last.
-func (t *table) lowestRecall() float64 {
+func (t *Table) lowestRecall() float64 {
 	lowest := 2.0
-	for _, q := range t.outlook.quality {
+	for _, q := range t.Outlook.Quality {
 		if recall, known := q.Recall(); known {
 			lowest = min(lowest, recall)
 		}
@@ -84,11 +85,21 @@ func (t *table) lowestRecall() float64 {
 	return lowest
 }
 
-func (t *table) lag(now time.Time) time.Duration {
-	if t.outlook.staleSince.IsZero() || t.rule == nil {
-		return 0
+// How much a table needs a person.
+const (
+	wrong      = 1 // its rule cannot be met
+	unreadable = 2
+)
+
+func (t *Table) attention() int {
+	switch {
+	case t.Failed != "":
+		return unreadable
+	case t.Outlook.Blocked != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong),
+		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }):
+		return wrong
 	}
-	return max(now.Sub(t.outlook.staleSince), 0).Truncate(time.Second)
+	return 0
 }
 
-func (t *table) reclaimable() int64 { return t.unused + t.outlook.report.DeletedBytes }
+func isWrong(c planner.Chore) bool { return c.Wrong }

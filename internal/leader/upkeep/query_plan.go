@@ -18,40 +18,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
-
-// Plan is what changed rules would lead to.
-type Plan struct {
-	Rules []job.RuleChange `json:"rules" doc:"what would change"`
-	// Tables are those under the given rules for which something is due.
-	Tables int           `json:"tables" doc:"under these rules"`
-	Others int           `json:"others,omitzero" doc:"tables that fit, but have a more specific rule"`
-	Work   []PlannedJob  `json:"work" doc:"jobs that follow, the most expensive first"`
-	More   int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
-	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
-
-	Warnings []string  `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
-	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
-
-	Blocked  []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
-	Lost     []LostProtection `json:"lost_protections,omitzero"`
-	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
-}
-
-// PlannedJob is a job that would follow for a table.
-type PlannedJob struct {
-	Table   string `json:"table"`
-	Locator string `json:"locator"`
-	planner.Chore
-}
-
-// UnreadTable is a table that could not be read, or not as a whole.
-type UnreadTable struct {
-	Table string `json:"table"`
-	Error string `json:"error"`
-}
 
 // mostWork is how many jobs a plan lists.
 const mostWork = 1000
@@ -61,12 +30,12 @@ const fewTables = 100
 
 // Plan says what would change and which jobs would follow at once if rules were applied. With prune it also lists the
 // indexes that no rule names, so that they can be dropped.
-func (s *Service) Plan(ctx context.Context, rules []rule.Rule, prune bool) (Plan, error) {
+func (s *Service) Plan(ctx context.Context, rules []rule.Rule, prune bool) (report.Plan, error) {
 	return s.plan(ctx, rules, asking{prune: prune})
 }
 
 // PlanCatchUp is Plan for rules that a CatchUp follows.
-func (s *Service) PlanCatchUp(ctx context.Context, rules []rule.Rule) (Plan, error) {
+func (s *Service) PlanCatchUp(ctx context.Context, rules []rule.Rule) (report.Plan, error) {
 	return s.plan(ctx, rules, asking{catchUp: s.cfg.Now()})
 }
 
@@ -75,12 +44,13 @@ type asking struct {
 	catchUp time.Time
 }
 
-func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (Plan, error) {
+func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (report.Plan, error) {
 	var p places
 	var refusal *refuse.Refusal
-	out := Plan{Rules: []job.RuleChange{}, Work: []PlannedJob{}, Failed: []UnreadTable{}}
+	out := report.Plan{Rules: []job.RuleChange{}, Work: []report.PlannedJob{}, Failed: []report.UnreadTable{}}
 	s.cfg.State.Read(func(l *job.Live) {
-		p, out.Halted = placesOf(l), s.halted(l)
+		p = placesOf(l)
+		out.Halted = s.halted(l)
 		out.Rules, refusal = job.TryRules(l, rules)
 	})
 	if refusal != nil {
@@ -103,24 +73,26 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (Plan
 	for _, rule := range given {
 		out.Warnings = append(out.Warnings, cmp.Or(columns[rule], &coverage{}).gaps(rule)...)
 	}
-	out.Lost, out.Cleanups = lostProtections(before, p, found), s.count(ctx, out.Cleanups)
-	slices.SortStableFunc(out.Work, func(a, b PlannedJob) int {
+	out.Lost = lostProtections(before, p, found)
+	out.Cleanups = s.count(ctx, out.Cleanups)
+	slices.SortStableFunc(out.Work, func(a, b report.PlannedJob) int {
 		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Table, b.Table))
 	})
-	slices.SortFunc(out.Blocked, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
+	slices.SortFunc(out.Blocked, func(a, b report.UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	if n := len(out.Work); n > mostWork {
-		out.Work, out.More = out.Work[:mostWork], n-mostWork
+		out.Work = out.Work[:mostWork]
+		out.More = n - mostWork
 	}
 	return out, ctx.Err()
 }
 
 // gather lists the tables under some rules, and says what else it finds, or fails to.
-func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out *Plan) (found []tables.Found) {
+func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out *report.Plan) (found []tables.Found) {
 	unmatched := slices.Clone(given)
 	for _, place := range p.folders(given) {
 		below, err := s.cfg.Tables.List(ctx, place, lance.Thorough())
 		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || place.Locator == p.catalog(place.Catalog).Root) {
-			out.Failed = append(out.Failed, UnreadTable{place.Locator, err.Error()})
+			out.Failed = append(out.Failed, report.UnreadTable{Table: place.Locator, Error: err.Error()})
 			unmatched = slices.DeleteFunc(unmatched, func(r *rule.Rule) bool { return p.folder(r).Catalog == place.Catalog })
 		}
 		for _, f := range below {
@@ -131,7 +103,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 			switch _, _, rule := p.ruled(f.Locator, f.Alias); {
 			case f.Aside != "":
 				if p.concerns(given, f) && len(out.Skipped) < mostWork {
-					out.Skipped = append(out.Skipped, SkippedOf(p.catalogs, f))
+					out.Skipped = append(out.Skipped, report.SkippedOf(p.catalogs, f))
 				}
 				continue
 			case slices.Contains(given, rule):
@@ -172,7 +144,7 @@ func expense(m mutation.Kind) int {
 }
 
 // foresee reads the tables and adds what would be done as soon as work may begin.
-func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *Plan) map[*rule.Rule]*coverage {
+func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *report.Plan) map[*rule.Rule]*coverage {
 	columns := map[*rule.Rule]*coverage{}
 	var mu sync.Mutex
 	var reading errgroup.Group
@@ -193,7 +165,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 				columns[rule] = cmp.Or(columns[rule], &coverage{})
 				columns[rule].add(rule, v.input.Manifest)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
-				out.Failed = append(out.Failed, UnreadTable{name, err.Error()})
+				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Error: err.Error()})
 			}
 			return nil
 		})
@@ -202,18 +174,18 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 	return columns
 }
 
-func (v *visit) addTo(p *Plan, name string, plan planner.Plan) {
+func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	p.Tables++
 	if plan.Blocked != "" {
-		p.Blocked = append(p.Blocked, UnreadTable{name, plan.Blocked})
+		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
 	}
 	for _, c := range plan.Tasks {
 		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {
 			spec := job.Spec{OlderThan: c.OlderThan, FreshHandles: v.rule.FreshHandles}
-			p.Cleanups = append(p.Cleanups, PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, target: v.target, spec: spec})
+			p.Cleanups = append(p.Cleanups, report.PlannedCleanup{Table: name, Rule: v.rule.Tables, Never: v.rule.Never, At: c.At, Target: v.target, Spec: spec})
 		}
 		if !c.At.Time().After(v.rule.Opens(v.read)) {
-			p.Work = append(p.Work, PlannedJob{name, v.target.Locator, c})
+			p.Work = append(p.Work, report.PlannedJob{Table: name, Locator: v.target.Locator, Chore: c})
 		}
 	}
 }
@@ -235,10 +207,13 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 			continue
 		}
 		s := c.Submission(v.target, v.rule)
-		s.DryRun, s.OldestReader = true, cmp.Or(plan.OldestReader, readers.CurrentLance)
+		s.DryRun = true
+		s.OldestReader = cmp.Or(plan.OldestReader, readers.CurrentLance)
 		_, err := v.cfg.Submit(v.ctx, s)
 		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
-			plan.Tasks[i].Stuck, plan.Tasks[i].Wrong, plan.Tasks[i].Waits = true, true, refusal.Error()
+			plan.Tasks[i].Stuck = true
+			plan.Tasks[i].Wrong = true
+			plan.Tasks[i].Waits = refusal.Error()
 		}
 	}
 	return plan, nil
@@ -249,9 +224,11 @@ func (s *Service) drops(target job.Target, indexes []string) (list []planner.Cho
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range indexes {
 			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
-			target.IndexName, target.IndexKey = name, job.FenceName(c.Mutation, name)
+			target.IndexName = name
+			target.IndexKey = job.FenceName(c.Mutation, name)
 			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
-				c.Stuck, c.Waits = true, refusal.Message // a drop on its way, mostly
+				c.Stuck = true
+				c.Waits = refusal.Message // a drop on its way, mostly
 			}
 			list = append(list, c)
 		}

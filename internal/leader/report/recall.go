@@ -1,4 +1,4 @@
-package upkeep
+package report
 
 import (
 	"cmp"
@@ -20,12 +20,12 @@ type IndexRecall struct {
 	History []job.Sample `json:"history"`
 }
 
-// recalls lists the indexes that have a recall or a problem.
-func (t *table) recalls() (list []IndexRecall) {
-	for _, q := range t.outlook.quality {
+// Recalls lists the indexes that have a recall or a problem.
+func (t *Table) Recalls() (list []IndexRecall) {
+	for _, q := range t.Outlook.Quality {
 		if _, known := q.Recall(); known || q.Wrong != "" {
 			list = append(list, IndexRecall{
-				Table: t.name, Locator: t.locator, Index: q.Index, Recall: q.Current.Recall, Target: q.Target, Problem: q.Problem(),
+				Table: t.Name, Locator: t.Locator, Index: q.Index, Recall: q.Current.Recall, Target: q.Target, Problem: q.Problem(),
 				Job: q.Current.Job, History: q.History,
 			})
 		}
@@ -33,8 +33,8 @@ func (t *table) recalls() (list []IndexRecall) {
 	return list
 }
 
-// worstFirst sorts those with a problem first, then by recall.
-func worstFirst(list []IndexRecall) {
+// WorstFirst sorts those with a problem first, then by recall.
+func WorstFirst(list []IndexRecall) {
 	rank := func(x IndexRecall) float64 {
 		recall := *cmp.Or(x.Recall, new(0.0))
 		if x.Problem != "" {
@@ -45,19 +45,4 @@ func worstFirst(list []IndexRecall) {
 	slices.SortFunc(list, func(a, b IndexRecall) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
 	})
-}
-
-// LowRecall lists the indexes whose recall is too low or that give wrong rows, the worst first.
-func (s *Service) LowRecall() (low []IndexRecall) {
-	r := s.current()
-	if r == nil {
-		return nil
-	}
-	r.mu.Lock()
-	for _, t := range r.tables {
-		low = append(low, slices.DeleteFunc(t.recalls(), func(x IndexRecall) bool { return x.Problem == "" })...)
-	}
-	r.mu.Unlock()
-	worstFirst(low)
-	return low
 }

@@ -1,18 +1,13 @@
-package upkeep
+package report
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
-
-// GainsPeriod is how far back the totals of all tables reach.
-const GainsPeriod = 30 * 24 * time.Hour
 
 // Gains are what jobs have achieved.
 type Gains struct {
@@ -43,7 +38,8 @@ func (t *Tally) Add(r *job.Record) {
 	if r.Result == nil {
 		return
 	}
-	switch m, amount := r.Spec.Mutation, r.Result.Work.Amount; {
+	amount := r.Result.Work.Amount
+	switch m := r.Spec.Mutation; {
 	case m == mutation.Optimize:
 		t.sums.Rows += amount
 	case m == mutation.Compact:
@@ -53,18 +49,21 @@ func (t *Tally) Add(r *job.Record) {
 	case r.State != job.StateCommitted:
 		return
 	case m.Builds():
-		t.sums.Built, t.sums.Rows = t.sums.Built+1, t.sums.Rows+r.Result.Figures.Get(job.FigureRows)
+		t.sums.Built = t.sums.Built + 1
+		t.sums.Rows = t.sums.Rows + r.Result.Figures.Get(job.FigureRows)
 	}
 	for _, m := range r.Result.Measurements {
-		put(&t.newest, [2]string{r.Target.Locator, m.Index}, timing{m.Recall, m.QueryMillis, m.ScanMillis})
+		t.note(r.Target.Locator, m.Index, timing{m.Recall, m.QueryMillis, m.ScanMillis})
 	}
 }
 
-// addTable counts what the journal keeps of a table's jobs since a time.
-func (t *Tally) addTable(c *job.TableRecord, since times.Millis) {
+// AddRecord counts what the journal keeps of a table's jobs since a time.
+func (t *Tally) AddRecord(c *job.TableRecord, since times.Millis) {
 	for _, d := range c.Days {
 		if d.Day >= since {
-			t.sums.Rows, t.sums.Fragments, t.sums.Freed = t.sums.Rows+d.Rows, t.sums.Fragments+d.Fragments, t.sums.Freed+d.Freed
+			t.sums.Rows = t.sums.Rows + d.Rows
+			t.sums.Fragments = t.sums.Fragments + d.Fragments
+			t.sums.Freed = t.sums.Freed + d.Freed
 		}
 	}
 	if c.Status == nil {
@@ -72,10 +71,11 @@ func (t *Tally) addTable(c *job.TableRecord, since times.Millis) {
 	}
 	for _, x := range c.Status.Indexes {
 		for _, b := range x.Quality.Builds(since) {
-			t.sums.Built, t.sums.Rows = t.sums.Built+1, t.sums.Rows+b.Rows
+			t.sums.Built = t.sums.Built + 1
+			t.sums.Rows = t.sums.Rows + b.Rows
 		}
 		if s := x.Quality.Newest(); s != nil && s.Version != 0 && (c.Status.GoneAt == 0 || s.At >= since) {
-			put(&t.newest, [2]string{c.Locator, x.Name}, timing{s.Recall, s.QueryMillis, s.ScanMillis})
+			t.note(c.Locator, x.Name, timing{s.Recall, s.QueryMillis, s.ScanMillis})
 		}
 	}
 }
@@ -92,8 +92,11 @@ func (t *Tally) Gains() Gains {
 			speedUps = append(speedUps, x.scan/x.query)
 		}
 	}
-	if g.Measured, g.SpeedUp = len(recalls), median(speedUps); g.Measured > 0 {
-		g.Recall, g.LowestRecall = new(median(recalls)), new(slices.Min(recalls))
+	g.Measured = len(recalls)
+	g.SpeedUp = median(speedUps)
+	if g.Measured > 0 {
+		g.Recall = new(median(recalls))
+		g.LowestRecall = new(slices.Min(recalls))
 	}
 	return g
 }
@@ -106,25 +109,9 @@ func median(list []float64) float64 {
 	return (list[(len(list)-1)/2] + list[len(list)/2]) / 2
 }
 
-// Gains adds up the last GainsPeriod of all tables, under a rule or not.
-func (s *Service) Gains(ctx context.Context) (Gains, error) {
-	if r := s.current(); r != nil {
-		return r.gains.get(ctx, r, s.tally)
+func (t *Tally) note(locator, index string, x timing) {
+	if t.newest == nil {
+		t.newest = map[[2]string]timing{}
 	}
-	return s.tally(ctx)
-}
-
-func (s *Service) tally(ctx context.Context) (Gains, error) {
-	var t Tally
-	since := times.MillisOf(s.cfg.Now().Add(-GainsPeriod))
-	for after := (job.TableKey{}); ; {
-		page, err := s.cfg.State.TableRecordsAfter(after, sweepPage)
-		for _, c := range page {
-			after = job.TableKey{Store: c.Store, Locator: c.Locator}
-			t.addTable(c, since)
-		}
-		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) < sweepPage {
-			return t.Gains(), err
-		}
-	}
+	t.newest[[2]string{locator, index}] = x
 }

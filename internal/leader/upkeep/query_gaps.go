@@ -11,20 +11,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
-
-// Skipped is a table, or a folder of tables, that rules leave alone.
-type Skipped struct {
-	Table   string `json:"table"`
-	Locator string `json:"locator"`
-	Reason  string `json:"reason"`
-}
-
-// SkippedOf says why a table is set aside.
-func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
-	return Skipped{f.FullName(catalogs), f.Locator, f.Aside}
-}
 
 // concerns reports whether one of some rules may be meant for what is set aside. The name of that is often not known: it
 // may be a folder, or no longer registered. So a pattern for its catalog is enough.
@@ -81,26 +70,28 @@ type gap struct {
 }
 
 // gaps says which rules ask for what is not there, and which tables are set aside, as far as the listings and polls know.
-func (r *run) gaps() (warnings []gap, skipped []Skipped) {
+func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count, lacking := map[*rule.Rule]int{}, map[*rule.Rule]map[string]int{}
+	count := map[*rule.Rule]int{}
+	lacking := map[*rule.Rule]map[string]int{}
 	for _, t := range r.tables {
 		if t.absent {
 			continue
 		}
-		count[t.rule]++
+		count[t.Rule]++
 		for _, column := range t.cache.lacks {
-			counts := lacking[t.rule]
+			counts := lacking[t.Rule]
 			put(&counts, column, counts[column]+1)
-			lacking[t.rule] = counts
+			lacking[t.Rule] = counts
 		}
 	}
 	pending := map[string]bool{}
 	for folder, l := range r.listings {
 		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete
-		if skipped = append(skipped, l.skipped...); l.failure != "" {
-			skipped = append(skipped, Skipped{catalog.TableName(r.places.catalogs, folder.Locator), folder.Locator, "not all tables could be found: " + l.failure})
+		skipped = append(skipped, l.skipped...)
+		if l.failure != "" {
+			skipped = append(skipped, report.Skipped{Table: catalog.TableName(r.places.catalogs, folder.Locator), Locator: folder.Locator, Reason: "not all tables could be found: " + l.failure})
 		}
 	}
 	for _, rule := range r.places.rules {
@@ -115,7 +106,7 @@ func (r *run) gaps() (warnings []gap, skipped []Skipped) {
 			}
 		}
 	}
-	slices.SortFunc(skipped, func(a, b Skipped) int { return strings.Compare(a.Locator, b.Locator) })
+	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })
 	return warnings, slices.Compact(skipped[:min(len(skipped), mostWork)])
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // A namespace changes between two listings. No job follows from the name that a table had.
@@ -26,7 +27,7 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		w.keep(indexing("lake/*/*", "id", "colour"))
 		w.keep(indexing("lake/nothing"))
 		w.wait(time.Minute)
-		l := w.service.List(Query{Limit: 10})
+		l := w.service.List(report.Query{Limit: 10})
 		said := fmt.Sprint(l.Warnings)
 		if len(l.Tables) != 3 || len(l.Warnings) != 2 || !strings.Contains(said, `has a column "colour"`) || !strings.Contains(said, "lake/nothing applies to no table") {
 			t.Errorf("there are %d tables, and the warnings %q", len(l.Tables), l.Warnings)
@@ -36,7 +37,7 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		register("gone", lance.Table{Aside: "it is deregistered"})
 		w.set("upkeep.paused", "false")
 		w.wait(2 * time.Minute)
-		l = w.service.List(Query{Limit: 10})
+		l = w.service.List(report.Query{Limit: 10})
 		if jobs := w.jobs(); len(jobs) != 1 || jobs["create stays"] != 1 || len(l.Tables) != 1 || l.Tables[0].Name != "lake/shop/stays" {
 			t.Errorf("the jobs are %v, and there are %d tables", jobs, len(l.Tables))
 		}

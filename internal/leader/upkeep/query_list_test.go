@@ -9,9 +9,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-func names(l Listing) string {
+func names(l report.Listing) string {
 	var list []string
 	for _, t := range l.Tables {
 		list = append(list, strings.TrimPrefix(t.Name, "lake/"))
@@ -29,14 +30,14 @@ func TestTablesAreSearchedSortedAndFiltered(t *testing.T) {
 		w.wait(hour)
 		w.write("kept/mid", 7)
 		w.wait(12 * time.Minute)
-		for want, q := range map[string]Query{
+		for want, q := range map[string]report.Query{
 			"wrong kept/Big kept/mid kept/small": {},
 			"kept/Big kept/mid wrong kept/small": {Sort: "rows", Descending: true},
 			"wrong kept/mid":                     {Sort: "size", Offset: 1, Limit: 2},
 			"kept/mid":                           {Sort: "lag", Descending: true, Limit: 1},
 			"kept/Big":                           {Search: "/bIG"},
-			"wrong":                              {Condition: Attention},
-			"kept/Big kept/mid kept/small":       {Condition: Healthy},
+			"wrong":                              {Condition: report.Attention},
+			"kept/Big kept/mid kept/small":       {Condition: report.Healthy},
 		} {
 			if q.Limit == 0 {
 				q.Limit = 10
@@ -45,8 +46,8 @@ func TestTablesAreSearchedSortedAndFiltered(t *testing.T) {
 				t.Errorf("%+v: got %s, want %s", q, got, want)
 			}
 		}
-		l := w.service.ListUnruled(w.t.Context(), Query{Limit: 1})
-		if names(l) != "free" || l.More != 1 || l.Tables[0].Health.Rows != 3000 || l.Tables[0].Condition != NoRule || len(l.Tables[0].Next) > 0 {
+		l := w.service.ListUnruled(w.t.Context(), report.Query{Limit: 1})
+		if names(l) != "free" || l.More != 1 || l.Tables[0].Health.Rows != 3000 || l.Tables[0].Condition != report.NoRule || len(l.Tables[0].Next) > 0 {
 			t.Errorf("without a rule are %+v", l)
 		}
 	})

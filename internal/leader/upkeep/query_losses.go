@@ -10,21 +10,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
-// LostProtection is a protection that tables have today, and would not have under changed rules.
-type LostProtection struct {
-	Protection string   `json:"protection"`
-	Rule       string   `json:"rule" doc:"the pattern of the rule that gives it today"`
-	Tables     []string `json:"tables" doc:"the first 1000"`
-	Count      int      `json:"count" doc:"of the tables"`
-}
-
 // lostProtections compares the rule that each table has with the one that it would get.
-func lostProtections(before, after places, found []tables.Found) (list []LostProtection) {
+func lostProtections(before, after places, found []tables.Found) (list []report.LostProtection) {
 	for _, f := range found {
 		old := job.ProtectingRule(before.rules, before.catalogs, f.Locator, f.Alias)
 		_, name, next := after.ruled(f.Locator, f.Alias)
@@ -32,37 +24,18 @@ func lostProtections(before, after places, found []tables.Found) (list []LostPro
 			continue
 		}
 		for _, what := range next.Lacks(old) {
-			i := slices.IndexFunc(list, func(l LostProtection) bool { return l.Protection == what && l.Rule == old.Tables })
+			i := slices.IndexFunc(list, func(l report.LostProtection) bool { return l.Protection == what && l.Rule == old.Tables })
 			if i < 0 {
-				i, list = len(list), append(list, LostProtection{Protection: what, Rule: old.Tables})
+				i = len(list)
+				list = append(list, report.LostProtection{Protection: what, Rule: old.Tables})
 			}
-			if list[i].Count++; list[i].Count <= mostWork {
+			list[i].Count++
+			if list[i].Count <= mostWork {
 				list[i].Tables = append(list[i].Tables, name)
 			}
 		}
 	}
 	return list
-}
-
-// Overridden returns the patterns of the rules whose protections would be lost.
-func (p Plan) Overridden() (patterns []string) {
-	for _, l := range p.Lost {
-		patterns = append(patterns, l.Rule)
-	}
-	return patterns
-}
-
-// PlannedCleanup is what the next cleanup of a table would remove.
-type PlannedCleanup struct {
-	Table string       `json:"table"`
-	Rule  string       `json:"rule"`
-	Never []string     `json:"never,omitzero" doc:"what that rule forbids"`
-	At    times.Millis `json:"at" doc:"when it is due"`
-	lance.Expiry
-	Error string `json:"error,omitzero" doc:"why it was not counted"`
-
-	target job.Target
-	spec   job.Spec
 }
 
 // countTime bounds the counting for one request, so that its caller gets an answer.
@@ -74,7 +47,7 @@ const countAtOnce = 8
 var errNoTime = errors.New("counting takes more than " + countTime.String())
 
 // count fills in what cleanups would remove. It leaves out those that remove nothing, and puts the largest first.
-func (s *Service) count(ctx context.Context, list []PlannedCleanup) []PlannedCleanup {
+func (s *Service) count(ctx context.Context, list []report.PlannedCleanup) []report.PlannedCleanup {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTime, errNoTime)
 	defer cancel()
 	forecast := s.cfg.Forecaster()
@@ -82,21 +55,23 @@ func (s *Service) count(ctx context.Context, list []PlannedCleanup) []PlannedCle
 	counting.SetLimit(countAtOnce)
 	for i := range list {
 		counting.Go(func() error {
-			c, err := &list[i], ctx.Err()
+			c := &list[i]
+			err := ctx.Err()
 			if err == nil {
-				c.Expiry, err = forecast(ctx, c.target, c.At.Time(), c.spec)
+				c.Expiry, err = forecast(ctx, c.Target, c.At.Time(), c.Spec)
 			}
 			if err != nil {
-				c.Expiry, c.Error = lance.Expiry{}, cmp.Or(context.Cause(ctx), err).Error()
+				c.Expiry = lance.Expiry{}
+				c.Error = cmp.Or(context.Cause(ctx), err).Error()
 			}
 			return nil
 		})
 	}
 	_ = counting.Wait() // each has its own error
-	slices.SortFunc(list, func(a, b PlannedCleanup) int {
+	slices.SortFunc(list, func(a, b report.PlannedCleanup) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Table, b.Table))
 	})
-	return slices.DeleteFunc(list, func(c PlannedCleanup) bool { return c.Expiry == lance.Expiry{} && c.Error == "" })
+	return slices.DeleteFunc(list, func(c report.PlannedCleanup) bool { return c.Expiry == lance.Expiry{} && c.Error == "" })
 }
 
 // Expiring says what a cleanup would remove now.

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -30,8 +31,8 @@ type namedTable struct {
 
 // ListUnruled returns tables that no rule is about. Nothing polls those, so it lists the catalogs, and reads the tables
 // of one page.
-func (s *Service) ListUnruled(ctx context.Context, q Query) Listing {
-	out := Listing{Tables: []TableHealth{}, Summary: s.Summary()}
+func (s *Service) ListUnruled(ctx context.Context, q report.Query) report.Listing {
+	out := report.Listing{Tables: []report.TableHealth{}, Summary: s.Summary()}
 	r := s.current()
 	if r == nil {
 		return out
@@ -39,7 +40,8 @@ func (s *Service) ListUnruled(ctx context.Context, q Query) Listing {
 	listing, cancel := context.WithTimeout(ctx, unruledTime)
 	defer cancel()
 	all, err := r.census.get(listing, r, s.takeCensus)
-	if out.Warnings = all.failures; err != nil {
+	out.Warnings = all.failures
+	if err != nil {
 		out.Warnings = []string{"the catalogs are still being listed; ask again in a moment"}
 	}
 	p := s.placesNow()
@@ -83,24 +85,28 @@ func (s *Service) takeCensus(ctx context.Context) (c census, _ error) {
 }
 
 // glance reads tables for a list. Those for which there is no time have only their names.
-func (s *Service) glance(ctx context.Context, p places, found []namedTable) []TableHealth {
+func (s *Service) glance(ctx context.Context, p places, found []namedTable) []report.TableHealth {
 	ctx, cancel := context.WithTimeout(ctx, unruledTime)
 	defer cancel()
-	list := make([]TableHealth, len(found))
+	list := make([]report.TableHealth, len(found))
 	var reading errgroup.Group
 	reading.SetLimit(atOnce)
 	for i, f := range found {
 		reading.Go(func() error {
-			t, v := table{name: f.name, locator: f.Locator}, s.newVisit(ctx, p, f.Target, &rule.Rule{})
+			t := table{Table: report.Table{Name: f.name, Locator: f.Locator}}
+			v := s.newVisit(ctx, p, f.Target, &rule.Rule{})
 			if err := cmp.Or(ctx.Err(), v.open()); err == nil {
 				if local(f.Locator) {
 					_ = v.inspect(true, false) // the list does without it
 				}
 				plan := v.plan()
 				plan.Tasks = nil
-				t.cache, t.outlook, t.unused, t.polled = v.cache, outlookOf(plan), v.unused, v.read
+				t.cache = v.cache
+				t.Outlook = report.OutlookOf(plan)
+				t.Unused = v.unused
+				t.Polled = v.read
 			} else if ctx.Err() == nil {
-				t.failed = err.Error()
+				t.Failed = err.Error()
 			}
 			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), "")
 			return nil

@@ -1,0 +1,111 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// CatchUp asks for all that is pending for the tables in a folder, and for how far that is. It is sent again until the answer
+// says done. A new leader takes it up where the last one stopped.
+type CatchUp struct {
+	Folder string       `json:"folder" doc:"a URI or an absolute path"`
+	Since  times.Millis `json:"since,omitzero" doc:"of the first answer; missing: the catch-up begins now"`
+	Seen   []job.ID     `json:"seen,omitzero" doc:"the ended jobs of the last answer, which are then not sent again"`
+	Last   bool         `json:"last,omitzero" doc:"end it, also if it is not done"`
+}
+
+// Backlog is how far a catch-up is.
+type Backlog struct {
+	Since  times.Millis `json:"since"`
+	Done   bool         `json:"done"`
+	Tables int          `json:"tables" doc:"under a rule, as far as they were found"`
+	Left   int          `json:"tables_left" doc:"that are still to be read, or have work"`
+	// Work says that a worker is needed.
+	Work   bool   `json:"work" doc:"a job is due, or has not ended"`
+	Halted string `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Paused bool   `json:"paused,omitzero" doc:"an operator has halted it"`
+
+	Open, Ended []*job.Record `json:"-"`
+	Report      *Remainder    `json:"report,omitempty" doc:"in the last answer"`
+}
+
+// Remainder is what a catch-up has left.
+type Remainder struct {
+	Attention []UnreadTable `json:"attention" doc:"tables, folders and rules for which a person has to act; at most 100 tables"`
+	Later     []PlannedJob  `json:"later" doc:"tasks that are put off, and why; at most 100"`
+	More      int           `json:"more,omitzero" doc:"entries that are left out of both"`
+	Warnings  []string      `json:"warnings,omitzero" doc:"poor recall, missing columns, and rules that count for no table"`
+	Skipped   []Skipped     `json:"skipped,omitzero"`
+}
+
+// Progress is how far a catch-up has come with a table.
+type Progress struct {
+	Unfinished   bool // it has ended first
+	NotSubmitted bool // it has given up submitting the table's jobs
+}
+
+// Add notes what is left of a table.
+func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
+	poor := t.poorRecall()
+	var trouble string
+	switch {
+	case t.attention() > 0, t.lowRecall() && !t.due(now):
+		trouble = t.Health(d, now).Trouble()
+		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Error: trouble})
+		if t.Failed != "" {
+			return
+		}
+	case p.NotSubmitted:
+		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Error: "its jobs could not be submitted; the master's log says why"})
+		return
+	case poor != "": // nobody has asked for more, so the run does not fail
+		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.Name, poor, indextype.DefaultRecall))
+	}
+	for _, task := range t.Outlook.Tasks {
+		if trouble == task.Text+": "+task.Waits {
+			continue
+		}
+		if p.Unfinished && task.Due(now) {
+			task.Waits = "the run has ended first"
+		} else if !isPutOff(task, now) || slices.ContainsFunc(d.Lacks, task.Builds) {
+			continue
+		}
+		m.Later = append(m.Later, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
+	}
+}
+
+// isPutOff reports whether a person would miss a task. The next cleanup and the next check are always ahead.
+func isPutOff(c planner.Chore, now time.Time) bool {
+	return !c.Due(now) && c.Mutation != mutation.Check && (c.Mutation != mutation.Cleanup || c.Waits != "")
+}
+
+// maxRemaining bounds each list of a Remainder.
+const maxRemaining = 100
+
+// Finish sorts and bounds the lists, and warns of columns that rules name. lacking has the tables without each.
+func (m *Remainder) Finish(lacking map[string][]string) {
+	slices.Sort(m.Warnings)
+	m.Warnings = m.Warnings[:min(len(m.Warnings), maxRemaining)]
+	for _, column := range slices.Sorted(maps.Keys(lacking)) {
+		names := slices.Sorted(slices.Values(lacking[column]))
+		if more := len(names) - 3; more > 0 {
+			names = append(names[:3], fmt.Sprintf("and %d more", more))
+		}
+		m.Warnings = append(m.Warnings, fmt.Sprintf("there is no column %q to index in %s", column, strings.Join(names, ", ")))
+	}
+	slices.SortFunc(m.Attention, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
+	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int { return cmp.Compare(a.Table, b.Table) })
+	m.More = max(len(m.Attention)-maxRemaining, 0) + max(len(m.Later)-maxRemaining, 0)
+	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
+	m.Later = m.Later[:min(len(m.Later), maxRemaining)]
+}

@@ -1,0 +1,77 @@
+package report
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/leader/tables"
+)
+
+// Query selects and sorts tables.
+type Query struct {
+	Search     string    `query:"search" doc:"only tables with this text in their name, in any case"`
+	Condition  Condition `query:"condition" enum:"attention,behind,due,healthy,no_rule" doc:"missing: all tables under a rule. Those with no_rule are sorted by name"`
+	Sort       string    `query:"sort" enum:"worst,name,rows,size,reclaimable,unindexed,lag,recall" doc:"missing: the worst first"`
+	Descending bool      `query:"descending" doc:"the largest first"`
+	Offset     int       `query:"offset" minimum:"0" doc:"how many to leave out"`
+	Limit      int       `query:"limit" minimum:"1" maximum:"10000" default:"100"`
+}
+
+// Sorts are what tables can be sorted by.
+var Sorts = []string{"worst", "name", "rows", "size", "reclaimable", "unindexed", "lag", "recall"}
+
+// Listing has one page of tables.
+type Listing struct {
+	Summary Summary       `json:"summary"`
+	Tables  []TableHealth `json:"tables"`
+	More    int           `json:"more,omitzero" doc:"how many are left out"`
+
+	Warnings []string  `json:"warnings,omitzero" doc:"rules that count for no table, or name a column that none has"`
+	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; at most 1000"`
+}
+
+// Rank is the place of a table in an order; the smallest comes first.
+func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
+	switch q.Sort {
+	case "name":
+	case "rows":
+		first = float64(t.Outlook.Report.Rows)
+	case "size":
+		first = float64(t.Outlook.Report.LiveBytes)
+	case "reclaimable":
+		first = float64(t.reclaimable())
+	case "unindexed":
+		first = float64(t.UnindexedRows())
+	case "lag":
+		first = t.lag(now).Seconds()
+	case "recall":
+		first = t.lowestRecall()
+		if q.Descending && first > 1 { // a table without any stays last
+			first = -1
+		}
+	default:
+		return float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention()), -t.degree()
+	}
+	return first, 0
+}
+
+// degree is how bad the worst problem is.
+func (t *Table) degree() float64 {
+	if len(t.Outlook.Problems) == 0 {
+		return 0
+	}
+	return t.Outlook.Problems[0].Degree
+}
+
+// Skipped is a table, or a folder of tables, that rules leave alone.
+type Skipped struct {
+	Table   string `json:"table"`
+	Locator string `json:"locator"`
+	Reason  string `json:"reason"`
+}
+
+// SkippedOf says why a table is set aside.
+func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
+	return Skipped{f.FullName(catalogs), f.Locator, f.Aside}
+}

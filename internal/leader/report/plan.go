@@ -1,0 +1,70 @@
+package report
+
+import (
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// Plan is what changed rules would lead to.
+type Plan struct {
+	Rules []job.RuleChange `json:"rules" doc:"what would change"`
+	// Tables are those under the given rules for which something is due.
+	Tables int           `json:"tables" doc:"under these rules"`
+	Others int           `json:"others,omitzero" doc:"tables that fit, but have a more specific rule"`
+	Work   []PlannedJob  `json:"work" doc:"jobs that follow, the most expensive first"`
+	More   int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
+	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
+
+	Warnings []string  `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
+	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
+
+	Blocked  []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
+	Lost     []LostProtection `json:"lost_protections,omitzero"`
+	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+}
+
+// PlannedJob is a job that would follow for a table.
+type PlannedJob struct {
+	Table   string `json:"table"`
+	Locator string `json:"locator"`
+	planner.Chore
+}
+
+// UnreadTable is a table that could not be read, or not as a whole.
+type UnreadTable struct {
+	Table string `json:"table"`
+	Error string `json:"error"`
+}
+
+// LostProtection is a protection that tables have today, and would not have under changed rules.
+type LostProtection struct {
+	Protection string   `json:"protection"`
+	Rule       string   `json:"rule" doc:"the pattern of the rule that gives it today"`
+	Tables     []string `json:"tables" doc:"the first 1000"`
+	Count      int      `json:"count" doc:"of the tables"`
+}
+
+// Overridden returns the patterns of the rules whose protections would be lost.
+func (p Plan) Overridden() (patterns []string) {
+	for _, l := range p.Lost {
+		patterns = append(patterns, l.Rule)
+	}
+	return patterns
+}
+
+// PlannedCleanup is what the next cleanup of a table would remove.
+type PlannedCleanup struct {
+	Table string       `json:"table"`
+	Rule  string       `json:"rule"`
+	Never []string     `json:"never,omitzero" doc:"what that rule forbids"`
+	At    times.Millis `json:"at" doc:"when it is due"`
+	lance.Expiry
+	Error string `json:"error,omitzero" doc:"why it was not counted"`
+
+	// The job, for counting what it would remove.
+	Target job.Target `json:"-"`
+	Spec   job.Spec   `json:"-"`
+}

@@ -1,0 +1,95 @@
+package report
+
+import (
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// Summary is what maintenance knows of all tables.
+type Summary struct {
+	Tables     int            `json:"tables" doc:"under a rule"`
+	Late       int            `json:"late" doc:"of which an index lags longer than its rule allows"`
+	Unreadable int            `json:"unreadable" doc:"that could not be looked at the last time"`
+	Wrong      int            `json:"wrong" doc:"that cannot be kept as their rule says before a person changes something"`
+	LowRecall  int            `json:"low_recall,omitzero" doc:"indexes whose recall is too low, or that give wrong rows"`
+	Waiting    int            `json:"waiting" doc:"with work that is due and has not begun"`
+	Rows       int64          `json:"unindexed_rows"`
+	Overdue    times.Duration `json:"overdue" doc:"the longest time by which an index lags longer than its rule allows"`
+	Stalled    times.Duration `json:"stalled" doc:"how long nothing has been done though something is due"`
+	Looks      int64          `json:"looks_a_day" doc:"requests to see whether tables have changed"`
+	Requests   Requests       `json:"requests_a_day" doc:"those of them that go to object stores, by kind"`
+	Rules      int            `json:"rules"`
+	// Conditions counts the tables under a rule.
+	Conditions  map[Condition]int `json:"conditions,omitzero" doc:"how many tables have each condition"`
+	Bytes       int64             `json:"bytes" doc:"of their newest versions, where that is known"`
+	Reclaimable int64             `json:"reclaimable_bytes"`
+	Halted      string            `json:"halted,omitzero" doc:"why no work begins anywhere"`
+
+	// For the metrics of the worst tables and indexes.
+	Worst   []Standing    `json:"-"`
+	Recalls []IndexRecall `json:"-"`
+}
+
+// Standing is how far a table is behind its rule.
+type Standing struct {
+	Name string
+	Rows int64
+	Late time.Duration
+}
+
+// Add counts a table.
+func (s *Summary) Add(t *Table, now time.Time) {
+	late := t.Overdue(now)
+	rows := t.UnindexedRows()
+	s.Tables++
+	s.Rows += rows
+	s.Bytes = s.Bytes + max(t.Outlook.Report.LiveBytes, 0)
+	s.Reclaimable = s.Reclaimable + t.reclaimable()
+	c := t.Condition(now)
+	if s.Conditions == nil {
+		s.Conditions = map[Condition]int{}
+	}
+	s.Conditions[c]++
+	s.Overdue = max(s.Overdue, times.Duration(late))
+	if late > 0 {
+		s.Late++
+	}
+	switch t.attention() {
+	case unreadable:
+		s.Unreadable++
+	case wrong:
+		s.Wrong++
+	}
+	if !t.DueSince.IsZero() {
+		s.Waiting++
+	}
+	for _, x := range t.Recalls() {
+		s.Recalls = append(s.Recalls, x)
+		if x.Problem != "" {
+			s.LowRecall++
+		}
+	}
+	if rows > 0 || late > 0 {
+		s.Worst = append(s.Worst, Standing{t.Name, rows, max(late, 0)})
+	}
+}
+
+// Requests estimates what finding and polling tables takes in a day, at the present pace. Those of jobs come on top.
+type Requests struct {
+	Head int64   `json:"head"`
+	Get  int64   `json:"get"`
+	List int64   `json:"list"`
+	USD  float64 `json:"usd" doc:"at the prices of Amazon S3 Standard"`
+}
+
+// Tolerance is how much longer than its rule allows an index may lag before people are told. An optimize takes time, too.
+const Tolerance = 15 * time.Minute
+
+// Behind is a table of which an index lags too long.
+type Behind struct {
+	Table   string         `json:"table"` // CATALOG/NAME
+	Locator string         `json:"locator"`
+	Rows    int64          `json:"unindexed_rows"`
+	Overdue times.Duration `json:"overdue"` // beyond what the rule allows
+}

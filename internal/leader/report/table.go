@@ -1,0 +1,66 @@
+package report
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// Table is what is known of a table: by the loop's last poll, or by a reading for one request.
+type Table struct {
+	Locator string
+	Name    string     // CATALOG/NAME
+	Rule    *rule.Rule // nil: it has none
+
+	Polled   time.Time // zero: never with success
+	Failed   string    // why the last poll failed
+	Outlook  Outlook
+	Unused   int64     // bytes, by the last audit and the jobs since
+	DueSince time.Time // since when tasks wait to be submitted
+}
+
+// Outlook is what is kept of the last plan.
+type Outlook struct {
+	Report       health.Report
+	Problems     []health.Problem
+	Quality      []planner.IndexQuality
+	Tasks        []planner.Chore
+	Blocked      string
+	OldestReader readers.LanceVersion
+	StaleSince   time.Time // of the index that has waited longest for an optimize
+	Revision     int64     // of the status
+}
+
+// OutlookOf keeps of a plan what the loop and the reports need.
+func OutlookOf(p planner.Plan) Outlook {
+	o := Outlook{
+		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
+	}
+	for _, x := range p.Status.Clone().Indexes {
+		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(p.AppManaged, x.Name) && (o.StaleSince.IsZero() || x.StaleSince.Time().Before(o.StaleSince)) {
+			o.StaleSince = x.StaleSince.Time()
+		}
+	}
+	return o
+}
+
+// UnindexedRows counts the unindexed rows of the index that has the most.
+func (t *Table) UnindexedRows() int64 { return t.Outlook.Report.UnindexedRows() }
+
+// Overdue is the time by which an index lags longer than the rule allows.
+func (t *Table) Overdue(now time.Time) time.Duration {
+	return planner.Overdue(t.Rule, t.Outlook.StaleSince, now)
+}
+
+func (t *Table) lag(now time.Time) time.Duration {
+	if t.Outlook.StaleSince.IsZero() || t.Rule == nil {
+		return 0
+	}
+	return max(now.Sub(t.Outlook.StaleSince), 0).Truncate(time.Second)
+}
+
+func (t *Table) reclaimable() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }

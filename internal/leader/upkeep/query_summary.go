@@ -1,0 +1,115 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// worstShown is how many tables have series of their own.
+const worstShown = 20
+
+// Behind lists the tables that are behind their rules by more than Tolerance, the worst first.
+func (s *Service) Behind() (behind []report.Behind) {
+	r := s.current()
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.cfg.Now()
+	for _, t := range r.tables {
+		if late := t.Overdue(now); late > report.Tolerance {
+			behind = append(behind, report.Behind{Table: t.Name, Locator: t.Locator, Rows: t.UnindexedRows(), Overdue: times.Duration(late)})
+		}
+	}
+	slices.SortFunc(behind, func(a, b report.Behind) int {
+		return cmp.Or(cmp.Compare(b.Overdue, a.Overdue), cmp.Compare(a.Locator, b.Locator))
+	})
+	return behind
+}
+
+func (r *run) sum() (s report.Summary) {
+	works := false // or somebody has paused it
+	r.cfg.State.Read(func(l *job.Live) {
+		settings := l.Settings()
+		s.Rules = len(l.Rules())
+		s.Halted = r.halted(l)
+		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
+	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.cfg.Now()
+	var stalled time.Duration
+	var requests estimate
+	for _, t := range r.tables {
+		if t.absent {
+			continue
+		}
+		s.Add(&t.Table, now)
+		requests.poll(t, r.places.settings, len(r.tables), now)
+		if !t.DueSince.IsZero() && !works {
+			stalled = max(stalled, now.Sub(times.Later(t.DueSince, r.started)))
+		}
+		stalled = max(stalled, now.Sub(t.pollAt))
+	}
+	for folder, l := range r.listings {
+		requests.list += float64(l.requests) * daily(listPause(folder.Locator))
+	}
+	s.Requests = requests.requests()
+	s.Looks = int64(requests.head + requests.get + requests.list + requests.local)
+	s.Stalled = times.Duration(stalled.Truncate(time.Second))
+	s.Overdue = times.Duration(time.Duration(s.Overdue).Truncate(time.Second))
+	s.Worst = smallest(s.Worst, worstShown, func(a, b report.Standing) int {
+		return cmp.Or(cmp.Compare(b.Late, a.Late), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Name, b.Name))
+	})
+	report.WorstFirst(s.Recalls)
+	s.Recalls = s.Recalls[:min(len(s.Recalls), worstShown)]
+	return s
+}
+
+// LowRecall lists the indexes whose recall is too low or that give wrong rows, the worst first.
+func (s *Service) LowRecall() (low []report.IndexRecall) {
+	r := s.current()
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	for _, t := range r.tables {
+		low = append(low, slices.DeleteFunc(t.Recalls(), func(x report.IndexRecall) bool { return x.Problem == "" })...)
+	}
+	r.mu.Unlock()
+	report.WorstFirst(low)
+	return low
+}
+
+// GainsPeriod is how far back the totals of all tables reach.
+const GainsPeriod = 30 * 24 * time.Hour
+
+// Gains adds up the last GainsPeriod of all tables, under a rule or not.
+func (s *Service) Gains(ctx context.Context) (report.Gains, error) {
+	if r := s.current(); r != nil {
+		return r.gains.get(ctx, r, s.tally)
+	}
+	return s.tally(ctx)
+}
+
+func (s *Service) tally(ctx context.Context) (report.Gains, error) {
+	var t report.Tally
+	since := times.MillisOf(s.cfg.Now().Add(-GainsPeriod))
+	for after := (job.TableKey{}); ; {
+		page, err := s.cfg.State.TableRecordsAfter(after, sweepPage)
+		for _, c := range page {
+			after = job.TableKey{Store: c.Store, Locator: c.Locator}
+			t.AddRecord(c, since)
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) < sweepPage {
+			return t.Gains(), err
+		}
+	}
+}
