@@ -55,7 +55,7 @@ type operation struct {
 // output is how the library wants an answer.
 type output[O any] struct{ Body O }
 
-// register adds a call. The handler's error is a *Problem, a *job.Refusal, or anything else. Of any other error the
+// register adds a call. The handler's error is a *Problem, a *refuse.Refusal, or anything else. Of any other error the
 // caller learns only what it means for the change.
 func register[I, O any](s *Server, op operation, handler func(ctx context.Context, in *I) (O, error)) {
 	described := s.describe(op)

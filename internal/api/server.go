@@ -38,7 +38,7 @@ const Prefix = "/api/v1"
 // MaxBody bounds a request: a schema contract, the options of a catalog, or query vectors.
 const MaxBody = 1 << 20
 
-// Journal proposes commands. The error is a *job.Refusal (nothing was applied), wraps job.ErrNotAppended (nothing ever
+// Journal proposes commands. The error is a *refuse.Refusal (nothing was applied), wraps job.ErrNotAppended (nothing ever
 // will be), or is ambiguous.
 type Journal interface {
 	Propose(ctx context.Context, c job.Command) (job.Answer, error)

@@ -53,7 +53,7 @@ func newJournalWriter(node proposer, log *slog.Logger, r prometheus.Registerer, 
 	return j
 }
 
-// Propose journals a command and returns its answer. The error is a *job.Refusal when the state machine refused. It
+// Propose journals a command and returns its answer. The error is a *refuse.Refusal when the state machine refused. It
 // wraps job.ErrNotAppended when the command certainly never reached the log. After any other error the outcome is
 // unknown.
 func (j *journalWriter) Propose(ctx context.Context, c job.Command) (job.Answer, error) {

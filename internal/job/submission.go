@@ -75,7 +75,7 @@ type Advice struct {
 	Message string      `json:"message" doc:"what stands in the way, and what to do"`
 }
 
-// Respell brings the index type and the properties of a request into spellings that ChooseIndex reads.
+// Respell brings the index type and the properties of a request into spellings that indextype.Choose reads.
 func (s *Submission) Respell() error {
 	s.IndexType = indextype.Spell(s.IndexType)
 	s.Engine, _ = value.Word(s.Engine, EngineRay)

@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// maintenanceDays is how many days with upkeep are kept of a table.
+// maintenanceDays is how many days with maintenance are kept of a table.
 const maintenanceDays = 30
 
 // maxBuilt is the longest list that a record can store.
@@ -39,13 +39,13 @@ type TableRecord struct {
 	Timeline Timeline `cbor:"11,keyasint,omitzero" json:"-" level:"2"`
 }
 
-// BuiltIndex is an index that was built after upkeep had begun.
+// BuiltIndex is an index that was built after maintenance had begun.
 type BuiltIndex struct {
 	Key    string `cbor:"1,keyasint"`
 	Folded int64  `cbor:"2,keyasint"`
 }
 
-// MaintenanceDay is what upkeep did on one day, in UTC.
+// MaintenanceDay is what maintenance did on one day, in UTC.
 type MaintenanceDay struct {
 	Day       times.Millis `cbor:"1,keyasint" json:"day"`
 	Jobs      int64        `cbor:"2,keyasint,omitzero" json:"jobs"`
@@ -55,13 +55,13 @@ type MaintenanceDay struct {
 	Wasted    int64        `cbor:"6,keyasint,omitzero" json:"bytes_wasted" doc:"in files of compactions that lost; they go after 7 days"`
 }
 
-// Work is what an upkeep job has done.
+// Work is what a maintenance job has done.
 type Work struct {
 	Amount int64 `cbor:"1,keyasint,omitzero" json:"amount,omitzero" doc:"rows indexed, fragments rewritten, or bytes freed"`
 	Wasted int64 `cbor:"2,keyasint,omitzero" json:"wasted_bytes,omitzero" doc:"in files that a lost commit has left; they go after 7 days"`
 }
 
-// LatestJob is an upkeep job that went well.
+// LatestJob is a maintenance job that went well.
 type LatestJob struct {
 	Mutation mutation.Kind `cbor:"1,keyasint" json:"mutation"`
 	Job      ID            `cbor:"2,keyasint" json:"job_id"`
@@ -110,7 +110,7 @@ func (r *Record) WentWell() bool {
 	return r.State == StateCommitted || r.State == StateNotCommitted && r.Result.Reason == ReasonIfConditionNoop
 }
 
-// countMaintenance adds an ended upkeep job to what is known of its table. The master's own job of the same kind before it is
+// countMaintenance adds an ended maintenance job to what is known of its table. The master's own job of the same kind before it is
 // forgotten.
 func countMaintenance(v View, c Complete, change Change) Change {
 	r := change.Jobs[0].New

@@ -92,7 +92,7 @@ func OldestReader(recent []Writer, rule *rule.Rule) (oldest readers.LanceVersion
 	return oldest
 }
 
-// countCreation keeps Facts.Creations current when a job has ended.
+// countCreation keeps SafetyFacts.Creations current when a job has ended.
 func (c *Change) countCreation(v View, r *Record) {
 	m := r.Spec.Mutation
 	if v.Cluster().Level < 2 || r.State != StateCommitted || m != mutation.Create && m != mutation.Drop ||
@@ -165,7 +165,7 @@ func KeepsReplacing(recent []AppBuild, index string, kind indextype.Type) bool {
 // FirstCleanupWait gives people time to object before the default retention removes a table's history.
 const FirstCleanupWait = 24 * time.Hour
 
-// CleanupFrom returns when a table's history may first be removed. seen stands in for Facts.RetainedSince until the journal
+// CleanupFrom returns when a table's history may first be removed. seen stands in for SafetyFacts.RetainedSince until the journal
 // has that.
 func (c *TableRecord) CleanupFrom(r *rule.Rule, seen times.Millis) times.Millis {
 	if !r.DefaultRetention() {

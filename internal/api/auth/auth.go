@@ -101,7 +101,7 @@ func New(cfg Config) *Authenticator {
 	return a
 }
 
-// Authenticate finds out who makes a request. The error is a *job.Refusal.
+// Authenticate finds out who makes a request. The error is a *refuse.Refusal.
 func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 	given := r.Header.Get("Authorization")
 	switch {

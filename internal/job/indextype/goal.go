@@ -12,7 +12,7 @@ const DefaultRecall = 0.95
 
 // Goal is what a build has to achieve. Only our workers heed it.
 type Goal struct {
-	// Choose leaves the type and its parameters to the worker. Spec.IndexType and the properties, but for the metric, are
+	// Choose leaves the type and its parameters to the worker. The type and the properties of the job, but for the metric, are
 	// then only what another backend builds.
 	Choose  bool    `cbor:"1,keyasint,omitzero" json:"choose,omitzero" doc:"the worker chooses the type and its parameters; the result says which"`
 	Recall  float64 `cbor:"2,keyasint,omitzero" json:"recall,omitzero" doc:"the least recall@10 of a query without options; an index below it is not committed"`

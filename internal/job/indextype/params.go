@@ -20,7 +20,7 @@ type Param struct {
 	Default  string   // the value, or how derive finds it
 	derive   func(c Column, most int64) int64
 
-	// What follows makes a job extended; see Spec.Extended.
+	// What follows makes a job extended; see extended.go.
 
 	Optional         bool     // it is among the properties only if a request gives it
 	MoreWords        []string // further values, also of a number

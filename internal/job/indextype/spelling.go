@@ -15,7 +15,7 @@ import (
 // do not call these functions: an old entry must be refused as it was. What a release reads is left as it is, so that
 // a request that is sent again keeps its hash.
 
-// Spell turns IvfPq or b-tree into a name that ParseIndexType reads. Other words stay as they are.
+// Spell turns IvfPq or b-tree into a name that Parse reads. Other words stay as they are.
 func Spell(s string) string {
 	if _, known := Find(s); known {
 		return s

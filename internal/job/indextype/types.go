@@ -52,7 +52,7 @@ type Def struct {
 	// Details is the name of the message in a manifest that identifies the type. It is empty if the name alone does
 	// not.
 	Details string
-	// Extended types make a job extended, and so do MoreColumns; see Spec.Extended.
+	// Extended types make a job extended, and so do MoreColumns; see extended.go.
 	Extended    bool
 	MoreColumns []ColumnKind
 }

@@ -20,7 +20,7 @@ func CheckText(what, s string, limit int) *Refusal {
 	return nil
 }
 
-// CheckLine is checkText for text that names something: no control characters.
+// CheckLine is CheckText for text that names something: no control characters.
 func CheckLine(what, s string, limit int) *Refusal {
 	if r := CheckText(what, s, limit); r != nil {
 		return r
@@ -31,7 +31,7 @@ func CheckLine(what, s string, limit int) *Refusal {
 	return nil
 }
 
-// CheckName is checkLine for what must be there.
+// CheckName is CheckLine for what must be there.
 func CheckName(what, s string) *Refusal {
 	if s == "" {
 		return Invalid("%s must not be empty", what)

@@ -31,9 +31,9 @@ type Def struct {
 	Help    string
 	Level   int32 // the feature level that brings it
 
-	choices  []string                               // SettingChoice, and a SettingText of words
-	min, max int64                                  // SettingInt; SettingDuration in milliseconds
-	valid    func(string) (canonical, fault string) // SettingText
+	choices  []string                               // Choice, and a Text of words
+	min, max int64                                  // Int; Duration in milliseconds
+	valid    func(string) (canonical, fault string) // Text
 	// get and assign reach the setting in Settings: as "true", a number or a word.
 	get    func(Settings) string
 	assign func(*Settings, string)

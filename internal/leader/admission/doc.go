@@ -14,6 +14,6 @@
 // # The snapshot
 //
 // One manifest read gives version, column, rows and indexes, so a job's schema contract and its version belong
-// together. What the request leaves open follows from them; see job.ChooseIndex. If the master cannot read the dataset,
+// together. What the request leaves open follows from them; see indextype.Choose. If the master cannot read the dataset,
 // the caller supplies contract and version, and vouches for them.
 package admission

@@ -16,7 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
-// Journal proposes commands. Its error is a *job.Refusal, wraps
+// Journal proposes commands. Its error is a *refuse.Refusal, wraps
 // job.ErrNotAppended, or is ambiguous.
 type Journal interface {
 	Propose(ctx context.Context, c job.Command) (job.Answer, error)

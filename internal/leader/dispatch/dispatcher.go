@@ -17,7 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 )
 
-// Proposer journals a command. A *job.Refusal means that it was not applied. An error that wraps job.ErrNotAppended
+// Proposer journals a command. A *refuse.Refusal means that it was not applied. An error that wraps job.ErrNotAppended
 // means that it never reached the journal. After any other error it may be applied, now or later. Propose returns soon
 // after its context ends.
 type Proposer interface {

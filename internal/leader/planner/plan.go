@@ -41,7 +41,7 @@ type Evidence struct {
 	// FirstWritten is when version 1 was written, if it is there. OnlyVersion says that there is no old version at all.
 	FirstWritten time.Time
 	OnlyVersion  bool
-	// Retained stands in for job.Facts.RetainedSince until the journal has that.
+	// Retained stands in for job.SafetyFacts.RetainedSince until the journal has that.
 	Retained time.Time
 	// CatalogChanged ends backoffs as a change of the rule does, since new credentials may help.
 	CatalogChanged times.Millis

@@ -26,7 +26,7 @@ type State interface {
 	Job(id job.ID) (*job.Record, error)
 }
 
-// Journal proposes commands. Its error is a *job.Refusal, wraps job.ErrNotAppended,
+// Journal proposes commands. Its error is a *refuse.Refusal, wraps job.ErrNotAppended,
 // or is ambiguous.
 type Journal interface {
 	Propose(ctx context.Context, c job.Command) (job.Answer, error)

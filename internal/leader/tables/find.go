@@ -47,7 +47,7 @@ func (r *Reader) catalogs() (all []*catalog.Catalog) {
 }
 
 // Find is [job.FindTable] with what only the store knows: where a namespace keeps a table, whether its folder has a suffix,
-// and where links lead. A table that is not there is no error here, but when it is opened. The error is a *job.Refusal, or
+// and where links lead. A table that is not there is no error here, but when it is opened. The error is a *refuse.Refusal, or
 // one of package lance.
 func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 	var locator string

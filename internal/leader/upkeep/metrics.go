@@ -32,9 +32,11 @@ func newMetrics() *metrics {
 			Name: "lancemaster_upkeep_jobs_total", Help: "Maintenance jobs that ended while this master led, by kind and result.",
 		}, []string{"mutation", "result"}),
 	}
-	for _, mutation := range []mutation.Kind{mutation.Optimize, mutation.Compact, mutation.Cleanup, mutation.Check} {
-		m.jobs.WithLabelValues(mutation.String(), "ok")
-		m.jobs.WithLabelValues(mutation.String(), "failed")
+	for _, kind := range mutation.All() {
+		if kind.Idempotent {
+			m.jobs.WithLabelValues(kind.Name, "ok")
+			m.jobs.WithLabelValues(kind.Name, "failed")
+		}
 	}
 	for _, kind := range []lance.Request{lance.Head, lance.Get, lance.List} {
 		m.storeRequests.WithLabelValues(string(kind))

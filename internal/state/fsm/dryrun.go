@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
 
-// DryRun returns the *job.Refusal that a command would meet if it were applied next, or nil. It changes nothing. Any other
+// DryRun returns the *refuse.Refusal that a command would meet if it were applied next, or nil. It changes nothing. Any other
 // error says that the state could not be read.
 func (m *Machine) DryRun(ctx context.Context, c job.Command) error {
 	for {

@@ -359,7 +359,7 @@ func (m *Machine) Closed(before times.Millis, limit int) (ids []job.ID, err erro
 }
 
 // List returns one page of the jobs that q selects. A query that makes no sense is
-// a *job.Refusal.
+// a *refuse.Refusal.
 func (m *Machine) List(q job.Query) (page job.Page, err error) {
 	err = m.read(func(r *store.Reader) (err error) {
 		page, err = r.List(q)

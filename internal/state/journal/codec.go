@@ -55,7 +55,7 @@ func Encode(c job.Command) ([]byte, error) {
 }
 
 // EncodeAt is Encode for a journal in which a feature level is in force. It refuses what needs a higher one: masters
-// of older builds could not read it, and would stop. That error is a *job.Refusal.
+// of older builds could not read it, and would stop. That error is a *refuse.Refusal.
 func EncodeAt(level int32, c job.Command) ([]byte, error) {
 	data, err := Encode(c)
 	if err != nil {

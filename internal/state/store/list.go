@@ -18,7 +18,7 @@ const maxSteps = 100_000
 const recordSteps = 4
 
 // List returns one page of the jobs that q selects, newest first. Of jobs created in the same millisecond, the greater
-// id is the newer. A page that has a token may be shorter than its limit. An invalid query is a *job.Refusal.
+// id is the newer. A page that has a token may be shorter than its limit. An invalid query is a *refuse.Refusal.
 func (r *Reader) List(q job.Query) (job.Page, error) { return r.list(q, maxSteps) }
 
 func (r *Reader) list(q job.Query, steps int) (job.Page, error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// Journal proposes commands. The error is a *job.Refusal (applied nothing), wraps job.ErrNotAppended
+// Journal proposes commands. The error is a *refuse.Refusal (applied nothing), wraps job.ErrNotAppended
 // (never reached the journal), or is ambiguous.
 type Journal interface {
 	Propose(ctx context.Context, c job.Command) (job.Answer, error)
