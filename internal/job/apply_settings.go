@@ -18,7 +18,7 @@ func changeSettings(v View, p Position, c ChangeSettings) (Change, *refuse.Refus
 		if i > 0 && c.Values[i-1].Name >= s.Name {
 			return Change{}, refuse.Invalid("settings are given sorted by name, each once")
 		}
-		value, refusal := after.SetAt(level, s)
+		value, refusal := settings.SetAt(&after, level, s)
 		if refusal != nil {
 			return Change{}, refusal
 		}

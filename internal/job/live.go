@@ -80,7 +80,7 @@ func (l *Live) Apply(c Change) {
 	}
 	for _, s := range c.Settings {
 		// A Change carries canonical values of known settings.
-		_ = l.settings.Set(settings.Value{Name: s.Name, Value: s.New})
+		_ = settings.Set(&l.settings, settings.Value{Name: s.Name, Value: s.New})
 	}
 	if c.Catalog != nil {
 		setEntry(l.catalogs, c.Catalog.Name, c.Catalog.New)
@@ -108,7 +108,7 @@ func (l *Live) LoadCluster(c Cluster) { l.cluster = c }
 // LoadSetting takes a setting, when the memory is rebuilt. A setting or value that
 // this build does not know is an error: the state was written by a newer one.
 func (l *Live) LoadSetting(s settings.Value) error {
-	if refusal := l.settings.Set(s); refusal != nil {
+	if refusal := settings.Set(&l.settings, s); refusal != nil {
 		return refusal
 	}
 	return nil

@@ -30,7 +30,7 @@ func CheckLevelValues(values []Value, from, to int32) ([]Value, *refuse.Refusal)
 			return nil, refuse.Invalid("setting %d is %+q where %q is due: settings are given sorted by name, all of the level's",
 				i+1, safetext.Clipped(v.Name), checked[i].Name)
 		}
-		canonical, refusal := s.SetAt(to, v)
+		canonical, refusal := SetAt(&s, to, v)
 		if refusal != nil {
 			return nil, refusal
 		}

@@ -44,10 +44,10 @@ func TestLevelBringsSettings(t *testing.T) {
 	}
 	newer = false
 	var s Settings
-	if _, refusal := s.SetAt(2, on[0]); refusal == nil || refusal.Code != refuse.CodeUnsupportedLevel || newer {
+	if _, refusal := SetAt(&s, 2, on[0]); refusal == nil || refusal.Code != refuse.CodeUnsupportedLevel || newer {
 		t.Errorf("at level 2: %v, and the setting is %v", refusal, newer)
 	}
-	if _, refusal := s.SetAt(3, on[0]); refusal != nil || !newer {
+	if _, refusal := SetAt(&s, 3, on[0]); refusal != nil || !newer {
 		t.Errorf("at level 3: %v, and the setting is %v", refusal, newer)
 	}
 }

@@ -66,7 +66,7 @@ func New(values []Value) (Settings, *refuse.Refusal) {
 		d.assign(&s, d.Default)
 	}
 	for _, v := range values {
-		if refusal := s.Set(v); refusal != nil {
+		if refusal := Set(&s, v); refusal != nil {
 			return s, refusal
 		}
 	}
@@ -91,13 +91,13 @@ func (s Settings) Get(name string) string {
 }
 
 // Set changes a setting.
-func (s *Settings) Set(v Value) *refuse.Refusal {
-	_, refusal := s.SetAt(math.MaxInt32, v)
+func Set(s *Settings, v Value) *refuse.Refusal {
+	_, refusal := SetAt(s, math.MaxInt32, v)
 	return refusal
 }
 
 // SetAt changes a setting that a feature level knows, and returns its value in canonical spelling.
-func (s *Settings) SetAt(level int32, v Value) (string, *refuse.Refusal) {
+func SetAt(s *Settings, level int32, v Value) (string, *refuse.Refusal) {
 	canonical, refusal := Check(v.Name, v.Value)
 	if refusal != nil {
 		return "", refusal

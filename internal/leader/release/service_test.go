@@ -231,7 +231,7 @@ func TestOrder(t *testing.T) {
 			}
 			b.did = nil
 			_, err := b.ForceRelease(t.Context(), "ada", c.id, c.expected, c.note)
-			wantCode(t, err, c.code)
+			_ = wantCode(t, err, c.code)
 			b.wantDid(t, c.did...)
 			if rec := b.state.Job(1); rec.ForceRelease != nil || !rec.HoldsFence() || !rec.HoldsSlot() {
 				t.Errorf("something was released: %+v", rec)
@@ -299,7 +299,7 @@ func TestOvertaken(t *testing.T) {
 		b.must(t, job.RecordLateResult{Header: b.head(), Identity: identity(rec), Code: job.CodeNativeOK, Proof: job.ProofChildReaped})
 	}
 	_, err := b.ask(1, "gone")
-	wantCode(t, err, refuse.CodeRevisionMismatch)
+	_ = wantCode(t, err, refuse.CodeRevisionMismatch)
 	if now := b.state.Job(1); len(now.LateResults) != 1 || !now.HoldsFence() {
 		t.Errorf("the refused release left %+v", now)
 	}
