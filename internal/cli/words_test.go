@@ -11,7 +11,7 @@ import (
 )
 
 // jargon finds words that have a better-known term, and the codes of the backend protocol.
-var jargon = regexp.MustCompile(`(?i:\b(stored|anew|datasets?|tend(s|ed|ing)?|upkeep|fold(s|ed|ing)?|worn|teller|fence[sd]?|` +
+var jargon = regexp.MustCompile(`(?i:\b(care|anew|datasets?|tend(s|ed|ing)?|upkeep|fold(s|ed|ing)?|worn|teller|fence[sd]?|` +
 	`makes? way|pass(es|ed) on|in force|chores?|setbacks?|hopeless|does no harm|(is|are) well|holds? (an |its )?index names?|locators?|epochs?|invocations?)\b)|` +
 	`\b(NATIVE_|PRE_INVOCATION|CHILD_REAPED|NO_TRUSTED_RESULT|NOT_ENQUEUED|NOT_REQUIRED|IF_CONDITION|MARK_RUNNING|[A-Z]+_BEFORE_DISPATCH|HOLDS|REFRESH  )`)
 
