@@ -1,4 +1,4 @@
-"""What `make compatibility` has measured of LanceDB's releases. internal/job/readers/compatibility.go reads the same table."""
+"""What `make compatibility` has measured of LanceDB's releases. internal/job/readers reads the same table."""
 
 from __future__ import annotations
 
