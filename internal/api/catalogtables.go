@@ -25,13 +25,20 @@ type TableNames struct {
 	Skipped    []report.Skipped `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; on the first page"`
 }
 
-func (s *Server) catalogTables(ctx context.Context, in *struct {
+// complete reports whether the names are all. A skipped folder ends with a slash.
+func (n *TableNames) complete() bool {
+	return n.Next == "" && !slices.ContainsFunc(n.Skipped, func(s report.Skipped) bool { return strings.HasSuffix(s.Table, "/") })
+}
+
+type tablesQuery struct {
 	Name      string `path:"name"`
 	Folder    string `query:"folder" doc:"only tables in this folder"`
 	Deep      bool   `query:"deep" doc:"also tables in folders below"`
 	Limit     int    `query:"limit" minimum:"1" maximum:"10000" default:"1000"`
 	PageToken string `query:"page_token"`
-}) (TableNames, error) {
+}
+
+func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames, error) {
 	cat, err := s.getCatalog(ctx, &catalogName{in.Name})
 	if err != nil {
 		return TableNames{}, err

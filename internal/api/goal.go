@@ -1,46 +1,17 @@
 package api
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// IndexGoal is what a command or a form says of vector indexes. What is nil stays, and a zero value brings back the default.
-type IndexGoal struct {
-	Recall  *float64
-	MaxSize *int64
-	Metric  *string
-}
-
-func (g IndexGoal) setsAny() bool {
-	return g.Recall != nil && *g.Recall != 0 || g.MaxSize != nil && *g.MaxSize != 0 || g.Metric != nil && *g.Metric != ""
-}
-
-// Set changes one index.
-func (g IndexGoal) Set(x *rule.Index) {
-	if g.Recall != nil {
-		x.Recall = *g.Recall
-	}
-	if g.MaxSize != nil {
-		x.MaxSize = *g.MaxSize
-	}
-	if g.Metric != nil {
-		x.Set = slices.DeleteFunc(slices.Clone(x.Set), func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), "metric=") })
-		if *g.Metric != "" {
-			x.Set = append(x.Set, "metric="+*g.Metric)
-		}
-	}
-}
-
-// Ask puts the goal into a request for one build.
-func (g IndexGoal) Ask(s *job.Submission) {
+// SetGoal puts a goal into a request for one build.
+func SetGoal(s *job.Submission, g rule.IndexGoal) {
 	var x rule.Index
 	g.Set(&x)
 	s.Recall, s.MaxSize = x.Recall, x.MaxSize
@@ -49,33 +20,6 @@ func (g IndexGoal) Ask(s *job.Submission) {
 		maps.Copy(given, s.Properties)
 		s.Properties = given
 	}
-}
-
-// Apply changes the indexes of a rule that are or may be for vectors. A rule for one table that asks for none begins to
-// ask for those that the table has, or else for one on its only vector column.
-func (g IndexGoal) Apply(r *rule.Rule, inspect func(table string) (Table, error)) error {
-	if g == (IndexGoal{}) {
-		return nil
-	}
-	vector := rule.Index.MayBeVector
-	if !r.Pattern() && g.setsAny() {
-		if t, err := inspect(r.Tables); err == nil { // else it may not be there yet
-			vector = func(x rule.Index) bool { return x.MayBeVector() && !t.hasScalar(x.Column) }
-			if !slices.ContainsFunc(r.Indexes, vector) {
-				r.Indexes = append(r.Indexes, t.vectorIndexes()...)
-			}
-		}
-	}
-	if g.setsAny() && !slices.ContainsFunc(r.Indexes, vector) {
-		return problem(refuse.CodeInvalid, fmt.Sprintf("recall, size and metric are for a vector index, and the rule for %s asks for none", r.Tables),
-			"add the vector column to the rule's indexes, as with: --index COLUMN")
-	}
-	for i := range r.Indexes {
-		if vector(r.Indexes[i]) {
-			g.Set(&r.Indexes[i])
-		}
-	}
-	return nil
 }
 
 // columns says of each column, by its path, whether it holds vectors.
@@ -91,13 +35,14 @@ func (t Table) columns() map[string]bool {
 	return vector
 }
 
-func (t Table) hasScalar(column string) bool {
+func (t Table) schema() rule.Schema {
+	s := rule.Schema{VectorIndexes: t.vectorIndexes()}
 	for path, vector := range t.columns() {
-		if !vector && strings.EqualFold(path, column) {
-			return true
+		if !vector {
+			s.ScalarColumns = append(s.ScalarColumns, path)
 		}
 	}
-	return false
+	return s
 }
 
 // vectorIndexes are the table's own, as a rule asks for them; without any, one on its only vector column.

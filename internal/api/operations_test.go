@@ -82,6 +82,8 @@ func operations(t *testing.T) []operation {
 		{"inspect-table", job.RoleRead, "GET", "/tables/inspect?catalog=lake&column=id&table=" + submission(t, "").Table, nil, `"held":[{"index_key":"pending","job_id":1,"store":"file"}`, nil},
 		{"list-rules", job.RoleRead, "GET", "/rules", nil, `"rules":[`, nil},
 		{"change-rules", job.RoleOperate, "PATCH", "/rules", api.RulesBody{Rules: []rule.Rule{{Tables: "rooted/**"}}}, `"updated_by":"operate"`, rooted},
+		{"edit-rules", job.RoleOperate, "POST", "/rules/edit", `{"rules":[{"tables":"rooted/**","never":"cleanup","lag":null}]}`, `"updated_by":"operate"`, rooted},
+		{"dry-run-edit-rules", job.RoleRead, "POST", "/rules/edit/dry-run", `{"rules":[{"tables":"rooted/**","never":["cleanup"]}]}`, `"flags":"--never cleanup"`, rooted},
 		{"get-rules-history", job.RoleRead, "GET", "/rules/history?tables=rooted/a", nil, `"changes":[{"raft_index"`, rooted},
 		{"plan-rules", job.RoleRead, "POST", "/rules/plan", `{"rules":[{"tables":"rooted/**","indexes":[{"column":"id"}]}]}`, `"text":"create index id_idx on id"`, rooted},
 		{"list-tables", job.RoleRead, "GET", "/tables?limit=5", nil, `"summary":`, nil},

@@ -16,6 +16,8 @@ var releasedNames = map[reflect.Type]string{
 	reflect.TypeFor[job.LatestJob]():      "CareJob",
 	reflect.TypeFor[job.PlannerStatus]():  "TableStatus",
 	reflect.TypeFor[rule.Index]():         "RuleIndex",
+	reflect.TypeFor[rule.Edit]():          "RuleEdit",
+	reflect.TypeFor[rule.Unprotected]():   "UnprotectedRule",
 }
 
 func schemaName(t reflect.Type, hint string) string {

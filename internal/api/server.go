@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/lenient"
@@ -105,6 +106,8 @@ type Server struct {
 	calls *prometheus.CounterVec
 	// outer refuses changes that a page of another site has a browser make.
 	outer http.Handler
+	// changingRules is held from the last check of a change of rules until it is applied.
+	changingRules *semaphore.Weighted
 }
 
 // New makes the API.
@@ -113,6 +116,7 @@ func New(cfg Config) *Server {
 		Name: "lancemaster_api_calls_total",
 		Help: "Calls of the API that this node has served, by operation and by result: ok, or the code of the problem.",
 	}, []string{"operation", "result"})}
+	s.changingRules = semaphore.NewWeighted(1)
 	s.api = humago.New(s.mux, document())
 	s.registerJobs()
 	s.registerEvents()
@@ -125,7 +129,7 @@ func New(cfg Config) *Server {
 	s.registerCluster()
 	s.registerHealth()
 	s.mux.HandleFunc(Prefix+"/", func(w http.ResponseWriter, r *http.Request) {
-		writeProblem(w, problem(refuse.CodeNotFound, fmt.Sprintf("there is no call %s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
+		writeProblem(w, problem(refuse.CodeNotFound, fmt.Sprintf(noSuchCall+"%s %.200q", r.Method, r.URL.Path), "see "+Prefix+"/openapi.json"))
 	})
 	own := http.NewCrossOriginProtection()
 	own.SetDenyHandler(http.HandlerFunc(s.foreign))

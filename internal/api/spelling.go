@@ -128,12 +128,29 @@ func (b *RulesBody) Respell() error { return RespellRules(b.Rules) }
 // Respell respells each rule.
 func (b *PlanBody) Respell() error { return RespellRules(b.Rules) }
 
+// Respell respells each rule.
+func (b *EditRulesBody) Respell() error {
+	for i := range b.Rules {
+		if err := respellRule(&b.Rules[i].Rule); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RespellRules brings rules into spellings that masters of every release read.
 func RespellRules(rules []rule.Rule) error {
 	for i := range rules {
-		if err := rules[i].Respell(); err != nil {
-			return fmt.Errorf("the rule for %.80q: %w", rules[i].Tables, err)
+		if err := respellRule(&rules[i]); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func respellRule(r *rule.Rule) error {
+	if err := r.Respell(); err != nil {
+		return fmt.Errorf("the rule for %.80q: %w", r.Tables, err)
 	}
 	return nil
 }

@@ -2,8 +2,8 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -20,6 +20,10 @@ func (s *Server) registerUpkeep() {
 		summary: "List the rules of maintenance"}, s.listRules)
 	register(s, operation{id: "change-rules", method: http.MethodPatch, path: "/rules", role: job.RoleOperate, access: writes,
 		summary: "Add, change and remove rules: all of them or none", lost: lookAtRules}, s.changeRules)
+	register(s, operation{id: "edit-rules", method: http.MethodPost, path: EditPath(false), role: job.RoleOperate, access: writes,
+		summary: "Merge partial rules into the stored ones, and say what follows", lost: lookAtRules}, s.editRules(false))
+	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: job.RoleRead, access: reads,
+		summary: "Say what an edit of rules would lead to, and change nothing"}, s.editRules(true))
 	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: job.RoleRead, access: reads,
 		summary: "Show who changed which rule"}, s.rulesHistory)
 	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: job.RoleRead, access: reads,
@@ -39,20 +43,6 @@ type Rules struct {
 	Rules []rule.Rule `json:"rules"`
 }
 
-// ToChange returns the rule with a pattern, for a client to change. If there is none, it is a new one with the protections
-// of those that it overrides. plan finds those that only overlap with it.
-func (all Rules) ToChange(tables string, plan func(PlanBody) (report.Plan, error)) (rule.Rule, error) {
-	if i := slices.IndexFunc(all.Rules, func(r rule.Rule) bool { return r.Tables == tables }); i >= 0 {
-		return all.Rules[i], nil
-	}
-	ru := rule.New(tables, all.Rules, nil)
-	if !slices.ContainsFunc(all.Rules, func(r rule.Rule) bool { return ru.MayOverlap(&r) && len(ru.Lacks(&r)) > 0 }) {
-		return ru, nil
-	}
-	p, err := plan(PlanBody{Rules: []rule.Rule{ru}})
-	return rule.New(tables, all.Rules, p.Overridden()), err
-}
-
 func (s *Server) listRules(context.Context, *struct{}) (Rules, error) {
 	out := Rules{Rules: []rule.Rule{}}
 	s.cfg.State.Read(func(l *job.Live) {
@@ -69,6 +59,9 @@ type RulesBody struct {
 	Remove []string    `json:"remove,omitzero" doc:"the patterns of rules to remove"`
 	// Expected keeps two people who change one rule from losing a change.
 	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
+
+	// mergedInto is Expected for each rule of an edit that the leader has merged itself. Nil stands for a new rule.
+	mergedInto map[string]*rule.Rule
 }
 
 func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) (Rules, error) {
@@ -79,6 +72,16 @@ func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) 
 			return Rules{}, refusal
 		}
 		c.Put = append(c.Put, checked)
+	}
+	if err := s.changingRules.Acquire(ctx, 1); err != nil {
+		return Rules{}, fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+	}
+	defer s.changingRules.Release(1)
+	stored, _ := s.listRules(ctx, nil) // it cannot fail
+	for tables, old := range in.Body.mergedInto {
+		if !rule.Same(old, rule.Find(stored.Rules, tables)) {
+			return Rules{}, rule.ChangedMeanwhile(tables)
+		}
 	}
 	if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
 		return Rules{}, err
@@ -154,9 +157,11 @@ func (s *Server) catchUp(_ context.Context, in *struct{ Body report.CatchUp }) (
 	return out, err
 }
 
-func (s *Server) showTable(ctx context.Context, in *struct {
+type tableQuery struct {
 	Table string `query:"table" required:"true" doc:"as in a submission: lake/items, an address or a path"`
-}) (report.TableHealth, error) {
+}
+
+func (s *Server) showTable(ctx context.Context, in *tableQuery) (report.TableHealth, error) {
 	target, err := s.cfg.Find(ctx, in.Table, "")
 	if err != nil {
 		return report.TableHealth{}, admission.DatasetRefusal(err)

@@ -54,7 +54,7 @@ table s3://lake/db/items.lance is called NAME/items.
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
 		k.Name = args[0]
 		if len(args) > 1 {
-			if k.Root, err = tableArg(args[1]); err != nil {
+			if k.Root, err = api.LocalPath(args[1]); err != nil {
 				return err
 			}
 		}

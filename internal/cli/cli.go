@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
@@ -199,6 +200,9 @@ func (a *cli) leaf(cmd *cobra.Command, run func(ctx context.Context, cmd *cobra.
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		a.started = true
 		err := a.line.Run(cmd.Context(), args, func(args []string) error { return run(cmd.Context(), cmd, args) })
+		if unclear, ok := errors.AsType[api.NameError](err); ok {
+			err = usagef("%v", unclear)
+		}
 		var u *usageError
 		if errors.As(err, &u) && u.command == "" {
 			u.command = cmd.CommandPath()

@@ -1,21 +1,19 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
 // goalFlags adds --recall, --max-size and --metric. Those that are given are set in g.
-func (a *cli) goalFlags(cmd *cobra.Command, g *api.IndexGoal) {
+func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
 	f := cmd.Flags()
 	f.Var(optionalFlag[float64]{&g.Recall, text.ParseRecall}, "recall",
 		"of a vector index: the least recall@10 of a query without options; default: 0.95 for a new index without a type")
@@ -41,7 +39,7 @@ func (f optionalFlag[T]) Set(s string) error {
 }
 
 // aim puts the flags into a request for a build.
-func (s *submission) aim(g api.IndexGoal) error {
+func (s *submission) aim(g rule.IndexGoal) error {
 	if g.Recall != nil && *g.Recall == 0 || g.MaxSize != nil && *g.MaxSize == 0 || g.Metric != nil && *g.Metric == "" {
 		return usagef("--recall, --max-size or --metric is empty; give it a value or leave it out") // as by a script's unset variable
 	}
@@ -50,7 +48,7 @@ func (s *submission) aim(g api.IndexGoal) error {
 			return usagef("--metric and --set metric= are the same; give one of them")
 		}
 	}
-	g.Ask(&s.Submission)
+	api.SetGoal(&s.Submission, g)
 	return nil
 }
 
@@ -59,11 +57,4 @@ func metricNote(out *page, metric string) {
 	if metric != "" {
 		fmt.Fprintf(out, "The index is for the metric %s. Queries with another metric bypass it.\n", metric)
 	}
-}
-
-// aimRule puts the flags into a rule.
-func (a *cli) aimRule(ctx context.Context, r *rule.Rule, g api.IndexGoal) error {
-	return a.withClient(func(c *client.Client) error {
-		return g.Apply(r, func(table string) (api.Table, error) { return c.Inspect(ctx, api.Inspect{Table: table}) })
-	})
 }

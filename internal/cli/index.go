@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -42,7 +43,7 @@ func (a *cli) indexCreateCmd() *cobra.Command {
 		s       submission
 		set     []string
 		replace bool
-		goal    api.IndexGoal
+		goal    rule.IndexGoal
 	)
 	cmd := a.leaf(&cobra.Command{
 		Use:        "create TABLE COLUMN",
@@ -174,8 +175,9 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		return err
 	}
 	return a.withClient(func(c *client.Client) error {
-		names := namer{c: c, exact: s.Mutation == mutation.Drop || s.Mutation == mutation.Cleanup}
-		if s.Table, err = names.table(ctx, table); err != nil {
+		names := namer(c)
+		names.Exact = s.Mutation == mutation.Drop || s.Mutation == mutation.Cleanup
+		if s.Table, err = names.Table(ctx, table); err != nil {
 			return err
 		}
 		answer, err := c.Submit(ctx, s.Submission)

@@ -34,6 +34,34 @@ func lostText(out *page, lost []report.LostProtection) {
 	}
 }
 
+// unprotected is a narrower rule that lacks a given protection, with the command line that would give it.
+type unprotected struct {
+	rule.Unprotected
+	Command string `json:"command"`
+	InFile  bool   `json:"in_file,omitzero"` // so applying the file again would undo the command
+}
+
+func withCommands(rules []rule.Unprotected, command func(rule.Unprotected) string) (list []unprotected) {
+	for _, u := range rules {
+		list = append(list, unprotected{Unprotected: u, Command: command(u)})
+	}
+	return list
+}
+
+func (u unprotected) warning() string {
+	remedy := "to protect them, run: "
+	if u.InFile {
+		remedy = "to protect them, change that rule in the file, as this would: "
+	}
+	return "warning: " + text.Unprotected(u.Unprotected) + "; " + remedy + u.Command
+}
+
+func unprotectedText(out *page, list []unprotected) {
+	for _, u := range list {
+		fmt.Fprintln(out, clean(u.warning()))
+	}
+}
+
 // takeOverText warns of the protections that are lost where a wider rule takes over from a removed one.
 func takeOverText(out *page, before, after api.Rules) {
 	var left []*rule.Rule

@@ -67,7 +67,7 @@ func (a *cli) submitSome(ctx context.Context, s *submission, arg string) error {
 		return err
 	}
 	return a.withClient(func(c *client.Client) error {
-		table, err := tableArg(arg)
+		table, err := api.LocalPath(arg)
 		if err != nil {
 			return err
 		}
@@ -87,8 +87,8 @@ func (a *cli) submitSome(ctx context.Context, s *submission, arg string) error {
 
 // find lists the tables that fit, and reads the rules.
 func (b *batch) find(ctx context.Context, arg string) (err error) {
-	n := &namer{c: b.c}
-	if b.Pattern, err = n.wildcard(ctx, arg); err != nil {
+	n := namer(b.c)
+	if b.Pattern, err = n.Wildcard(ctx, arg); err != nil {
 		return err
 	}
 	pattern, refusal := rule.Check(rule.Rule{Tables: b.Pattern})
@@ -119,8 +119,7 @@ func (b *batch) find(ctx context.Context, arg string) (err error) {
 		return &statusError{status: exitFailed, message: "no table fits " + b.Pattern, next: "see their names with: lancemaster catalog tables " + safetext.Quoted(catalog)}
 	}
 	slices.SortFunc(b.Tables, func(x, y tableOutcome) int { return strings.Compare(x.Table, y.Table) })
-	err = n.load(ctx)
-	b.catalogs = n.catalogs
+	b.catalogs, err = n.Catalogs(ctx)
 	return err
 }
 

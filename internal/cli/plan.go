@@ -23,14 +23,10 @@ func (a *cli) planCmd() *cobra.Command {
 		Long: `Say what the rules in a file would change, and which jobs would follow at once, the most expensive first. Nothing is
 changed.
 
-` + ruleFileHelp,
+` + ruleFileHelp(),
 		Example: `  lancemaster plan rules.yaml`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		rules, err := a.readRules(args[0])
-		if err != nil {
-			return err
-		}
-		return a.planRules(ctx, rules, prune)
+		return a.applyFile(ctx, args[0], prune, true)
 	})
 	cmd.Flags().BoolVar(&prune, "prune", false, "also say which indexes apply --prune would drop")
 	return cmd
@@ -44,59 +40,81 @@ func (a *cli) applyCmd() *cobra.Command {
 		Long: `Apply the rules in a file, all of them or none, and show which jobs follow. It is idempotent. See first
 what will happen with: lancemaster plan FILE
 
-` + ruleFileHelp,
+` + ruleFileHelp(),
 		Example: `  lancemaster apply rules.yaml`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		rules, err := a.readRules(args[0])
-		if err != nil {
-			return err
-		}
-		return a.applyRules(ctx, api.RulesBody{Rules: rules}, prune)
+		return a.applyFile(ctx, args[0], prune, false)
 	})
 	cmd.Flags().BoolVar(&prune, "prune", false, "once, drop the indexes that a rule with indexes does not name")
 	return cmd
 }
 
-// planRules shows what rules would lead to.
-func (a *cli) planRules(ctx context.Context, rules []rule.Rule, prune bool) error {
-	return show(a, func(c *client.Client) (report.Plan, error) {
-		if err := (&namer{c: c}).rules(ctx, rules); err != nil {
-			return report.Plan{}, err
+// applyFile applies the rules of a file, and shows what follows. With prune it also drops what no rule names.
+func (a *cli) applyFile(ctx context.Context, path string, prune, dryRun bool) error {
+	rules, err := a.readRules(path)
+	if err != nil {
+		return err
+	}
+	return a.withClient(func(c *client.Client) error {
+		body := api.EditRulesBody{Prune: prune}
+		names := namer(c)
+		for _, r := range rules {
+			if r.Tables, err = names.RulePattern(ctx, r.Tables); err != nil {
+				return err
+			}
+			body.Rules = append(body.Rules, rule.Edit{Rule: r, Replace: true})
 		}
-		return c.Plan(ctx, api.PlanBody{Rules: rules, Prune: prune})
-	}, func(out *page, p report.Plan) {
+		edited, err := c.EditRules(ctx, body, dryRun)
+		if err == nil && !dryRun {
+			err = submitDrops(ctx, c, edited.Plan)
+		}
+		if err != nil {
+			return err
+		}
+		result := planResult{edited.Plan, withCommands(edited.Unprotected, text.ProtectCommand)}
+		for i, u := range result.Unprotected {
+			result.Unprotected[i].InFile = rule.Find(edited.Rules, u.Rule) != nil
+		}
+		return a.printPlan(result, dryRun)
+	})
+}
+
+func submitDrops(ctx context.Context, c *client.Client, plan report.Plan) error {
+	for _, w := range plan.Work {
+		if w.Mutation != mutation.Drop || w.Stuck {
+			continue
+		}
+		s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}
+		if _, err := c.Submit(ctx, s); err != nil {
+			return fmt.Errorf("the rules were applied, but index %s of %s was not dropped: %w", w.Index, w.Table, err)
+		}
+	}
+	return nil
+}
+
+// planResult is what keep, plan, apply and the dry run of run print.
+type planResult struct {
+	report.Plan
+	Unprotected []unprotected `json:"unprotected,omitzero"`
+}
+
+func (a *cli) printPlan(p planResult, dryRun bool) error {
+	if a.output == "json" { // a script that does not know the key still shows this
+		for _, u := range p.Unprotected {
+			a.note("%s", u.warning())
+		}
+	}
+	return a.print(p, func(out *page) {
+		if !dryRun {
+			planText(out, p, "follows", "follow")
+			return
+		}
 		planText(out, p, "would follow", "would follow")
 		fmt.Fprintln(out, "\nThis is a preview: nothing was changed.")
 	})
 }
 
-// applyRules puts rules in force, and shows what follows. With prune it also drops what no rule names.
-func (a *cli) applyRules(ctx context.Context, change api.RulesBody, prune bool) error {
-	return show(a, func(c *client.Client) (report.Plan, error) {
-		if err := (&namer{c: c}).rules(ctx, change.Rules); err != nil {
-			return report.Plan{}, err
-		}
-		plan, err := c.Plan(ctx, api.PlanBody{Rules: change.Rules, Prune: prune})
-		if err != nil {
-			return plan, err
-		}
-		if _, err := c.ChangeRules(ctx, change); err != nil {
-			return plan, err
-		}
-		for _, w := range plan.Work {
-			if w.Mutation != mutation.Drop || w.Stuck {
-				continue
-			}
-			s := job.Submission{RequestID: client.NewRequestID(), Table: w.Locator, Mutation: mutation.Drop, IndexName: w.Index, IfExists: true}
-			if _, err := c.Submit(ctx, s); err != nil {
-				return plan, fmt.Errorf("the rules were applied, but index %s of %s was not dropped: %w", w.Index, w.Table, err)
-			}
-		}
-		return plan, nil
-	}, func(out *page, p report.Plan) { planText(out, p, "follows", "follow") })
-}
-
-func planText(out *page, p report.Plan, follows, follow string) {
+func planText(out *page, p planResult, follows, follow string) {
 	for _, c := range p.Rules {
 		fmt.Fprintf(out, "%s rule for %s: %s\n", changeOf(c), c.Tables, text.Rule(*c.New))
 	}
@@ -104,6 +122,7 @@ func planText(out *page, p report.Plan, follows, follow string) {
 		fmt.Fprintln(out, "the rules are as they were")
 	}
 	lostText(out, p.Lost)
+	unprotectedText(out, p.Unprotected)
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
 		if w.Stuck {
@@ -147,5 +166,5 @@ func planText(out *page, p report.Plan, follows, follow string) {
 	for _, b := range p.Blocked[:min(len(p.Blocked), worstShown)] {
 		fmt.Fprintf(out, "needs attention: %s: %s\n", b.Table, clean(b.Error))
 	}
-	cleanupText(out, p)
+	cleanupText(out, p.Plan)
 }

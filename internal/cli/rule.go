@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,12 +15,13 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-const (
-	patternHelp = `TABLES is CATALOG/NAME. In it, * stands for any text in a name, and ** for any folders: 'lake/**' are all tables of
+const patternHelp = `TABLES is CATALOG/NAME. In it, * stands for any text in a name, and ** for any folders: 'lake/**' are all tables of
 the catalog lake. Put it in quotes, so that the shell leaves it alone. If several rules fit a table, the most specific
 one counts. A path, or a name without its catalog, will do where it has only one meaning.`
 
-	ruleFileHelp = `FILE is YAML or JSON, or - for standard input. All its documents count. Only tables is required:
+// ruleFileHelp describes a file of rules, with an example of each field.
+func ruleFileHelp() string {
+	help := `FILE is YAML or JSON, or - for standard input. All its documents count. Only tables is required:
 
   rules:
     - tables: lake/**
@@ -31,15 +31,15 @@ one counts. A path, or a name without its catalog, will do where it has only one
         - {column: vector, recall: 0.97, max_size: 2GiB, set: {metric: cosine}}
         - {column: title, type: inverted, name: titles}
         - category
-      rows: 100k
-      keep_versions: 14d
-      hours: 22:00-06:00 Europe/Berlin
-      never: [compact, cleanup]
-      oldest_reader: lancedb-0.30.0
-      fresh_handles: true
-
+`
+	for _, f := range rule.Fields() {
+		if f.Kind != rule.Nested {
+			help += "      " + f.Name + ": " + f.Example + "\n"
+		}
+	}
+	return help + `
 lancemaster rule list -o json prints the rules in this form. Rules that the file does not have stay as they are.`
-)
+}
 
 func (a *cli) ruleCmd() *cobra.Command {
 	return a.group(&cobra.Command{
@@ -81,12 +81,12 @@ done for them by itself, unless another rule fits. That one applies at once, wit
 			if before, err = c.Rules(ctx); err != nil {
 				return before, err
 			}
-			names := &namer{c: c}
+			names := namer(c)
 			for i, arg := range args {
-				if slices.ContainsFunc(before.Rules, func(r rule.Rule) bool { return r.Tables == arg }) {
+				if rule.Find(before.Rules, arg) != nil {
 					continue
 				}
-				if args[i], err = names.pattern(ctx, arg); err != nil {
+				if args[i], err = names.Pattern(ctx, arg); err != nil {
 					return before, err
 				}
 			}
@@ -105,11 +105,11 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 		Example: `  lancemaster rule history 'lake/**'`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return show(a, func(c *client.Client) (api.RulesHistory, error) {
-			rule := []rule.Rule{{Tables: append(args, "")[0]}}
-			if err := (&namer{c: c}).rules(ctx, rule); err != nil {
+			tables, err := namer(c).RulePattern(ctx, append(args, "")[0])
+			if err != nil {
 				return api.RulesHistory{}, err
 			}
-			return c.RulesHistory(ctx, rule[0].Tables, limit)
+			return c.RulesHistory(ctx, tables, limit)
 		}, func(out *page, list api.RulesHistory) {
 			t := newTable(out, "AGE", "TABLES", "OLD", "NEW", "BY").wide("AT")
 			for _, c := range list.Changes {

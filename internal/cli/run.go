@@ -25,7 +25,8 @@ const runLimit = 12 * time.Hour
 type runOptions struct {
 	local          up
 	flags          ruleFlags
-	flagged        bool // one of them was given
+	edit           rule.Edit // that the flags make
+	flagged        bool      // one of them was given
 	tables, forget []string
 	file           string
 	rules          []rule.Rule // of the file
@@ -61,7 +62,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 		if _, err := jobMemory(o.local.memory); err != nil {
 			return err
 		}
-		if err := o.flags.read(); err != nil {
+		if o.edit, err = o.flags.read(cmd.Flags()); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("rules") {
@@ -174,15 +175,16 @@ func (r *runner) work(ctx context.Context) error {
 	if len(r.forget) > 0 {
 		return r.removeRules(ctx)
 	}
-	rules, err := r.chooseRules(ctx)
+	edits, standing, err := r.chooseEdits(ctx)
 	if err != nil {
 		return err
 	}
 	if r.dryRun {
-		return r.preview(ctx, rules)
+		return r.preview(ctx, edits, standing)
 	}
-	r.result.Folder, r.result.Rules, r.result.Jobs = r.folder.String(), rules, []api.Job{}
-	if err := r.applyChanges(ctx, rules); err != nil {
+	r.result.Folder = r.folder.String()
+	r.result.Jobs = []api.Job{}
+	if err := r.applyEdits(ctx, edits, standing); err != nil {
 		return err
 	}
 	return r.end(ctx, r.catchUp(ctx))

@@ -42,6 +42,8 @@ type runResult struct {
 	Seconds  float64 `json:"seconds"`
 	Advice   string  `json:"advice,omitzero"` // what only the application can do
 
+	Unprotected []unprotected `json:"unprotected,omitzero"`
+
 	ask   report.CatchUp
 	tally report.Tally
 	known map[job.ID]bool

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -22,13 +23,13 @@ func (r *runner) name() string {
 
 // pattern returns what --tables or the tables of a rule stand for. Without a catalog or a path, they are in the run's folder.
 func (r *runner) pattern(ctx context.Context, given string) (string, error) {
-	names := &namer{c: r.master}
-	name, short, err := names.short(ctx, given)
+	names := namer(r.master)
+	name, short, err := names.Short(ctx, given)
 	switch {
 	case err != nil:
 		return "", err
 	case uri.IsAddress(name):
-		return names.pattern(ctx, given)
+		return names.Pattern(ctx, given)
 	case name != "" && !short:
 		return name, nil
 	case r.folder.isTable() && name != "":
@@ -39,103 +40,54 @@ func (r *runner) pattern(ctx context.Context, given string) (string, error) {
 	return rule.OnlyTable(r.name()+"/") + cmp.Or(strings.TrimSuffix(name, lance.Suffix), "**"), nil
 }
 
-// chooseRules returns the rules that may count in the run's folder, as they are to be. Without flags it makes a rule only
-// where there is none: tables that somebody has left out stay so.
-func (r *runner) chooseRules(ctx context.Context) (given []rule.Rule, err error) {
-	given = slices.Clone(r.rules)
-	for i := range given {
-		if given[i].Tables == "" {
-			continue // the master refuses it
+// chooseEdits returns the edits that the file and the flags ask for, and the stored rules that may count in the run's
+// folder. Without either it makes a rule only where there is none: tables that somebody has left out stay so.
+func (r *runner) chooseEdits(ctx context.Context) (edits []rule.Edit, standing []rule.Rule, err error) {
+	for _, whole := range r.rules {
+		if whole.Tables != "" { // else the master refuses it
+			if whole.Tables, err = r.pattern(ctx, whole.Tables); err != nil {
+				return nil, nil, err
+			}
 		}
-		if given[i].Tables, err = r.pattern(ctx, given[i].Tables); err != nil {
-			return nil, err
-		}
+		edits = append(edits, rule.Edit{Rule: whole, Replace: true, ProtectNarrower: true})
 	}
-	if err := api.RespellRules(given); err != nil {
-		return nil, usagef("%v", err)
-	}
-	scope, err := r.pattern(ctx, "")
+	folder, err := r.pattern(ctx, "")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	all, err := r.master.Rules(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	standing := slices.DeleteFunc(slices.Clone(all.Rules), func(rule rule.Rule) bool { return !mayShareTables(rule.Tables, scope) })
+	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, folder) })
 	r.first = len(standing) == 0
-	protecting := slices.Clone(given)
-	if r.flagged || len(r.tables) > 0 || len(given)+len(standing) == 0 {
-		scopes := r.tables
-		if len(scopes) == 0 {
-			scopes = []string{""}
-		}
-		for _, tables := range scopes {
-			var asked rule.Rule
-			if given, asked, err = r.withFlags(ctx, all, given, tables); err != nil {
-				return nil, err
-			}
-			protectNarrower(given, asked)
-			protecting = append(protecting, asked)
-		}
-	}
-	standing = slices.DeleteFunc(standing, func(old rule.Rule) bool { return ruleAt(given, old.Tables) >= 0 })
-	for _, wide := range protecting {
-		protectNarrower(standing, wide)
-	}
-	return slices.Concat(given, standing), nil
-}
 
-func ruleAt(rules []rule.Rule, tables string) int {
-	return slices.IndexFunc(rules, func(r rule.Rule) bool { return r.Tables == tables })
-}
-
-// protectNarrower gives the protections of a rule to those that would override it. A retention of their own was meant.
-func protectNarrower(rules []rule.Rule, wide rule.Rule) {
-	wide, _ = rule.Check(wide) // for the journal's spelling; the master refuses what is wrong
-	for i := range rules {
-		if r := &rules[i]; r.Tables != wide.Tables && rule.For([]*rule.Rule{&wide}, r.Tables) != nil {
-			keeps := r.KeepVersions
-			r.Protect(&wide)
-			r.KeepVersions = cmp.Or(keeps, r.KeepVersions)
+	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
+	flags := r.edit
+	flags.NeverMode = rule.NeverAdd
+	flags.ProtectNarrower = true
+	if len(r.tables) == 0 && (r.flagged || len(edits)+len(standing) == 0) {
+		flags.Tables = folder
+		edits = append(edits, flags)
+	}
+	for _, tables := range r.tables {
+		flags.Tables, err = r.pattern(ctx, tables)
+		if err == nil && tables != "" && rule.Find(all.Rules, flags.Tables) == nil {
+			err = r.checkTables(ctx, flags.Tables)
 		}
-	}
-}
-
-// withFlags adds the rule of the flags for some tables, and returns the protections that the flags ask for, too. Nobody reads
-// a warning between a run's start and its cleanup, so --never takes nothing away unless it is empty.
-func (r *runner) withFlags(ctx context.Context, all api.Rules, given []rule.Rule, tables string) (_ []rule.Rule, asked rule.Rule, err error) {
-	flags := r.flags.given
-	asked = rule.Rule{Never: flags.Never, KeepVersions: flags.KeepVersions, Hours: flags.Hours, OldestReader: flags.OldestReader}
-	if asked.Tables, err = r.pattern(ctx, tables); err != nil {
-		return nil, asked, err
-	}
-	if ruleAt(given, asked.Tables) < 0 {
-		rule, err := all.ToChange(asked.Tables, func(b api.PlanBody) (report.Plan, error) { return r.master.Plan(ctx, b) })
 		if err != nil {
-			return nil, asked, err
+			return nil, nil, err
 		}
-		given = append(given, rule)
+		edits = append(edits, flags)
 	}
-	ru := &given[ruleAt(given, asked.Tables)]
-	forbidden := ru.Never
-	if err := r.applyFlags(ctx, r.cmd, &r.flags, ru); err != nil {
-		return nil, asked, err
-	}
-	if len(flags.Never) > 0 {
-		ru.Protect(&rule.Rule{Never: forbidden, KeepVersions: ru.KeepVersions})
-	}
-	if tables != "" && ruleAt(all.Rules, ru.Tables) < 0 {
-		err = r.checkTables(ctx, *ru)
-	}
-	return given, asked, err
+	return edits, standing, nil
 }
 
 // checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.
-func (r *runner) checkTables(ctx context.Context, ru rule.Rule) error {
-	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{ru}})
+func (r *runner) checkTables(ctx context.Context, pattern string) error {
+	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{{Tables: pattern}}})
 	if err == nil && plan.Tables+plan.Others+len(plan.Failed) == 0 {
-		err = usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+ru.Tables))
+		err = usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+pattern))
 	}
 	return err
 }
@@ -164,57 +116,55 @@ func (r *runner) removeRules(ctx context.Context) error {
 	})
 }
 
-// mayShareTables compares what two patterns begin with.
-func mayShareTables(a, b string) bool {
-	stem := func(pattern string) string {
-		if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
-			return pattern[:i]
+// sendEdits has the master merge the edits, and notes the rules of the folder as they are then.
+func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, standing []rule.Rule) (edited api.EditedRules, err error) {
+	if len(body.Rules) > 0 {
+		if edited, err = r.master.EditRules(ctx, body, r.dryRun); err != nil {
+			return edited, err
 		}
-		return pattern + "\x00"
 	}
-	return strings.HasPrefix(stem(a), stem(b)) || strings.HasPrefix(stem(b), stem(a))
+	untouched := slices.DeleteFunc(standing, func(old rule.Rule) bool { return rule.Find(edited.Rules, old.Tables) != nil })
+	r.result.Rules = slices.Concat(edited.Rules, untouched)
+	r.result.Unprotected = withCommands(edited.Unprotected, r.protectCommand)
+	return edited, nil
 }
 
-func (r *runner) preview(ctx context.Context, rules []rule.Rule) error {
-	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: rules, CatchUp: true})
+// protectCommand is the command line that protects the tables of a narrower rule. Only a master that stays can take a keep.
+func (r *runner) protectCommand(u rule.Unprotected) string {
+	if r.own == nil {
+		return text.ProtectCommand(u)
+	}
+	command := "lancemaster run " + safetext.Quoted(r.folder.String())
+	if data := r.cmd.Flag("data"); data.Changed {
+		command += " --data " + safetext.Quoted(data.Value.String())
+	}
+	return command + " --tables " + safetext.Quoted(u.Rule) + " " + u.Flags
+}
+
+// preview plans all rules of the folder, also those that no edit touches.
+func (r *runner) preview(ctx context.Context, edits []rule.Edit, standing []rule.Rule) error {
+	if _, err := r.sendEdits(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, standing); err != nil {
+		return err
+	}
+	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: r.result.Rules, CatchUp: true})
 	if err != nil {
 		return err
 	}
 	if r.own != nil && plan.Halted == report.NoWorker {
 		plan.Halted = "" // a real run starts one
 	}
-	err = r.print(plan, func(out *page) {
-		planText(out, plan, "would follow", "would follow")
-		fmt.Fprintln(out, "\nThis is a preview: nothing was changed.")
-	})
+	err = r.printPlan(planResult{plan, r.result.Unprotected}, true)
 	if err == nil && len(plan.Failed) > 0 {
 		return &statusError{status: exitFailed}
 	}
 	return err
 }
 
-// applyChanges applies the rules that differ from the journal's, and says what that means for old versions.
-func (r *runner) applyChanges(ctx context.Context, given []rule.Rule) error {
-	all, err := r.master.Rules(ctx)
+// applyEdits changes the rules, and says what that means for protections and old versions.
+func (r *runner) applyEdits(ctx context.Context, edits []rule.Edit, standing []rule.Rule) error {
+	edited, err := r.sendEdits(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanChanged, CatchUp: true}, standing)
 	if err != nil {
 		return err
-	}
-	changed := slices.DeleteFunc(slices.Clone(given), func(ru rule.Rule) bool {
-		checked, refusal := rule.Check(ru)
-		return refusal == nil && slices.ContainsFunc(all.Rules, func(old rule.Rule) bool { return rule.Same(&checked, &old) })
-	})
-	var plan report.Plan
-	if len(changed) > 0 {
-		if plan, err = r.master.Plan(ctx, api.PlanBody{Rules: changed, CatchUp: true}); err != nil { // which a master without runs refuses
-			return err
-		}
-		body := api.RulesBody{Rules: changed}
-		if len(changed) == 1 && r.rules == nil { // it was made from the rule as it was read
-			body.Expected = &changed[0].UpdatedAt
-		}
-		if _, err := r.master.ChangeRules(ctx, body); err != nil {
-			return err
-		}
 	}
 	if r.own != nil { // an earlier run may have left jobs
 		if err := r.own.CancelOutdated(ctx); err != nil {
@@ -225,8 +175,9 @@ func (r *runner) applyChanges(ctx context.Context, given []rule.Rule) error {
 		for _, rule := range few(out, r.result.Rules) {
 			fmt.Fprintf(out, "rule for %s: %s\n", rule.Tables, text.Rule(rule))
 		}
-		lostText(out, plan.Lost)
-		cleanupText(out, plan)
+		lostText(out, edited.Plan.Lost)
+		unprotectedText(out, r.result.Unprotected)
+		cleanupText(out, edited.Plan)
 		fmt.Fprintln(out)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func (a *cli) tableCmd() *cobra.Command {
@@ -121,4 +122,18 @@ func tableCard(out *page, d api.Table) {
 		fmt.Fprintln(out)
 		indexTable(out, d)
 	}
+}
+
+// readSpan reads a flag that is a length of time. Nothing stands for the default.
+func readSpan(flag, text string, to *times.Duration) error {
+	if text == "" {
+		return nil
+	}
+	if err := to.UnmarshalText([]byte(text)); err != nil {
+		return usagef("%s: %v", flag, err)
+	}
+	if *to == 0 {
+		return usagef("%s cannot be 0; leave it out for the default", flag)
+	}
+	return nil
 }

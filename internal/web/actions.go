@@ -25,7 +25,7 @@ func act(v *visit) (_ string, to any, err error) {
 		if err != nil {
 			return "", nil, err
 		}
-		goal.Ask(&s)
+		api.SetGoal(&s, goal)
 		to, err = v.submit("/jobs", s)
 		return "", to, err
 	case "retry":

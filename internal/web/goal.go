@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"errors"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -29,7 +28,7 @@ func goalOf(r rule.Rule) (f goalFields) {
 }
 
 // changes reads the fields that differ from those that were shown.
-func (f goalFields) changes(shown goalFields) (g api.IndexGoal, err error) {
+func (f goalFields) changes(shown goalFields) (g rule.IndexGoal, err error) {
 	recall, badRecall := text.ParseRecall(f.Recall)
 	size, badSize := text.ParseSize(f.MaxSize)
 	if err := errors.Join(badRecall, badSize); err != nil {
@@ -60,7 +59,12 @@ func (v *visit) aim(r *rule.Rule, before rule.Rule, f goalFields) error {
 			all.Set(&r.Indexes[i])
 		}
 	}
-	return changed.Apply(r, func(table string) (api.Table, error) {
-		return get[api.Table](v, "/tables/inspect", url.Values{"table": {table}})
-	})
+	if changed == (rule.IndexGoal{}) {
+		return nil
+	}
+	edited, err := v.editRule(rule.Edit{Rule: *r, Replace: true, Vectors: changed}, api.PlanNone, true)
+	if err == nil {
+		*r = edited.Rules[0]
+	}
+	return err
 }

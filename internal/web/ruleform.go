@@ -16,7 +16,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
 )
 
@@ -35,20 +34,74 @@ type input struct {
 	Value, Error               string
 }
 
-var ruleFields = []field[rule.Rule]{
-	durationField(input{Name: "lag", Label: "Lag", Default: "1h", Hint: "how long new rows may stay unindexed"}, func(r *rule.Rule) *times.Duration { return &r.Lag }),
-	{input{Name: "rows", Label: "Unindexed rows", Default: "5%", Hint: "how many are allowed, as 100k or 5%"}, (*rule.Rule).RowsText, (*rule.Rule).SetRows},
-	durationField(input{Name: "keep_versions", Label: "Keep versions", Default: "7d", Hint: "cleanup deletes older ones for good"}, func(r *rule.Rule) *times.Duration { return &r.KeepVersions }),
-	{
-		input{Name: "hours", Label: "Hours", Default: "always", Hint: "when work may begin, as 22:00-06:00; in UTC unless you add a zone"},
-		func(r *rule.Rule) string { return r.Hours },
-		func(r *rule.Rule, s string) (err error) { r.Hours, err = value.Hours(s); return err },
-	},
-	{input{Name: "oldest_reader", Label: "Oldest reader", Default: "a current one", Hint: "the oldest library in use, as lancedb-0.30.0 or lance-3.0"}, showReader, readReader},
-	{
-		input{Name: "fresh_handles", Label: "Open handles", Default: "may be old", Options: []string{freshHandles}, Hint: "unless applications refresh them, cleanup keeps the last version that they wrote"},
-		showHandles, readHandles,
-	},
+// ruleFields are the inputs for the fields of a rule that have one value.
+var ruleFields = singleFields()
+
+func singleFields() (list []field[rule.Rule]) {
+	for _, f := range rule.Fields() {
+		in := input{Name: f.Name, Label: f.Label, Default: f.Default, Hint: f.Help, Options: f.Choices}
+		switch f.Kind {
+		case rule.Text:
+			list = append(list, field[rule.Rule]{in, f.Format, f.Parse})
+		case rule.Switch:
+			list = append(list, switchField(in, f))
+		case rule.List, rule.Nested: // see checklist and indexFields
+		}
+	}
+	return list
+}
+
+// switchField offers a field that is true or false as a list of its default and one other option.
+func switchField(in input, f rule.Field) field[rule.Rule] {
+	on := in.Options[0]
+	show := func(r *rule.Rule) string {
+		if f.IsDefault(r) {
+			return ""
+		}
+		return on
+	}
+	return field[rule.Rule]{in, show, func(r *rule.Rule, s string) error {
+		if s != "" && s != on {
+			return errors.New("choose one of the list")
+		}
+		return f.Parse(r, strconv.FormatBool(s == on))
+	}}
+}
+
+// checklist is a field with a box for each of its choices.
+type checklist struct {
+	rule.Field
+	Checked []string
+}
+
+// choiceLabel calls a kind of job what the other pages call it.
+func choiceLabel(choice string) string {
+	if kind, ok := mutation.Parse(strings.ToUpper(choice)); ok {
+		return verb(kind)
+	}
+	return choice
+}
+
+func checklistsOf(r *rule.Rule) (lists []checklist) {
+	for _, f := range rule.Fields() {
+		if f.Kind == rule.List {
+			lists = append(lists, checklist{f, value.List(f.Format(r))})
+		}
+	}
+	return lists
+}
+
+// readChecklists changes the lists whose boxes differ from what is shown. A browser sends no unchecked box, so the form
+// adds an empty value to each list.
+func (v *visit) readChecklists(r *rule.Rule) (failed error) {
+	for _, list := range checklistsOf(r) {
+		sent, has := v.r.PostForm[list.Name]
+		checked := value.List(strings.ToLower(strings.Join(sent, ",")))
+		if has && !slices.Equal(slices.Sorted(slices.Values(checked)), slices.Sorted(slices.Values(list.Checked))) {
+			failed = cmp.Or(failed, list.Parse(r, strings.Join(checked, ",")))
+		}
+	}
+	return failed
 }
 
 var indexFields = []field[rule.Index]{
@@ -74,55 +127,6 @@ var indexFields = []field[rule.Index]{
 
 func textField[T any](in input, of func(*T) *string) field[T] {
 	return field[T]{in, func(t *T) string { return *of(t) }, func(t *T, s string) error { *of(t) = s; return nil }}
-}
-
-func durationField(in input, of func(*rule.Rule) *times.Duration) field[rule.Rule] {
-	show := func(r *rule.Rule) string {
-		if *of(r) == 0 {
-			return ""
-		}
-		return of(r).InDays()
-	}
-	return field[rule.Rule]{in, show, func(r *rule.Rule, s string) error {
-		if *of(r) = 0; s == "" {
-			return nil
-		}
-		if err := of(r).UnmarshalText([]byte(s)); err != nil || *of(r) != 0 {
-			return err
-		}
-		return errors.New("it cannot be 0; leave it empty for the default")
-	}}
-}
-
-func showReader(r *rule.Rule) string {
-	if r.OldestReader == 0 {
-		return ""
-	}
-	return "lance-" + r.OldestReader.Number()
-}
-
-func readReader(r *rule.Rule, s string) error {
-	if r.OldestReader = 0; s == "" {
-		return nil
-	}
-	return r.OldestReader.UnmarshalText([]byte(s))
-}
-
-const freshHandles = "are refreshed"
-
-func showHandles(r *rule.Rule) string {
-	if r.FreshHandles {
-		return freshHandles
-	}
-	return ""
-}
-
-func readHandles(r *rule.Rule, s string) error {
-	r.FreshHandles = s == freshHandles
-	if s != "" && !r.FreshHandles {
-		return errors.New("choose one of the list")
-	}
-	return nil
 }
 
 func recallText(recall float64) string {
@@ -161,18 +165,13 @@ func pairs(s string) (list []string) {
 // ruleForm has every field of a rule.
 type ruleForm struct {
 	Inputs  []input
-	Never   []string
+	Lists   []checklist
 	Indexes []indexForm
 }
 
 type indexForm struct {
 	Inputs []input
 	Number int // from 1
-}
-
-// Forbiddable is the work that a rule can forbid.
-func (*ruleForm) Forbiddable() []mutation.Kind {
-	return []mutation.Kind{mutation.Optimize, mutation.Replace, mutation.Compact, mutation.Cleanup, mutation.Check}
 }
 
 func indexPrefix(number int) string { return fmt.Sprintf("index%d_", number) }
@@ -186,7 +185,7 @@ func inputsOf[T any](fields []field[T], of *T, prefix string) (list []input) {
 }
 
 func formOf(r rule.Rule) ruleForm {
-	f := ruleForm{Inputs: inputsOf(ruleFields, &r, ""), Never: r.Never}
+	f := ruleForm{Inputs: inputsOf(ruleFields, &r, ""), Lists: checklistsOf(&r)}
 	for i := range r.Indexes {
 		f.Indexes = append(f.Indexes, indexForm{inputsOf(indexFields, &r.Indexes[i], indexPrefix(i+1)), i + 1})
 	}
@@ -225,12 +224,8 @@ func (v *visit) readRule(r *rule.Rule) (f ruleForm, err error) {
 	}
 	f = formOf(*r)
 	f.Inputs, err = readFields(v, ruleFields, r, "")
-	if sent, has := v.r.PostForm["never"]; has { // a browser sends no unchecked box, so the form adds an empty value
-		f.Never = value.List(strings.ToUpper(strings.Join(sent, ",")))
-		if !slices.Equal(slices.Sorted(slices.Values(f.Never)), slices.Sorted(slices.Values(r.Never))) {
-			r.Never = f.Never
-		}
-	}
+	err = cmp.Or(err, v.readChecklists(r))
+	f.Lists = checklistsOf(r)
 	if v.r.PostForm.Has(indexPrefix(1) + "column") {
 		err = cmp.Or(err, v.readIndexes(r, &f))
 	}

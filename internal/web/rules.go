@@ -67,12 +67,18 @@ func indexText(x rule.Index) string {
 	return strings.Join(slices.DeleteFunc(says, func(s string) bool { return s == "" }), ", ")
 }
 
-// ruleOf finds the rule with a pattern, or nil.
-func ruleOf(all api.Rules, pattern string) *rule.Rule {
-	if i := slices.IndexFunc(all.Rules, func(r rule.Rule) bool { return r.Tables == pattern }); i >= 0 {
-		return &all.Rules[i]
+// limits says what a rule has beside the fields with a column of their own.
+func limits(r rule.Rule) (lines []string) {
+	for _, f := range rule.Fields() {
+		switch {
+		case f.OwnColumn || f.IsDefault(&r):
+		case f.Kind == rule.List:
+			lines = append(lines, f.Name+" "+strings.ReplaceAll(f.Format(&r), ",", ", "))
+		default:
+			lines = append(lines, f.Describe(&r)...)
+		}
 	}
-	return nil
+	return lines
 }
 
 // editor is the page of one rule.
@@ -110,26 +116,25 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 	if err != nil {
 		return e, r, err
 	}
-	if ruleOf(all, tables) == nil {
+	if rule.Find(all.Rules, tables) == nil {
 		if tables, err = v.pattern(tables); err != nil {
 			return e, r, err
 		}
 	}
 	e = editor{Tables: tables, Back: ownPath(back)}
-	if own := ruleOf(all, tables); own != nil {
+	if own := rule.Find(all.Rules, tables); own != nil {
 		e.Seen = own.UpdatedAt
 		e.findHeir(all, own)
 		return e, *own, nil
 	}
-	if model := ruleOf(all, like); model != nil {
-		r, e.Like = *model, like
-		r.Tables = tables
-		return e, r, nil
+	if rule.Find(all.Rules, like) != nil {
+		e.Like = like
 	}
-	r, err = all.ToChange(tables, func(b api.PlanBody) (report.Plan, error) {
-		return ask[report.Plan](v, http.MethodPost, "/rules/plan", nil, b)
-	})
-	return e, r, err
+	start, err := v.editRule(rule.Edit{Rule: rule.Rule{Tables: tables}, CopyOf: e.Like}, api.PlanNone, true)
+	if err != nil {
+		return e, r, err
+	}
+	return e, start.Rules[0], nil
 }
 
 func (e *editor) findHeir(all api.Rules, own *rule.Rule) {
@@ -160,14 +165,19 @@ func keep(v *visit) (string, any, error) {
 	}
 	seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // else the form is for a new rule
 	e.Seen = times.Millis(seen)
-	switch e.ruleForm, err = v.readRule(&r); {
+	shown := r
+	e.ruleForm, err = v.readRule(&r)
+	changes := rule.Diff(&shown, &r)
+	changes.CopyOf = e.Like
+	switch {
 	case err != nil:
 	case v.form("do") == "add":
 		e.addIndex()
 	case v.r.PostForm.Has("previewed") && (v.form("do") != "save" || v.form("previewed") != digest(r)):
-		e.Preview, err = v.preview(r)
+		e.Preview, err = v.preview(changes, digest(r))
 	default:
-		if _, err = ask[api.Rules](v, http.MethodPatch, "/rules", nil, api.RulesBody{Rules: []rule.Rule{r}, Expected: &e.Seen}); err == nil {
+		changes.IfUpdatedAt = &e.Seen
+		if _, err = v.editRule(changes, api.PlanNone, false); err == nil {
 			return "", seeOther(e.Back), nil
 		}
 	}
@@ -186,6 +196,7 @@ func digest(r rule.Rule) string {
 // preview is what a rule would lead to.
 type preview struct {
 	report.Plan
+	Unprotected []rule.Unprotected
 	Digest      string
 	Changed     bool // the form was changed after the last preview, and so was not saved
 	TimedOut    bool
@@ -194,11 +205,14 @@ type preview struct {
 	AtLeast     bool         // some were not counted
 }
 
-func (v *visit) preview(r rule.Rule) (*preview, error) {
+func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {
 	ctx, cancel := context.WithTimeout(v.ctx, previewTime)
 	defer cancel()
-	plan, err := ask[report.Plan](&visit{v.site, ctx, v.r}, http.MethodPost, "/rules/plan", nil, api.PlanBody{Rules: []rule.Rule{r}})
-	p := &preview{Plan: plan, Digest: digest(r), Changed: v.form("do") == "save", TimedOut: err != nil && ctx.Err() != nil, Jobs: plan.More}
+	edited, err := v.within(ctx).editRule(changes, api.PlanAll, true)
+	p := &preview{
+		Plan: edited.Plan, Unprotected: edited.Unprotected, Jobs: edited.Plan.More,
+		Digest: digest, Changed: v.form("do") == "save", TimedOut: err != nil && ctx.Err() != nil,
+	}
 	if err != nil && !p.TimedOut {
 		return nil, err
 	}

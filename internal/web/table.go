@@ -121,7 +121,7 @@ func (t *table) read(v *visit, name string) (err error) {
 		return err
 	}
 	rules, err := get[api.Rules](v, "/rules", nil)
-	t.Fields, t.Under, t.Charts = inspected.Fields, ruleOf(rules, t.Rule), timeCharts(t.TableHealth)
+	t.Fields, t.Under, t.Charts = inspected.Fields, rule.Find(rules.Rules, t.Rule), timeCharts(t.TableHealth)
 	return err
 }
 

@@ -34,6 +34,7 @@ func (s *site) words() template.FuncMap {
 		"count":    count,
 		"wrap":     wrap,
 		"lower":    lower,
+		"upper":    strings.ToUpper,
 		"capital":  capital,
 		"quoted":   safetext.Quoted,
 		"join":     strings.Join,
@@ -48,8 +49,13 @@ func (s *site) words() template.FuncMap {
 		"gains":     text.Gains,
 		"rule":      func(r *rule.Rule) string { return text.Rule(*r) },
 		"indexText": indexText,
+		"choice":    choiceLabel,
+		"limits":    limits,
 		"held":      text.Held,
 		"expiry":    text.Expiry,
+
+		"unprotected":    text.Unprotected,
+		"protectCommand": text.ProtectCommand,
 
 		"verb":      verb,
 		"badge":     badgeOf,

@@ -22,9 +22,11 @@ class Client:
     def _call(self, command: str, options: list[str], args: Sequence[Folder], read: Callable[[JSON], T]) -> T:
         return Process([*command.split(), *options, "--", *map(str, args)], self._env, read).result()
 
-    def keep(self, tables: Folder, *, dry_run: bool = False, **rule: Unpack[Rule]) -> Plan:
+    def keep(
+        self, tables: Folder, *, dry_run: bool = False, protect_narrower: bool = False, **rule: Unpack[Rule]
+    ) -> Plan:
         """Have tables maintained from now on. `tables` may be a pattern, as `local/**`."""
-        return self._call("keep", flags(dry_run=dry_run, **rule), [tables], Plan.of)
+        return self._call("keep", flags(dry_run=dry_run, protect_narrower=protect_narrower, **rule), [tables], Plan.of)
 
     def create(  # noqa: PLR0913 - the flags of one command
         self,

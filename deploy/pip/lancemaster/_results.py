@@ -88,6 +88,11 @@ class Plan:
     def of(cls, p: JSON) -> Plan:
         return cls(p["tables"], [(w["table"], w["text"]) for w in p["work"]], p.get("warnings", []), p)
 
+    @property
+    def unprotected(self) -> list[tuple[str, str]]:
+        """Each narrower rule that lacks a given protection, and the command line that would give it."""
+        return [(u["rule"], u["command"]) for u in self.raw.get("unprotected", [])]
+
 
 @dataclass(frozen=True)
 class Run:

@@ -354,6 +354,18 @@ func (c *Client) ChangeRules(ctx context.Context, b api.RulesBody) (api.Rules, e
 	return change[api.Rules](ctx, c, "changing rules", http.MethodPatch, b, "/rules")
 }
 
+// EditRules merges partial rules into the stored ones, or only says what that would lead to. For a master of an earlier
+// release, which cannot, it runs the same code here; patterns must then be resolved.
+func (c *Client) EditRules(ctx context.Context, b api.EditRulesBody, dryRun bool) (api.EditedRules, error) {
+	out, err := call[api.EditedRules](ctx, c, request{
+		method: http.MethodPost, path: api.Prefix + api.EditPath(dryRun), body: b, what: "changing rules", repeatable: dryRun, waits: planTime,
+	})
+	if api.LacksCall(err) {
+		return api.EditRules(ctx, c, b, dryRun)
+	}
+	return out, err
+}
+
 // RulesHistory returns up to limit changes, the newest first, of one rule or, if the pattern is empty, of all.
 func (c *Client) RulesHistory(ctx context.Context, tables string, limit int) (api.RulesHistory, error) {
 	return get[api.RulesHistory](ctx, c, "reading the rules' history", url.Values{"tables": {tables}, "limit": {strconv.Itoa(limit)}}, "/rules/history")

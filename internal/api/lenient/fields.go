@@ -102,22 +102,33 @@ func (r *reader) fields(n *yaml.Node, t reflect.Type, name string) (any, error) 
 
 // examples show the form of the fields that people write otherwise.
 var examples = map[string]string{
-	"the document":  `rules: [{tables: "**"}]`,
-	"rules":         `rules: [{tables: "**"}]`,
-	"tables":        `rules: [{tables: "**"}], with one pattern for each rule`,
-	"indexes":       "indexes: [{column: vector}]",
-	"set":           "indexes: [{column: vector, set: {metric: cosine}}]",
-	"metric":        "indexes: [{column: vector, set: {metric: cosine}}]",
-	"recall":        "indexes: [{column: vector, recall: 0.95}]",
-	"max_size":      "indexes: [{column: vector, max_size: 500MB}]",
-	"never":         "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
-	"oldest_reader": "oldest_reader: lancedb-0.30.0",
-	"fresh_handles": "fresh_handles: true",
+	"the document": `rules: [{tables: "**"}]`,
+	"rules":        `rules: [{tables: "**"}]`,
+	"tables":       `rules: [{tables: "**"}], with one pattern for each rule`,
+	"indexes":      "indexes: [{column: vector}]",
+	"set":          "indexes: [{column: vector, set: {metric: cosine}}]",
+	"metric":       "indexes: [{column: vector, set: {metric: cosine}}]",
+	"recall":       "indexes: [{column: vector, recall: 0.95}]",
+	"max_size":     "indexes: [{column: vector, max_size: 500MB}]",
+	"never":        "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
+}
+
+// example shows how a field is written, or is empty.
+func example(name string) string {
+	if own := examples[name]; own != "" {
+		return own
+	}
+	for _, f := range rule.Fields() {
+		if f.Name == name {
+			return name + ": " + f.Example
+		}
+	}
+	return ""
 }
 
 func wrongForm(n *yaml.Node, name, form string) error {
-	if example := examples[name]; example != "" {
-		return fault(n, "write it as %s", example)
+	if right := example(name); right != "" {
+		return fault(n, "write it as %s", right)
 	}
 	return fault(n, "%.80s takes %s", name, form)
 }
@@ -125,8 +136,8 @@ func wrongForm(n *yaml.Node, name, form string) error {
 func unknownField(key *yaml.Node, names []string) error {
 	advice := "; there are " + strings.Join(names, ", ")
 	switch near := safetext.Nearest(key.Value[:min(len(key.Value), 80)], names); {
-	case examples[key.Value] != "": // in the wrong place
-		advice = "; write it as " + examples[key.Value]
+	case example(key.Value) != "": // in the wrong place
+		advice = "; write it as " + example(key.Value)
 	case strings.Contains(key.Value, ":"):
 		advice = "; a space is missing after the colon"
 	case len(key.Value) < 80 && safetext.EditDistance(key.Value, near) <= 2:

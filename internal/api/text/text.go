@@ -5,16 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
-	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
-	"github.com/lancemaster/lancemaster/internal/value"
 )
 
 // Change says what a job does, with all that was derived.
@@ -184,52 +180,4 @@ func Expiry(e lance.Expiry) string {
 		text += ", sparing " + Counted(e.Spared, "version") + " for open handles, tags, branches, clones or jobs"
 	}
 	return text
-}
-
-// Retention is how long a rule keeps versions, in one unit if that is exact.
-func Retention(r rule.Rule) string {
-	short := Span(time.Duration(r.Keeps()))
-	if d, err := value.Duration(short); err == nil && d == time.Duration(r.Keeps()) {
-		return short
-	}
-	return r.Keeps().String()
-}
-
-// Rule says all that a rule has.
-func Rule(r rule.Rule) string {
-	text := fmt.Sprintf("lag %s, versions kept for %s", times.Duration(r.MaxLag()), Retention(r))
-	if more := RuleExtras(r); more != "" {
-		text += ", " + more
-	}
-	return text
-}
-
-// RuleExtras says what a rule has beside its times.
-func RuleExtras(r rule.Rule) string {
-	var says []string
-	for _, x := range r.Indexes {
-		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))
-		if goal := bounds(x.Recall, x.MaxSize); goal != nil {
-			says[len(says)-1] += " (" + strings.Join(goal, ", ") + ")"
-		}
-	}
-	if r.Rows > 0 {
-		says = append(says, fmt.Sprintf("at most %d unindexed rows", r.Rows))
-	}
-	if r.RowsShare > 0 {
-		says = append(says, "at most "+r.RowsText()+" unindexed rows")
-	}
-	if r.Hours != "" {
-		says = append(says, "from "+r.HoursText())
-	}
-	if r.OldestReader != 0 {
-		says = append(says, "readable by "+r.OldestReader.String())
-	}
-	if r.FreshHandles {
-		says = append(says, "fresh handles")
-	}
-	for _, m := range r.Never {
-		says = append(says, "never "+strings.ToLower(m))
-	}
-	return strings.Join(says, ", ")
 }

@@ -1,7 +1,6 @@
 package rule
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +26,6 @@ const (
 // Check returns a rule in its stored spelling, or says what is wrong with it.
 func Check(r Rule) (Rule, *refuse.Refusal) {
 	catalog, rest, _ := strings.Cut(r.Tables, "/")
-	_, hours := value.ReadWindow(r.Hours)
 	r.Tables = strings.TrimSuffix(r.Tables, uri.DatasetSuffix)
 	of := fmt.Sprintf("the rule for %+q", safetext.Clipped(r.Tables))
 	switch {
@@ -37,28 +35,40 @@ func Check(r Rule) (Rule, *refuse.Refusal) {
 		return r, refuse.Invalid("%s has ** twice; once is enough", of)
 	case r.textSize() > maxText:
 		return r, refuse.Invalid("%s has %d bytes; at most %d are allowed", of, r.textSize(), maxText)
-	case r.Lag != 0 && r.Lag < minLag:
-		return r, refuse.Invalid("%s has a lag of %s; the least is %s", of, r.Lag, minLag)
-	case r.Rows < 0 || r.KeepVersions < 0:
-		return r, refuse.Invalid("%s has a negative number", of)
-	case r.Hours != "" && !hours:
-		return r, refuse.Invalid("%s has the hours %+q; write them as 22:00-06:00, in UTC", of, safetext.Clipped(r.Hours))
-	case len(r.Indexes) > MaxIndexes:
-		return r, refuse.Invalid("%s has %d indexes; at most %d are allowed", of, len(r.Indexes), MaxIndexes)
 	}
-	if refusal := cmp.Or(refuse.CheckName("the pattern", r.Tables), r.checkShare(of)); refusal != nil {
+	if refusal := refuse.CheckName("the pattern", r.Tables); refusal != nil {
 		return r, refusal
 	}
-	r.Never = slices.Clone(r.Never)
+	checked := r
+	for _, f := range fields {
+		if f.check == nil || f.IsDefault(&r) {
+			continue
+		}
+		f.stored.copy(&checked, &r) // a check may respell a list, which is the caller's
+		if refusal := f.check(&checked, of); refusal != nil {
+			return r, refusal
+		}
+	}
+	return checked, nil
+}
+
+func (r *Rule) checkHours(of string) *refuse.Refusal {
+	if _, ok := value.ReadWindow(r.Hours); !ok {
+		return refuse.Invalid("%s has the hours %+q; write them as 22:00-06:00, in UTC", of, safetext.Clipped(r.Hours))
+	}
+	return nil
+}
+
+// checkNever checks the forbidden work, and stores it in one spelling.
+func (r *Rule) checkNever(of string) *refuse.Refusal {
 	for i, word := range r.Never {
 		m, ok := mutation.Parse(safetext.Upper(word))
 		if !ok || !m.Upkeep() && m != mutation.Replace {
-			return r, refuse.Invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, safetext.Clipped(word))
+			return refuse.Invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, safetext.Clipped(word))
 		}
 		r.Never[i] = m.String()
 	}
-	r.Indexes = slices.Clone(r.Indexes)
-	return r, checkIndexes(r.Indexes, of)
+	return nil
 }
 
 func (r *Rule) textSize() int {
@@ -69,8 +79,10 @@ func (r *Rule) textSize() int {
 	return size
 }
 
-func (r *Rule) checkShare(of string) *refuse.Refusal {
+func (r *Rule) checkRows(of string) *refuse.Refusal {
 	switch {
+	case r.Rows < 0:
+		return refuse.Invalid("%s has a negative number", of)
 	case !(0 <= r.RowsShare && r.RowsShare <= 1):
 		return refuse.Invalid("%s has a rows_share of %v; it is above 0 and at most 1", of, r.RowsShare)
 	case r.RowsShare != 0 && r.Rows != 0:
@@ -81,6 +93,9 @@ func (r *Rule) checkShare(of string) *refuse.Refusal {
 
 // checkIndexes checks the indexes of a rule, and stores their types in one spelling.
 func checkIndexes(indexes []Index, of string) *refuse.Refusal {
+	if len(indexes) > MaxIndexes {
+		return refuse.Invalid("%s has %d indexes; at most %d are allowed", of, len(indexes), MaxIndexes)
+	}
 	names := map[string]bool{}
 	for i := range indexes {
 		x := &indexes[i]

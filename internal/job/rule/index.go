@@ -20,6 +20,10 @@ type Index struct {
 	MaxSize int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built"`
 }
 
+func sameIndex(a, b Index) bool {
+	return a.Column == b.Column && a.Name == b.Name && a.Type == b.Type && slices.Equal(a.Set, b.Set) && a.Recall == b.Recall && a.MaxSize == b.MaxSize
+}
+
 // IndexName is the name that the index gets.
 func (x Index) IndexName() string { return cmp.Or(x.Name, x.Column+"_idx") }
 

@@ -44,6 +44,17 @@ func MoreSpecific(a, b string) bool {
 	return cmp.Or(cmp.Compare(literal(a), literal(b)), cmp.Compare(folders(b), folders(a)), cmp.Compare(len(a), len(b)), cmp.Compare(b, a)) > 0
 }
 
+// MayShareTables reports whether a table could fit two patterns, judging by what they begin with.
+func MayShareTables(a, b string) bool {
+	stem := func(pattern string) string {
+		if i := strings.IndexAny(pattern, stars); i >= 0 {
+			return pattern[:i]
+		}
+		return pattern + "\x00"
+	}
+	return strings.HasPrefix(stem(a), stem(b)) || strings.HasPrefix(stem(b), stem(a))
+}
+
 func matches(pattern, name []string) bool {
 	switch {
 	case len(pattern) == 0:

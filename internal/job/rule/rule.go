@@ -18,7 +18,8 @@ const (
 	defaultKeep = times.Duration(7 * times.Day)
 )
 
-// Rule says how the tables under a pattern are to be. What it leaves out has a good default.
+// Rule says how the tables under a pattern are to be. What it leaves out has a good default. Each field
+// has a row in fields.go.
 type Rule struct {
 	Tables string `cbor:"1,keyasint" json:"tables" doc:"CATALOG/NAME; * stands for any text in a name, ** for any folders"`
 	// Indexes are created where they are missing. Others that a table has are kept fresh, too.
@@ -59,11 +60,17 @@ func Same(a, b *Rule) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Tables == b.Tables && a.Lag == b.Lag && a.Rows == b.Rows && a.RowsShare == b.RowsShare && a.KeepVersions == b.KeepVersions && a.Hours == b.Hours &&
-		a.OldestReader == b.OldestReader && a.FreshHandles == b.FreshHandles && slices.Equal(a.Never, b.Never) && slices.EqualFunc(a.Indexes, b.Indexes, func(x, y Index) bool {
-		return x.Column == y.Column && x.Name == y.Name && x.Type == y.Type && slices.Equal(x.Set, y.Set) &&
-			x.Recall == y.Recall && x.MaxSize == y.MaxSize
-	})
+	return a.Tables == b.Tables && !slices.ContainsFunc(fields, func(f Field) bool { return !f.stored.equal(a, b) })
+}
+
+// Find returns the rule with a pattern, or nil.
+func Find(rules []Rule, tables string) *Rule {
+	for i := range rules {
+		if rules[i].Tables == tables {
+			return &rules[i]
+		}
+	}
+	return nil
 }
 
 // DefaultRetention reports whether the rule removes old versions without anybody having chosen when.

@@ -30,15 +30,25 @@ func (r *Rule) RowsText() string {
 	return ""
 }
 
-// Respell brings the hours, the forbidden work and the indexes of a rule into spellings that Check reads. Transitions do
-// not call it: an old entry must be refused as it was.
-func (r *Rule) Respell() error {
-	hours, err := value.Hours(r.Hours)
+// setHours reads hours in any spelling. It keeps one that masters of every release read.
+func (r *Rule) setHours(text string) error {
+	hours, err := value.Hours(text)
 	if err != nil {
 		return err
 	}
-	if w, known := value.ReadWindow(r.Hours); !known || w.Zoned() {
-		r.Hours = hours
+	if w, known := value.ReadWindow(text); known && !w.Zoned() {
+		hours = text
+	}
+	r.Hours = hours
+	return nil
+}
+
+// Respell brings the hours, the forbidden work and the indexes of a rule into spellings that Check reads. Transitions do
+// not call it: an old entry must be refused as it was.
+func (r *Rule) Respell() error {
+	err := r.setHours(r.Hours)
+	if err != nil {
+		return err
 	}
 	if len(r.Never) > 0 {
 		r.Never = value.List(strings.Join(r.Never, ","))

@@ -1,0 +1,197 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// PlanScope says for which rules an edit is planned. A plan reads all their tables.
+type PlanScope string
+
+// The scopes of a plan.
+const (
+	PlanAll     PlanScope = "all"
+	PlanChanged PlanScope = "changed"
+	PlanNone    PlanScope = "none"
+)
+
+// EditRulesBody changes rules by the fields that somebody gave.
+type EditRulesBody struct {
+	Rules   []rule.Edit `json:"rules" maxItems:"1000" doc:"partial rules, applied in order; a field that is left out stays, and null brings back its default"`
+	Plan    PlanScope   `json:"plan,omitzero" enum:"all,changed,none" doc:"which of the resulting rules are planned; default: all"`
+	Prune   bool        `json:"prune,omitzero" doc:"the plan also says which indexes no rule names; nothing is dropped"`
+	CatchUp bool        `json:"catch_up,omitzero" doc:"the plan says which jobs a catch-up would run; not with prune"`
+}
+
+// EditedRules is what an edit has led to, or would.
+type EditedRules struct {
+	Rules       []rule.Rule        `json:"rules" doc:"the edited rules, whole, and then the narrower ones that have gained a protection"`
+	Plan        report.Plan        `json:"plan,omitzero" doc:"missing if no rule was planned"`
+	Unprotected []rule.Unprotected `json:"unprotected,omitzero" doc:"rules that override an edited one, and lack a protection that it was given"`
+}
+
+// EditPath is the route of an edit, below Prefix. A dry run has its own, since it is a read and needs no other role.
+func EditPath(dryRun bool) string {
+	if dryRun {
+		return "/rules/edit/dry-run"
+	}
+	return "/rules/edit"
+}
+
+// editTries bounds how often an edit is merged again because somebody else has changed the same rule.
+const editTries = 5
+
+// EditRules merges partial rules into the stored ones, plans the result, and stores it unless it is a dry run. Their
+// patterns must be resolved. The leader runs it; a client does so only where [LacksCall] says that the leader cannot.
+func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (EditedRules, error) {
+	for try := 1; ; try++ {
+		out, change, err := prepareEdit(ctx, m, body)
+		if err != nil || dryRun || len(change.Rules) == 0 {
+			return out, err
+		}
+		after, err := m.ChangeRules(ctx, change)
+		if p, ok := errors.AsType[*Problem](err); try < editTries && (ok && p.Code == refuse.CodeRevisionMismatch || refuse.Is(err, refuse.CodeRevisionMismatch)) {
+			continue
+		}
+		for i, r := range out.Rules {
+			if stored := rule.Find(after.Rules, r.Tables); rule.Same(stored, &r) {
+				out.Rules[i] = *stored // with the time of the change
+			}
+		}
+		return out, err
+	}
+}
+
+// prepareEdit returns the answer to an edit, and the change that makes it true.
+func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedRules, change RulesBody, err error) {
+	stored, err := m.Rules(ctx)
+	if err != nil {
+		return out, change, err
+	}
+	lookups, err := lookUp(ctx, m, stored.Rules, body.Rules)
+	if err != nil {
+		return out, change, err
+	}
+	merged, refusal := rule.Merge(stored.Rules, body.Rules, lookups)
+	if refusal != nil {
+		return out, change, refused(refusal)
+	}
+	out.Rules = merged.Rules
+	change = changeTo(stored.Rules, merged.Rules, body.Rules)
+	if out.Unprotected, err = unprotected(ctx, m, &merged); err != nil {
+		return out, change, err
+	}
+	planned := merged.Rules
+	if body.Plan == PlanChanged {
+		planned = change.Rules
+	}
+	if body.Plan != PlanNone && len(planned) > 0 {
+		out.Plan, err = m.Plan(ctx, PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp})
+	}
+	return out, change, err
+}
+
+// lookUp reads what a merge needs to know of tables.
+func lookUp(ctx context.Context, m Master, stored []rule.Rule, edits []rule.Edit) (rule.Lookups, error) {
+	found := rule.Lookups{Overridden: map[string][]string{}, Schemas: map[string]rule.Schema{}}
+	for _, e := range edits {
+		e.Tables = strings.TrimSuffix(e.Tables, uri.DatasetSuffix) // as the rule is stored
+		if start, needed := e.NeedsOverridden(stored); needed {
+			plan, err := m.Plan(ctx, PlanBody{Rules: []rule.Rule{start}})
+			if err != nil {
+				return found, err
+			}
+			found.Overridden[e.Tables] = plan.Overridden()
+		}
+		if e.NeedsSchema() {
+			if t, err := m.Inspect(ctx, Inspect{Table: e.Tables}); err == nil { // else it may not be there yet
+				found.Schemas[e.Tables] = t.schema()
+			}
+		}
+	}
+	return found, nil
+}
+
+// changeTo returns the change that stores the merged rules. It fails if one that was merged into has changed since.
+func changeTo(stored, merged []rule.Rule, edits []rule.Edit) RulesBody {
+	unconditional := map[string]bool{}
+	for _, e := range edits {
+		unconditional[e.Tables] = e.Replace && e.IfUpdatedAt == nil
+	}
+	change := RulesBody{mergedInto: map[string]*rule.Rule{}}
+	var updatedAt times.Millis
+	for _, r := range merged {
+		old := rule.Find(stored, r.Tables)
+		if rule.Same(old, &r) {
+			continue
+		}
+		change.Rules = append(change.Rules, r)
+		if !unconditional[r.Tables] {
+			change.mergedInto[r.Tables] = old
+			updatedAt = r.UpdatedAt
+		}
+	}
+	if len(change.Rules) == 1 && len(change.mergedInto) == 1 { // the journal takes one time for all rules of a change
+		change.Expected = &updatedAt
+	}
+	return change
+}
+
+// unprotected finds the rules that keep a given protection from some tables.
+func unprotected(ctx context.Context, m Master, merged *rule.Merged) ([]rule.Unprotected, error) {
+	all, err := m.Catalogs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	catalogs := map[string]rule.Catalog{}
+	for _, outer := range all.Catalogs {
+		inner := map[string]string{}
+		for _, c := range all.Catalogs {
+			if path, below := strings.CutPrefix(c.Root, outer.Root+"/"); below && outer.Root != "" {
+				inner[c.Name] = outer.Name + "/" + uri.UnescapePath(path)
+			}
+		}
+		catalogs[outer.Name] = rule.Catalog{Inner: inner}
+	}
+	for _, name := range merged.Overlapping() {
+		c := catalogs[name]
+		list, err := m.AllTables(ctx, name)
+		c.Listed = err == nil && list.complete()
+		for _, table := range list.Tables {
+			c.Tables = append(c.Tables, name+"/"+table)
+		}
+		catalogs[name] = c
+	}
+	return merged.Unprotected(catalogs), nil
+}
+
+// editRules serves an edit or its dry run.
+func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body EditRulesBody }) (EditedRules, error) {
+	return func(ctx context.Context, in *struct{ Body EditRulesBody }) (EditedRules, error) {
+		if !dryRun { // the guard does this only for reads
+			if err := s.barrier(ctx); err != nil {
+				return EditedRules{}, err
+			}
+		}
+		names := Namer{Master: self{s}}
+		for i := range in.Body.Rules {
+			e := &in.Body.Rules[i]
+			pattern, err := names.RulePattern(ctx, e.Tables)
+			if unclear, ok := errors.AsType[NameError](err); ok {
+				return EditedRules{}, problem(refuse.CodeInvalid, string(unclear), "write CATALOG/NAME")
+			}
+			if err != nil {
+				return EditedRules{}, err
+			}
+			e.Tables = pattern
+		}
+		return EditRules(ctx, self{s}, in.Body, dryRun)
+	}
+}

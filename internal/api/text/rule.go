@@ -1,0 +1,64 @@
+package text
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
+// Retention is how long a rule keeps versions, in one unit if that is exact.
+func Retention(r rule.Rule) string {
+	short := Span(time.Duration(r.Keeps()))
+	if d, err := value.Duration(short); err == nil && d == time.Duration(r.Keeps()) {
+		return short
+	}
+	return r.Keeps().String()
+}
+
+// Rule says all that a rule has.
+func Rule(r rule.Rule) string {
+	text := fmt.Sprintf("lag %s, versions kept for %s", times.Duration(r.MaxLag()), Retention(r))
+	if more := RuleExtras(r); more != "" {
+		text += ", " + more
+	}
+	return text
+}
+
+// RuleExtras says what a rule has beside its times.
+func RuleExtras(r rule.Rule) string {
+	var says []string
+	for _, x := range r.Indexes {
+		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))
+		if goal := bounds(x.Recall, x.MaxSize); goal != nil {
+			says[len(says)-1] += " (" + strings.Join(goal, ", ") + ")"
+		}
+	}
+	for _, f := range rule.Fields() {
+		says = append(says, f.Describe(&r)...)
+	}
+	return strings.Join(says, ", ")
+}
+
+// Unprotected says which protections a narrower rule keeps from its tables.
+func Unprotected(u rule.Unprotected) string {
+	const few = 5
+	tables := "its tables"
+	if len(u.Tables) > 0 {
+		tables = strings.Join(u.Tables[:min(len(u.Tables), few)], ", ")
+	}
+	if len(u.Tables) > few {
+		tables += " and more"
+	}
+	return fmt.Sprintf("the rule for %s overrides that for %s, and leaves %s without: %s",
+		u.Rule, strings.Join(u.Overrides, " and "), tables, strings.Join(u.Protections, ", "))
+}
+
+// ProtectCommand is the command line that gives a narrower rule the protections that it lacks.
+func ProtectCommand(u rule.Unprotected) string {
+	return "lancemaster keep " + safetext.Quoted(u.Rule) + " " + u.Flags
+}

@@ -1,0 +1,194 @@
+package rule
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
+// fields has a row for each field of Rule, in the order in which they are shown. Flags, form inputs, printing, equality,
+// validation and merging all follow from it.
+var fields = []Field{
+	{
+		Name:      "indexes",
+		Kind:      Nested,
+		OwnColumn: true,
+		stored:    list(func(r *Rule) *[]Index { return &r.Indexes }, sameIndex),
+		check:     func(r *Rule, of string) *refuse.Refusal { return checkIndexes(r.Indexes, of) },
+	},
+	{
+		Name:      "lag",
+		Label:     "Lag",
+		Help:      "how long new rows may stay unindexed",
+		Default:   "1h",
+		Example:   "30m",
+		OwnColumn: true,
+		stored:    single(func(r *Rule) *times.Duration { return &r.Lag }),
+		parse:     func(r *Rule, text string) error { return parseDuration(&r.Lag, text) },
+		format:    func(r *Rule) string { return r.Lag.InDays() },
+		check: func(r *Rule, of string) *refuse.Refusal {
+			if r.Lag < minLag {
+				return refuse.Invalid("%s has a lag of %s; the least is %s", of, r.Lag, minLag)
+			}
+			return nil
+		},
+	},
+	{
+		Name:      "rows",
+		otherKey:  "rows_share",
+		Label:     "Unindexed rows",
+		Help:      "how many unindexed rows an index may have, as 100k, or their share of the table",
+		Default:   "5%",
+		Example:   "100k",
+		OwnColumn: true,
+		stored:    both(single(func(r *Rule) *int64 { return &r.Rows }), single(func(r *Rule) *float64 { return &r.RowsShare })),
+		parse:     (*Rule).SetRows,
+		format:    (*Rule).RowsText,
+		describe:  func(r *Rule) []string { return []string{"at most " + r.RowsText() + " unindexed rows"} },
+		check:     (*Rule).checkRows,
+	},
+	{
+		Name:      "keep_versions",
+		Label:     "Keep versions",
+		Help:      "how long old versions are kept, before cleanup deletes them for good",
+		Default:   "7d",
+		Example:   "14d",
+		OwnColumn: true,
+		stored:    single(func(r *Rule) *times.Duration { return &r.KeepVersions }),
+		parse:     func(r *Rule, text string) error { return parseDuration(&r.KeepVersions, text) },
+		format:    func(r *Rule) string { return r.KeepVersions.InDays() },
+		check: func(r *Rule, of string) *refuse.Refusal {
+			if r.KeepVersions < 0 {
+				return refuse.Invalid("%s has a negative number", of)
+			}
+			return nil
+		},
+		lacks: func(r, other *Rule) []string {
+			if r.Allows(mutation.Cleanup) && r.Keeps() < other.Keeps() {
+				return []string{"versions kept for " + other.Keeps().InDays()}
+			}
+			return nil
+		},
+		inherit: func(r, other *Rule) {
+			if other.Keeps() > r.Keeps() {
+				r.KeepVersions = other.KeepVersions
+			}
+		},
+		ownValueStays: true,
+	},
+	{
+		Name:     "hours",
+		Label:    "Hours",
+		Help:     "when work may begin, as 22:00-06:00 in UTC, or '22:00-06:00 Europe/Berlin'",
+		Default:  "always",
+		Example:  "22:00-06:00 Europe/Berlin",
+		stored:   single(func(r *Rule) *string { return &r.Hours }),
+		parse:    (*Rule).setHours,
+		format:   func(r *Rule) string { return r.Hours },
+		describe: func(r *Rule) []string { return []string{"from " + r.HoursText()} },
+		check:    (*Rule).checkHours,
+		lacks: func(r, other *Rule) []string {
+			if other.Hours != "" && r.Hours != other.Hours {
+				return []string{"work only from " + other.HoursText()}
+			}
+			return nil
+		},
+		inherit: func(r, other *Rule) { r.Hours = cmp.Or(r.Hours, other.Hours) },
+	},
+	{
+		Name:     "oldest_reader",
+		Label:    "Oldest reader",
+		Help:     "the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too",
+		Default:  "a current one",
+		Example:  "lancedb-0.30.0",
+		stored:   single(func(r *Rule) *readers.LanceVersion { return &r.OldestReader }),
+		parse:    func(r *Rule, text string) error { return r.OldestReader.UnmarshalText([]byte(text)) },
+		format:   func(r *Rule) string { return "lance-" + r.OldestReader.Number() },
+		describe: func(r *Rule) []string { return []string{"readable by " + r.OldestReader.String()} },
+		lacks: func(r, other *Rule) []string {
+			if readers.Older(r.OldestReader, other.OldestReader) != r.OldestReader {
+				return []string{"readable by " + other.OldestReader.String()}
+			}
+			return nil
+		},
+		inherit: func(r, other *Rule) { r.OldestReader = readers.Older(r.OldestReader, other.OldestReader) },
+	},
+	{
+		Name:     "fresh_handles",
+		Kind:     Switch,
+		Label:    "Open handles",
+		Help:     "applications refresh their open handles, so cleanup need not keep the last version that they wrote",
+		Default:  "may be old",
+		Choices:  []string{"are refreshed"},
+		Example:  "true",
+		stored:   single(func(r *Rule) *bool { return &r.FreshHandles }),
+		parse:    func(r *Rule, text string) error { return parseBool(&r.FreshHandles, text) },
+		format:   func(*Rule) string { return "true" },
+		describe: func(*Rule) []string { return []string{"fresh handles"} },
+		// The default is the protection, so there is nothing to inherit.
+		lacks: func(r, other *Rule) []string {
+			if r.FreshHandles && !other.FreshHandles && r.Allows(mutation.Cleanup) {
+				return []string{"versions kept for open handles, which fail unless they refresh"}
+			}
+			return nil
+		},
+	},
+	{
+		Name:    "never",
+		Kind:    List,
+		Label:   "Never do automatically",
+		Help:    "what is not done by itself",
+		Choices: []string{"optimize", "replace", "compact", "cleanup", "check"},
+		Example: "[compact, cleanup]",
+		stored:  list(func(r *Rule) *[]string { return &r.Never }, func(a, b string) bool { return a == b }),
+		parse: func(r *Rule, text string) error {
+			r.Never = value.List(text)
+			return nil
+		},
+		format:   func(r *Rule) string { return safetext.Lower(strings.Join(r.Never, ",")) },
+		describe: func(r *Rule) []string { return neverPhrases(r.Never) },
+		check:    (*Rule).checkNever,
+		lacks:    func(r, other *Rule) []string { return neverPhrases(r.stillAllows(other)) },
+		inherit:  func(r, other *Rule) { r.Never = append(slices.Clip(r.Never), r.stillAllows(other)...) },
+	},
+}
+
+func parseDuration(to *times.Duration, text string) error {
+	if err := to.UnmarshalText([]byte(text)); err != nil {
+		return err
+	}
+	if *to == 0 {
+		return errors.New("it cannot be 0; leave it empty for the default")
+	}
+	return nil
+}
+
+func parseBool(to *bool, text string) (err error) {
+	*to, err = value.Bool(text)
+	return err
+}
+
+func neverPhrases(kinds []string) (phrases []string) {
+	for _, kind := range kinds {
+		phrases = append(phrases, "never "+safetext.Lower(kind))
+	}
+	return phrases
+}
+
+// stillAllows returns the kinds of jobs that another rule forbids and this one does not.
+func (r *Rule) stillAllows(other *Rule) (kinds []string) {
+	for _, kind := range other.Never {
+		if !slices.Contains(r.Never, kind) && !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}

@@ -1,0 +1,64 @@
+package rule
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
+
+// IndexGoal is what a command or a form says of vector indexes. What is nil stays, and a zero value brings back the default.
+type IndexGoal struct {
+	Recall  *float64 `json:"recall,omitzero" doc:"0 brings back the default"`
+	MaxSize *int64   `json:"max_size,omitzero" doc:"in bytes; 0 brings back the default"`
+	Metric  *string  `json:"metric,omitzero" doc:"an empty one brings back the default"`
+}
+
+// Schema is what a goal needs to know of a table.
+type Schema struct {
+	ScalarColumns []string
+	VectorIndexes []Index // the table's own, as a rule asks for them; without any, one on its only vector column
+}
+
+func (g IndexGoal) setsAny() bool {
+	return g.Recall != nil && *g.Recall != 0 || g.MaxSize != nil && *g.MaxSize != 0 || g.Metric != nil && *g.Metric != ""
+}
+
+// Set changes one index.
+func (g IndexGoal) Set(x *Index) {
+	if g.Recall != nil {
+		x.Recall = *g.Recall
+	}
+	if g.MaxSize != nil {
+		x.MaxSize = *g.MaxSize
+	}
+	if g.Metric != nil {
+		x.Set = slices.DeleteFunc(slices.Clone(x.Set), func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), "metric=") })
+		if *g.Metric != "" {
+			x.Set = append(x.Set, "metric="+*g.Metric)
+		}
+	}
+}
+
+// apply changes the indexes of a rule that are or may be for vectors. A rule that asks for none begins to ask for those of
+// the schema, which is empty for a pattern and for a table that is yet to come.
+func (g IndexGoal) apply(r *Rule, schema Schema) *refuse.Refusal {
+	vector := func(x Index) bool {
+		return x.MayBeVector() && !slices.ContainsFunc(schema.ScalarColumns, func(column string) bool { return strings.EqualFold(column, x.Column) })
+	}
+	r.Indexes = slices.Clone(r.Indexes)
+	if g.setsAny() && !slices.ContainsFunc(r.Indexes, vector) {
+		if len(schema.VectorIndexes) == 0 {
+			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("recall, size and metric are for a vector index, and the rule for %s asks for none", r.Tables),
+				"add the vector column to the rule's indexes, as with: --index COLUMN")
+		}
+		r.Indexes = append(r.Indexes, schema.VectorIndexes...)
+	}
+	for i := range r.Indexes {
+		if vector(r.Indexes[i]) {
+			g.Set(&r.Indexes[i])
+		}
+	}
+	return nil
+}

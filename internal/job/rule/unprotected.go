@@ -1,0 +1,153 @@
+package rule
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
+// maxTables bounds the tables that an Unprotected names.
+const maxTables = 1000
+
+// Unprotected is a rule that overrides an edited one, and lacks protections that the edit gave.
+type Unprotected struct {
+	Rule        string   `json:"rule" doc:"its pattern"`
+	Overrides   []string `json:"overrides" doc:"the patterns of the edited rules"`
+	Protections []string `json:"protections" doc:"that it lacks"`
+	Tables      []string `json:"tables,omitzero" doc:"where the patterns only overlap: the first 1000 tables that fit both"`
+	Flags       string   `json:"flags" doc:"of lancemaster keep, which give the rule these protections; quoted for a shell"`
+}
+
+// Catalog is what Unprotected needs to know of a catalog.
+type Catalog struct {
+	// Inner has the catalogs whose roots lie below this one's, with the name that each root has here, as lake/archive.
+	Inner map[string]string
+	// Tables are whole names. They are needed only for the catalogs that Overlapping returns.
+	Tables []string
+	// Listed says that Tables is complete. Otherwise patterns that may overlap are taken to.
+	Listed bool
+}
+
+// Overlapping returns the catalogs in which only the tables can tell whether some are left unprotected.
+func (m *Merged) Overlapping() (catalogs []string) {
+	all := m.all()
+	for _, q := range m.requests {
+		undecided := func(r *Rule) bool { return q.values.partlyOverriddenBy(r) && len(q.lackedBy(r)) > 0 }
+		if name := q.values.catalog(); !slices.Contains(catalogs, name) && slices.ContainsFunc(all, undecided) {
+			catalogs = append(catalogs, name)
+		}
+	}
+	return catalogs
+}
+
+// Unprotected returns the rules that keep a given protection from some of the tables that it was given for.
+func (m *Merged) Unprotected(catalogs map[string]Catalog) (list []Unprotected) {
+	all := m.all()
+	for _, r := range all {
+		u := Unprotected{Rule: r.Tables}
+		protected := *r
+		for _, q := range m.requests {
+			if len(q.fields) == 0 {
+				continue
+			}
+			tables, overridden := q.values.overriddenBy(r, all, catalogs[q.values.catalog()])
+			if !overridden || len(q.lackedBy(r)) == 0 {
+				continue
+			}
+			u.Overrides = appendNew(u.Overrides, q.values.Tables)
+			u.Protections = appendNew(u.Protections, q.lackedBy(r)...)
+			u.Tables = appendNew(u.Tables, tables...)
+			q.enforce(&protected)
+		}
+		if len(u.Protections) > 0 {
+			u.Tables = u.Tables[:min(len(u.Tables), maxTables)]
+			u.Flags = flagsBetween(r, &protected)
+			list = append(list, u)
+		}
+	}
+	return list
+}
+
+// all returns every rule as it is after the edits.
+func (m *Merged) all() (all []*Rule) {
+	for i := range m.Rules {
+		all = append(all, &m.Rules[i])
+	}
+	for i := range m.stored {
+		if Find(m.Rules, m.stored[i].Tables) == nil {
+			all = append(all, &m.stored[i])
+		}
+	}
+	return all
+}
+
+// overriddenBy reports whether another rule counts for tables that this one fits. It names them if the patterns only overlap.
+func (r *Rule) overriddenBy(other *Rule, all []*Rule, in Catalog) (tables []string, overridden bool) {
+	if root, inner := in.Inner[other.catalog()]; inner {
+		return nil, r.Fits(root + strings.TrimPrefix(other.Tables, other.catalog()))
+	}
+	if !r.partlyOverriddenBy(other) {
+		return nil, r.contains(other)
+	}
+	for _, name := range in.Tables {
+		if len(tables) < maxTables && r.Fits(name) && other.Fits(name) && For(all, name) == other {
+			tables = append(tables, name)
+		}
+	}
+	return tables, len(tables) > 0 || !in.Listed
+}
+
+// partlyOverriddenBy reports whether another pattern wins for any tables that fit both, without lying inside this one.
+func (r *Rule) partlyOverriddenBy(other *Rule) bool {
+	return r.Pattern() && other.Pattern() && MayShareTables(r.Tables, other.Tables) && MoreSpecific(other.Tables, r.Tables) && !r.contains(other)
+}
+
+func (q *request) lackedBy(r *Rule) (lacked []string) {
+	for _, f := range q.fields {
+		lacked = append(lacked, f.lacks(r, &q.values)...)
+	}
+	return lacked
+}
+
+// enforce gives a rule the protections that it lacks, also in place of its own values.
+func (q *request) enforce(r *Rule) {
+	before := *r
+	for _, f := range q.fields {
+		if len(f.lacks(&before, &q.values)) == 0 {
+			continue
+		}
+		if f.inherit != nil {
+			f.inherit(r, &q.values)
+		}
+		if len(f.lacks(r, &q.values)) > 0 {
+			f.stored.copy(r, &q.values)
+		}
+	}
+}
+
+// flagsBetween returns the flags that turn one rule into another, quoted for a shell.
+func flagsBetween(from, to *Rule) string {
+	var flags []string
+	for _, f := range fields {
+		switch {
+		case f.stored.equal(from, to):
+		case f.Kind != Switch:
+			flags = append(flags, "--"+f.Flag()+" "+safetext.Quoted(f.Format(to)))
+		case f.IsDefault(to):
+			flags = append(flags, "--"+f.Flag()+"=false")
+		default:
+			flags = append(flags, "--"+f.Flag())
+		}
+	}
+	return strings.Join(flags, " ")
+}
+
+func appendNew(list []string, items ...string) []string {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}
