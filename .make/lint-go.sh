@@ -1,15 +1,10 @@
 #!/usr/bin/env bash
-# lint-go.sh GOLANGCI-LINT [ALL] lints the Go files of every module in the repository.
+# lint-go.sh GOLANGCI-LINT lints every Go file of every module in the repository.
 #
 # The linter sees one build at a time. Each build below is linted in the packages where it has a file that no earlier
 # build had. A file that is in none of them is an error, so a new build tag cannot go unnoticed.
-#
-# Without ALL, only the first build of the main module is linted. The rest is twenty files, for which hundreds of packages
-# must be compiled again.
 set -euo pipefail
-linter=$1
-all=${2:-}
-go=${GO:-go}
+linter=$1 go=${GO:-go}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LC_ALL=C
 
@@ -45,10 +40,8 @@ for module in $(find . -path ./bin -prune -o -name go.mod -print | directories);
     [[ $os != windows ]] || tests=false # the tests need Unix
     files=$(compiled "$os" "${build#* }" "$left")
     [[ -n $files ]] || continue
-    if [[ -n $all || $module == . && $build == "${builds[0]}" ]]; then
-      echo "golangci-lint: $(wc -l <<<"$files") files in $module for $build"
-      directories <<<"$files" | GOOS=$os xargs "$linter" run --tests="$tests" --build-tags "${build#* }" || failed=1
-    fi
+    echo "golangci-lint: $(wc -l <<<"$files") files in $module for $build"
+    directories <<<"$files" | GOOS=$os xargs "$linter" run --tests="$tests" --build-tags "${build#* }" || failed=1
     left=$(comm -23 <(echo "$left") <(echo "$files"))
   done
   if [[ -n $left ]]; then

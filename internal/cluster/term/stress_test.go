@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/dice"
 )
 
 // stressed is a service that works on a goroutine and checks the manager's promises from there.
@@ -23,7 +25,7 @@ type stressed struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 	starts int
-	dice   *rand.Rand
+	random *rand.Rand
 }
 
 func (s *stressed) Name() string { return s.name }
@@ -41,7 +43,7 @@ func (s *stressed) Start(ctx context.Context, term uint64) error {
 	}
 	s.newest = term
 	s.term.Store(term)
-	if s.dice.IntN(10) == 0 {
+	if s.random.IntN(10) == 0 {
 		return errors.New("an accident")
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
@@ -68,8 +70,8 @@ func (s *stressed) Stop() {
 func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 // dawdle lets other goroutines go on for a while of random length.
-func dawdle(dice *rand.Rand, most int) {
-	for range dice.IntN(most) {
+func dawdle(random *rand.Rand, most int) {
+	for range random.IntN(most) {
 		runtime.Gosched()
 	}
 }
@@ -77,9 +79,10 @@ func dawdle(dice *rand.Rand, most int) {
 // Leadership comes and goes hundreds of times, starts fail now and then, and readers look on.
 func TestStress(t *testing.T) {
 	const flips = 1500
+	random := dice.New(t)
 	node := newFakeNode()
-	first := &stressed{t: t, name: "first", node: node, dice: seeded(1)}
-	second := &stressed{t: t, name: "second", node: node, before: first, dice: seeded(2)}
+	first := &stressed{t: t, name: "first", node: node, random: seeded(random.Uint64())}
+	second := &stressed{t: t, name: "second", node: node, before: first, random: seeded(random.Uint64())}
 	m, err := New(Config{
 		Node: node, Services: []Service{first, second},
 		OnTermStart: func(ctx context.Context, term uint64) error {
@@ -119,17 +122,16 @@ func TestStress(t *testing.T) {
 		}
 	})
 
-	dice := seeded(3)
 	term := uint64(0)
 	for range flips {
-		term += 1 + dice.Uint64N(3)
+		term += 1 + random.Uint64N(3)
 		node.lead(term)
-		switch dice.IntN(4) {
+		switch random.IntN(4) {
 		case 0: // lost at once
 		case 1:
 			runtime.Gosched()
 		case 2:
-			dawdle(dice, 100)
+			dawdle(random, 100)
 		case 3:
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 			if got, err := m.Wait(ctx); err != nil || got != term {
@@ -137,11 +139,11 @@ func TestStress(t *testing.T) {
 			}
 			cancel()
 		}
-		if dice.IntN(2) == 0 {
+		if random.IntN(2) == 0 {
 			node.lead(0)
 		}
 	}
-	if dice.IntN(2) == 0 {
+	if random.IntN(2) == 0 {
 		node.lead(term + 1)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -161,10 +163,10 @@ func TestStress(t *testing.T) {
 
 // Many managers, each stopped at a random moment.
 func TestStressStop(t *testing.T) {
-	dice := seeded(1)
+	random := dice.New(t)
 	for range 300 {
 		node := newFakeNode()
-		service := &stressed{t: t, name: "only", node: node, dice: seeded(dice.Uint64())}
+		service := &stressed{t: t, name: "only", node: node, random: seeded(random.Uint64())}
 		m, err := New(Config{
 			Node: node, Services: []Service{service}, MinBackoff: time.Microsecond, MaxFailures: 1 << 20,
 			Fatal: func(err error) { t.Errorf("fatal: %v", err) },
@@ -180,7 +182,7 @@ func TestStressStop(t *testing.T) {
 			}
 		})
 		m.Start()
-		dawdle(dice, 50)
+		dawdle(random, 50)
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		if err := m.Stop(ctx); err != nil {
 			t.Fatal(err)

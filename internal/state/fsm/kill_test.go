@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/dice"
 )
 
 // The victim is this test binary, started anew to be killed.
@@ -73,7 +74,7 @@ func TestKill(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	reference := openTemp(t)
 	a := newPackedAuthor(victimSeed)
-	random := rand.New(rand.NewPCG(victimSeed, 0))
+	random := dice.New(t)
 	var last uint64
 	for round := range rounds {
 		acknowledged := killOne(t, path, 1+random.IntN(30), time.Duration(random.IntN(3000))*time.Microsecond)

@@ -43,9 +43,10 @@ def seeded_training(pytestconfig, monkeypatch) -> None:
 
 
 @pytest.fixture(autouse=True)
-def few_queries(monkeypatch) -> None:
+def few_queries(pytestconfig, monkeypatch) -> None:
     """Queries take most of the time of a small build, and only so many decide whether an index is wrong."""
-    monkeypatch.setattr(truth, "QUERIES", FEW)
+    if pytestconfig.getoption("short"):
+        monkeypatch.setattr(truth, "QUERIES", FEW)
 
 
 def rows(count: int, start: int = 0) -> pa.Table:
