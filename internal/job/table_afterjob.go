@@ -146,8 +146,8 @@ func (s *PlannerStatus) optimized(r *Record) {
 			x.Futile++
 		}
 		added := max(r.Result.Work.Amount-(x.CoveredRows-least), 0)
-		x.AddedRows = x.AddedRows + added
-		x.CoveredRows = x.CoveredRows + added
+		x.AddedRows += added
+		x.CoveredRows += added
 		x.StaleSince = 0
 		x.OptimizedAt = r.Result.At
 		x.OptimizedVersion = r.Snapshot.DatasetVersion

@@ -76,8 +76,8 @@ func (t Timeline) With(p Point) Timeline {
 func (t Timeline) after(r *Record, status *PlannerStatus) Timeline {
 	if p := t.Last(); p.At != 0 && r.Spec.Mutation == mutation.Optimize && r.State == StateCommitted {
 		if more := r.Result.Work.Amount - p.Unindexed; more > 0 && p.Rows >= 0 {
-			p.Rows = p.Rows + more
-			p.Unindexed = p.Unindexed + more
+			p.Rows += more
+			p.Unindexed += more
 		}
 		p.At = r.Dispatch.StartedAt
 		t = t.With(p)

@@ -64,7 +64,7 @@ func Of(b Build, c indextype.Column) *Estimate {
 	if vector {
 		row = vectorCost(kind, properties, c)
 		least = 350 << 20
-		fixed = fixed + trialSeconds
+		fixed += trialSeconds
 	}
 	if vector && b.Goal.Choose && c.Rows > losslessRows {
 		fixed += trialSeconds

@@ -49,8 +49,8 @@ func (t *Tally) Add(r *job.Record) {
 	case r.State != job.StateCommitted:
 		return
 	case m.Builds():
-		t.sums.Built = t.sums.Built + 1
-		t.sums.Rows = t.sums.Rows + r.Result.Figures.Get(job.FigureRows)
+		t.sums.Built++
+		t.sums.Rows += r.Result.Figures.Get(job.FigureRows)
 	}
 	for _, m := range r.Result.Measurements {
 		t.note(r.Target.Locator, m.Index, timing{m.Recall, m.QueryMillis, m.ScanMillis})
@@ -61,9 +61,9 @@ func (t *Tally) Add(r *job.Record) {
 func (t *Tally) AddRecord(c *job.TableRecord, since times.Millis) {
 	for _, d := range c.Days {
 		if d.Day >= since {
-			t.sums.Rows = t.sums.Rows + d.Rows
-			t.sums.Fragments = t.sums.Fragments + d.Fragments
-			t.sums.Freed = t.sums.Freed + d.Freed
+			t.sums.Rows += d.Rows
+			t.sums.Fragments += d.Fragments
+			t.sums.Freed += d.Freed
 		}
 	}
 	if c.Status == nil {
@@ -71,8 +71,8 @@ func (t *Tally) AddRecord(c *job.TableRecord, since times.Millis) {
 	}
 	for _, x := range c.Status.Indexes {
 		for _, b := range x.Quality.Builds(since) {
-			t.sums.Built = t.sums.Built + 1
-			t.sums.Rows = t.sums.Rows + b.Rows
+			t.sums.Built++
+			t.sums.Rows += b.Rows
 		}
 		if s := x.Quality.Newest(); s != nil && s.Version != 0 && (c.Status.GoneAt == 0 || s.At >= since) {
 			t.note(c.Locator, x.Name, timing{s.Recall, s.QueryMillis, s.ScanMillis})

@@ -44,8 +44,8 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	rows := t.UnindexedRows()
 	s.Tables++
 	s.Rows += rows
-	s.Bytes = s.Bytes + max(t.Outlook.Report.LiveBytes, 0)
-	s.Reclaimable = s.Reclaimable + t.reclaimable()
+	s.Bytes += max(t.Outlook.Report.LiveBytes, 0)
+	s.Reclaimable += t.reclaimable()
 	c := t.Condition(now)
 	if s.Conditions == nil {
 		s.Conditions = map[Condition]int{}

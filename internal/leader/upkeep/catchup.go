@@ -79,7 +79,8 @@ func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 		}
 		c = r.beginCatchUp(key, now)
 	}
-	c.heard, c.ended = now, slices.DeleteFunc(c.ended, func(rec *job.Record) bool { return slices.Contains(ask.Seen, rec.ID) })
+	c.heard = now
+	c.ended = slices.DeleteFunc(c.ended, func(rec *job.Record) bool { return slices.Contains(ask.Seen, rec.ID) })
 	out := r.backlog(c)
 	if out.Done || ask.Last {
 		out.Report = r.remainder(c, now)
@@ -153,7 +154,8 @@ func (r *run) backlog(c *catchUp) report.Backlog {
 	out := report.Backlog{Since: c.since, Ended: slices.Clone(c.ended)}
 	var busy map[string]bool
 	r.cfg.State.Read(func(l *job.Live) {
-		out.Halted, out.Paused = r.halted(l), paused(l) != ""
+		out.Halted = r.halted(l)
+		out.Paused = paused(l) != ""
 		out.Open, busy = r.awaited(c, l)
 	})
 	out.Work = len(out.Open) > 0
@@ -161,11 +163,13 @@ func (r *run) backlog(c *catchUp) report.Backlog {
 		if t.absent || !c.covers(t) {
 			continue
 		}
-		if out.Tables++; !t.caughtUp.Before(c.began) {
+		out.Tables++
+		if !t.caughtUp.Before(c.began) {
 			continue
 		}
 		if busy[t.Locator] || c.waitsFor(t) {
-			out.Left, out.Work = out.Left+1, out.Work || len(t.ready) > 0 && !t.events.outdated() && t.poll != pollPlanning
+			out.Left++
+			out.Work = out.Work || len(t.ready) > 0 && !t.events.outdated() && t.poll != pollPlanning
 		} else {
 			t.caughtUp = c.began
 		}
@@ -178,13 +182,15 @@ func (r *run) backlog(c *catchUp) report.Backlog {
 // may wait for ever.
 func (r *run) awaited(c *catchUp, l *job.Live) (jobs []*job.Record, busy map[string]bool) {
 	for _, id := range slices.Sorted(maps.Keys(c.open)) {
-		rec, t := l.Job(id), r.tables[c.open[id]]
+		rec := l.Job(id)
+		t := r.tables[c.open[id]]
 		open := rec != nil && !rec.State.Terminal()
 		through := t != nil && !t.caughtUp.Before(c.began)
 		if through && !r.cfg.OnDemand || open && rec.Creator != job.ActorSystem && !rec.HoldsSlot() {
 			continue
 		}
-		if put(&busy, c.open[id], true); open {
+		put(&busy, c.open[id], true)
+		if open {
 			jobs = append(jobs, rec)
 		}
 	}

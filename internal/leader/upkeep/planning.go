@@ -50,15 +50,24 @@ func (s *Service) newVisit(ctx context.Context, p places, target job.Target, rul
 // visit begins one for the loop.
 func (r *run) visit(t *table) *visit {
 	v := r.newVisit(r.ctx, r.places, job.TargetAs(r.places.catalogs, t.Locator, t.alias), t.Rule)
-	v.run, v.table, v.events, v.forJob = r, t, t.events, t.events.ended != noJob && t.faults == 0
+	v.run = r
+	v.table = t
+	v.events = t.events
+	v.forJob = t.events.ended != noJob && t.faults == 0
 	v.recall(t)
-	v.fleet, v.tables, v.catchUp = r.fleet, len(r.tables), r.catchingUp(t)
+	v.fleet = r.fleet
+	v.tables = len(r.tables)
+	v.catchUp = r.catchingUp(t)
 	return v
 }
 
 func (v *visit) recall(t *table) {
-	v.cache, v.polled, v.before, v.volatile = t.cache, t.Polled, t.Outlook, t.volatile
-	v.wasDue, v.unused = !t.DueSince.IsZero(), t.Unused
+	v.cache = t.cache
+	v.polled = t.Polled
+	v.before = t.Outlook
+	v.volatile = t.volatile
+	v.wasDue = !t.DueSince.IsZero()
+	v.unused = t.Unused
 }
 
 // reconcile plans a table, and journals its status if that has changed. Before any task is ordered, the table is inspected
@@ -74,7 +83,8 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	}
 	plan := v.plan()
 	due := planner.Candidates(plan.Tasks, v.read)
-	files, history := v.auditDue(len(due) > 0), v.historyDue(plan, due)
+	files := v.auditDue(len(due) > 0)
+	history := v.historyDue(plan, due)
 	if files || history {
 		v.forJob = v.forJob || len(due) > 0 && v.inspected.IsZero()
 		if err := v.inspect(files, history); err != nil {
@@ -93,7 +103,8 @@ func (v *visit) open() (err error) {
 	if in.Record, err = v.cfg.State.TableRecord(v.target.TableKey()); err != nil {
 		return err
 	}
-	if in.Status = in.Record.PlannerStatus(); in.Level < 2 {
+	in.Status = in.Record.PlannerStatus()
+	if in.Level < 2 {
 		in.Status = v.volatile
 	}
 	if v.run != nil && in.Level >= 2 && v.target.Name != "" {
@@ -124,15 +135,20 @@ func (v *visit) take(d *lance.Dataset) {
 	if v.Retained.IsZero() && v.rule.DefaultRetention() {
 		v.Retained = now
 	}
-	v.firstRead, v.OnlyVersion = cmp.Or(v.firstRead, now), v.OnlyVersion && v.version == d.Version
+	v.firstRead = cmp.Or(v.firstRead, now)
+	v.OnlyVersion = v.OnlyVersion && v.version == d.Version
 	v.CatalogChanged = v.places.catalog(v.target.Catalog).UpdatedAt
 	v.lacks = lacks(v.rule, d)
-	v.version, v.scheme, v.stored, v.read = d.Version, d.NamingScheme, d.Stored, now
+	v.version = d.Version
+	v.scheme = d.NamingScheme
+	v.stored = d.Stored
+	v.read = now
 }
 
 func (v *visit) plan() planner.Plan {
 	v.NoChecks = v.fleet.noChecks()
-	v.input.Evidence, v.input.Now = v.Evidence, v.read
+	v.input.Evidence = v.Evidence
+	v.input.Now = v.read
 	v.input.CatchUp = v.catchUp
 	return planner.For(v.input)
 }
@@ -146,12 +162,14 @@ func (v *visit) store(plan planner.Plan, due []planner.Chore) error {
 		note.SetWriters = !facts.Remembers(note.Writers)
 		// Cleanup removes the versions that tell of the builds. A running optimize may look like one.
 		if v.places.level >= 3 && !slices.Equal(facts.AppBuilds, plan.AppBuilds) && !v.optimizing() {
-			note.SetAppBuilds, note.AppBuilds = true, plan.AppBuilds
+			note.SetAppBuilds = true
+			note.AppBuilds = plan.AppBuilds
 		}
 	}
 	deferred := plan.Transition && v.optimizing()
 	if plan.Transition && !deferred {
-		note.Status, v.revision = plan.Status, plan.Status.Rev()
+		note.Status = plan.Status
+		v.revision = plan.Status.Rev()
 	}
 	if !deferred {
 		v.ChangedAt = v.began
@@ -192,7 +210,9 @@ func (r *run) save(t *table, key job.TableKey, level int32, note job.NoteTable) 
 func (r *run) note(key job.TableKey, note job.NoteTable) error {
 	ctx, cancel := context.WithTimeout(r.ctx, idle)
 	defer cancel()
-	note.Header, note.Store, note.Locator = job.Header{At: times.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}, key.Store, key.Locator
+	note.Header = job.Header{At: times.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}
+	note.Store = key.Store
+	note.Locator = key.Locator
 	_, err := r.cfg.Propose(ctx, note)
 	return err
 }

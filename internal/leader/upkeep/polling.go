@@ -39,13 +39,15 @@ func (r *run) startPolls(c *catalogQueue, now time.Time) (next time.Time) {
 		}
 		c.dequeue(t)
 		r.cfg.State.Read(func(l *job.Live) { r.updateFleet(l, now) })
-		c.polling, c.turns = c.polling+1, c.turns+1
+		c.polling++
+		c.turns++
 		v := r.visit(t)
 		t.poll = pollProbing
 		if t.events.outdated() {
 			t.poll = pollPlanning
 		}
-		t.events, t.pollAt = events{}, never
+		t.events = events{}
+		t.pollAt = never
 		r.running.Go(func() {
 			plan, err := v.poll()
 			r.mu.Lock()
@@ -103,7 +105,8 @@ func (v *visit) probe() (changed bool, err error) {
 		return true, err
 	}
 	known, err := v.written(v.version)
-	if changed = known.IsZero() || !known.Equal(v.stored) && !known.Equal(v.probed); err == nil {
+	changed = known.IsZero() || !known.Equal(v.stored) && !known.Equal(v.probed)
+	if err == nil {
 		v.probed = known
 	}
 	return changed, err
@@ -130,14 +133,19 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		if plan == nil && v.ChangedAt.Equal(v.polled) {
 			v.ChangedAt = v.began
 		}
-		t.cache, t.Polled, t.Failed, t.faults = v.cache, v.began, "", 0
+		t.cache = v.cache
+		t.Polled = v.began
+		t.Failed = ""
+		t.faults = 0
 		if v.audited.Equal(v.began) {
 			t.Unused = v.unused
 		}
 		r.setAbsent(t, false)
 		if plan != nil {
-			t.Outlook, t.planned = report.OutlookOf(*plan), v.began
-			t.Outlook.Revision, t.ready = v.revision, planner.Candidates(plan.Tasks, v.read)
+			t.Outlook = report.OutlookOf(*plan)
+			t.planned = v.began
+			t.Outlook.Revision = v.revision
+			t.ready = planner.Candidates(plan.Tasks, v.read)
 		}
 		pause := t.pace(r.places.settings, now)
 		if first { // spread the tables that were found together
@@ -163,7 +171,9 @@ func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 		t.Failed = err.Error()
 	} else {
 		if !t.absent {
-			t.faults, t.cache, t.Outlook = 0, cache{}, report.Outlook{}
+			t.faults = 0
+			t.cache = cache{}
+			t.Outlook = report.Outlook{}
 		}
 		r.setAbsent(t, true)
 	}
@@ -173,7 +183,9 @@ func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 		return
 	}
 	t.events.restore(v.events)
-	t.pollAt, t.ready, t.DueSince = never, nil, time.Time{}
+	t.pollAt = never
+	t.ready = nil
+	t.DueSince = time.Time{}
 	t.events.plan = planOutdated // and no longer urgent
 	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.Rule.MaxLag()/2, soonestPoll), latestPoll)))
 	t.faults++
@@ -182,7 +194,8 @@ func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 // pace is the time between two polls. In an object store, where they cost money, it also grows with the time for which the
 // table has been under its rule: no job could follow sooner than the interval anyway.
 func (t *table) pace(s settings.Settings, now time.Time) time.Duration {
-	pause, most := now.Sub(t.cache.Written)/quietParts, min(latestLocalPoll, t.Rule.MaxLag()/2)
+	pause := now.Sub(t.cache.Written) / quietParts
+	most := min(latestLocalPoll, t.Rule.MaxLag()/2)
 	if !t.local() {
 		most = min(latestPoll, t.Rule.MaxLag()/2)
 		created := t.cache.FirstWritten

@@ -126,16 +126,20 @@ func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 		return false
 	}
 	for _, c := range t.ready {
-		s, kind := c.Submission(target, t.Rule), slotFor(c.Mutation)
+		s := c.Submission(target, t.Rule)
+		kind := slotFor(c.Mutation)
 		lock := target
-		lock.IndexName, lock.IndexKey = s.IndexName, job.FenceName(s.Mutation, s.IndexName)
+		lock.IndexName = s.IndexName
+		lock.IndexKey = job.FenceName(s.Mutation, s.IndexName)
 		if room.slots[kind] <= 0 || job.CheckFence(l, lock) != nil || building(l, lock) {
 			continue
 		}
 		r.withdraw(t)
 		room.take(kind, t.catalog.name)
 		r.ordering[kind]++
-		t.tasks, t.DueSince, r.started = tasksSubmitting, time.Time{}, now
+		t.tasks = tasksSubmitting
+		t.DueSince = time.Time{}
+		r.started = now
 		v := r.visit(t)
 		r.running.Go(func() { r.submitted(t, c, v.submit(s)) })
 		return true
@@ -211,12 +215,14 @@ func (v *visit) submit(s job.Submission) verdict {
 		}
 		return postponed
 	default:
-		if b.Message = "refused: " + refusal.Error(); !overtaken(refusal) {
+		b.Message = "refused: " + refusal.Error()
+		if !overtaken(refusal) {
 			b.Cause = job.CausePermanent
 		}
 		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
 	}
-	b.Message, status = safetext.SanitizeMessage(b.Message), status.Clone()
+	b.Message = safetext.SanitizeMessage(b.Message)
+	status = status.Clone()
 	status.BackOff(b, times.MillisOf(v.cfg.Now()), v.places.settings.UpkeepInterval)
 	if v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: status.Next()}) != nil {
 		return postponed

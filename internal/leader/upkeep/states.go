@@ -24,7 +24,7 @@ type taskState uint8
 
 const (
 	tasksIdle       taskState = iota // none is due, or the plan is outdated
-	tasksQueued                      // they wait for a slot, or for a lock
+	tasksQueued                      // in the lanes for a slot; or out of them until a lock's release or a poll offers it again
 	tasksHeld                        // too many of the catalog's jobs wait already
 	tasksSubmitting                  // admission has one of them
 )
