@@ -108,9 +108,9 @@ clean: ## Remove bin/ and dist/
 lint: lint-go lint-generated lint-python lint-shell lint-js lint-workflows ## Run all of the linters below
 
 .PHONY: lint-go
-lint-go: $(BIN)/tools/golangci-lint ## golangci-lint and gofmt; ALL=1 adds the other systems, build tags and modules
+lint-go: $(BIN)/tools/golangci-lint ## golangci-lint and gofmt, for every module, build tag and operating system
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { printf 'run gofmt -w on:\n%s\n' "$$unformatted" >&2; exit 1; }
-	@GO='$(GO)' bash .make/lint-go.sh '$<' '$(ALL)'
+	@GO='$(GO)' bash .make/lint-go.sh '$<'
 
 .PHONY: lint-generated
 lint-generated: ## Check that gen-go/ is up to date (thrift-compiler 0.17.0)
@@ -368,9 +368,13 @@ powercut: build pytest ## Cut the power of an ext4 image during runs; CUTS=200, 
 	'$(LANCEMASTER_PYTHON)' -B internal/test/powercut/powercut.py '$(BIN)/lancemaster' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
 
 .PHONY: model
-model: ## Model-check the dispatch and commit protocols, and that each guard is needed; MODEL_FULL=1 (spin, gcc)
+model: ## Model-check the dispatch and commit protocols, and that each guard is needed (spin, gcc)
 	@bash docs/contributing/model/run.sh
 	@bash docs/contributing/model/guards.sh
+
+.PHONY: model-full
+model-full: ## Check the guards with the bounds of the full model (spin, gcc)
+	@MODEL_FULL=1 bash docs/contributing/model/guards.sh
 
 ##@ Benchmarks
 
