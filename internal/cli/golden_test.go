@@ -50,7 +50,7 @@ func TestGolden(t *testing.T) {
 			}
 			var got []string
 			for _, story := range strings.Split(string(text), "\n====\n") {
-				got = append(got, tell(t, story))
+				got = append(got, tell(t, newSession(t), story))
 			}
 			now := strings.Join(got, "\n\n====\n") + "\n"
 			if *rewrite {
@@ -67,8 +67,7 @@ func TestGolden(t *testing.T) {
 }
 
 // tell runs a story and returns it as it went.
-func tell(t *testing.T, story string) string {
-	s := newSession(t)
+func tell(t *testing.T, s *session, story string) string {
 	var out strings.Builder
 	output := false // what is read is the output of a command
 	for line := range strings.Lines(story) {

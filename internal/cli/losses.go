@@ -49,11 +49,11 @@ func withCommands(rules []rule.Unprotected, command func(rule.Unprotected) strin
 }
 
 func (u unprotected) warning() string {
-	remedy := "to protect them, run: "
+	remedy := "To protect them, run: "
 	if u.InFile {
-		remedy = "to protect them, change that rule in the file, as this would: "
+		remedy = "To protect them, change that rule in the file, as this would: "
 	}
-	return "warning: " + text.Unprotected(u.Unprotected) + "; " + remedy + u.Command
+	return "warning: " + text.Unprotected(u.Unprotected) + ". " + remedy + u.Command
 }
 
 func unprotectedText(out *page, list []unprotected) {

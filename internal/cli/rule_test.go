@@ -1,9 +1,15 @@
 package cli
 
 import (
+	"encoding/json"
+	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/apitest"
 )
 
 // Two people change one rule at the same time. Neither change is lost.
@@ -28,5 +34,48 @@ func TestKeepLosesNoChange(t *testing.T) {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q was lost:\n%s", want, out)
 		}
+	}
+}
+
+// The stories of rules go the same way with a master that cannot merge them itself.
+func TestRulesAtAnOlderMaster(t *testing.T) {
+	text, err := os.ReadFile("testdata/rules.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for story := range strings.SplitSeq(string(text), "\n====\n") {
+		s := newSession(t)
+		older := httptest.NewServer(apitest.WithoutEdits(api.New(s.master.Config)))
+		t.Cleanup(older.Close)
+		s.addr = older.Listener.Addr().String()
+		if got, want := tell(t, s, story), strings.TrimRight(story, "\n"); got != want {
+			t.Error(firstDifference(want, got))
+		}
+	}
+}
+
+func TestTheAdvisedCommandProtects(t *testing.T) {
+	s := newSession(t)
+	keep := func(args ...string) (result struct{ Unprotected []unprotected }, stderr string) {
+		t.Helper()
+		status, out, stderr := s.lancemaster(t, append(args, "-o", "json")...)
+		if status != exitOK || json.Unmarshal([]byte(out), &result) != nil {
+			t.Fatalf("%q: %s%s", args, out, stderr)
+		}
+		return result, stderr
+	}
+	keep("catalog", "create", "lake", "REPO/testdata/lance")
+	keep("keep", "lake/t*", "--never=check", "--keep-versions=2d", "--hours=03:00-04:00", "--oldest-reader=lance-8.0", "--fresh-handles")
+	wide := []string{"keep", "lake/**", "--never=compact", "--keep-versions=30d", "--hours=22:00-06:00 Europe/Berlin", "--oldest-reader=lance-3.0", "--fresh-handles=false"}
+	first, stderr := keep(wide...)
+	if len(first.Unprotected) != 1 || len(first.Unprotected[0].Protections) != 5 || !strings.Contains(stderr, first.Unprotected[0].Command) {
+		t.Fatalf("got %+v and %q", first, stderr)
+	}
+	keep(words(strings.TrimPrefix(first.Unprotected[0].Command, "lancemaster"))...)
+	if again, stderr := keep(wide...); len(again.Unprotected) > 0 || stderr != "" {
+		t.Errorf("after the command: %+v and %q", again, stderr)
+	}
+	if _, out, _ := s.lancemaster(t, "rule", "list"); !strings.Contains(out, "never check, never compact") {
+		t.Errorf("the command took a protection away:\n%s", out)
 	}
 }

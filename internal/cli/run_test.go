@@ -96,6 +96,22 @@ func TestNoRunLosesAProtection(t *testing.T) {
 	}
 }
 
+func TestARunSaysWhichTablesItDoesNotProtect(t *testing.T) {
+	t.Parallel()
+	l := newTableFolder(t)
+	l.run(exitOK, "", "--tables", "a", "--keep-versions", "2d")
+	_, said := l.run(exitOK, "", "--keep-versions", "30d")
+	_, advice, _ := strings.Cut(said, "To protect them, run: lancemaster run")
+	advice, _, _ = strings.Cut(advice, "\n")
+	if !strings.Contains(said, "the rule for local/a overrides") || advice == "" {
+		t.Fatalf("it says: %s", said)
+	}
+	rules, _ := l.run(exitOK, "", words(advice)[1:]...)
+	if r := rule.For(rules, "local/a"); r.Keeps().InDays() != "30 days" {
+		t.Errorf("after%s the table has the rule %+v", advice, r)
+	}
+}
+
 // Advice to leave out the query would have maintenance commit past the lock of the table's writers.
 func TestADynamoDBURIIsRefusedWithTheSafeWay(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"html"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"reflect"
@@ -10,11 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/web"
 )
 
 var (
@@ -144,6 +148,33 @@ func TestNewRulesKeepProtections(t *testing.T) {
 	b.press("preview", 200, []string{"never", "compact"}, "A protection is lost: never cleanup")
 	b.press("save", 200, nil)
 	b.see("/rules/edit?tables=lake/typed", 200, "come under the rule for <b>lake/**</b>", "They lose a protection: never compact")
+}
+
+// During a rolling upgrade the leader may be of a release that cannot merge rules.
+func TestThePreviewNamesUnprotectedRules(t *testing.T) {
+	for _, olderLeader := range []bool{false, true} {
+		b := open(t, job.RoleAdmin)
+		if olderLeader {
+			server := httptest.NewServer(web.New(apitest.WithoutEdits(api.New(b.master.Config)), b.master.Now))
+			t.Cleanup(server.Close)
+			b.address = server.URL
+		}
+		narrower := rule.Rule{Tables: "lake/t*", Never: []string{"CHECK"}}
+		b.put(narrower)
+		b.see("/rules/edit?tables=lake/*ed", 200)
+		b.press("preview", 200, []string{"never", "cleanup"}, "leaves lake/typed without: never cleanup", "lancemaster keep &#39;lake/t*&#39; --never check,cleanup")
+		b.press("save", 200, nil, "<h1>Rules</h1>")
+		b.wantRule(rule.Rule{Tables: "lake/*ed", Never: []string{"CLEANUP"}})
+		b.wantRule(narrower)
+	}
+}
+
+func TestTheShortFormAimsItsIndexes(t *testing.T) {
+	b := open(t, job.RoleAdmin)
+	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "previewed": {""}, "recall": {"0.9"}}, 400, "asks for none")
+	b.send("/do/keep", url.Values{"tables": {"lake/**"}, "previewed": {""}, "indexes": {"vec, id:btree"}, "recall": {"0.9"}}, 200, "not saved yet")
+	b.press("save", 200, nil)
+	b.wantRule(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vec", Recall: 0.9}, {Column: "id", Type: indextype.BTree}}})
 }
 
 func TestWaysToNameTables(t *testing.T) {

@@ -75,6 +75,10 @@ class Gains:
         return cls(*sums, g.get("recall"), g.get("speed_up"))
 
 
+def unprotected_in(answer: JSON) -> list[tuple[str, str]]:
+    return [(u["rule"], u["command"]) for u in answer.get("unprotected", [])]
+
+
 @dataclass(frozen=True)
 class Plan:
     """What follows from rules."""
@@ -91,7 +95,7 @@ class Plan:
     @property
     def unprotected(self) -> list[tuple[str, str]]:
         """Each narrower rule that lacks a given protection, and the command line that would give it."""
-        return [(u["rule"], u["command"]) for u in self.raw.get("unprotected", [])]
+        return unprotected_in(self.raw)
 
 
 @dataclass(frozen=True)
@@ -109,6 +113,11 @@ class Run:
     def of(cls, r: JSON) -> Run:
         attention = [(t["table"], t["error"]) for t in r.get("attention") or []]
         return cls(r["tables"], [Job.of(j) for j in r["jobs"]], Gains.of(r["gains"]), attention, r["finished"], r)
+
+    @property
+    def unprotected(self) -> list[tuple[str, str]]:
+        """Each narrower rule that lacks a given protection, and the command line that would give it."""
+        return unprotected_in(self.raw)
 
 
 @dataclass(frozen=True)

@@ -56,6 +56,10 @@ def test_a_master_beside_an_application(tmp_path):
             lancemaster.up(tmp_path)
 
         assert master.keep("local/**", never=["cleanup", "compact"]).tables == 1
+        master.keep("items")
+        advice = "lancemaster keep local/items --never cleanup,compact,check"
+        assert master.keep("local/**", never="check", dry_run=True).unprotected == [("local/items", advice)]
+        assert master.keep("local/**", never="check", dry_run=True, protect_narrower=True).unprotected == []
         write(table, 10)
         assert lancemaster.run(tmp_path).raw["master"] == master.address
         assert lance.dataset(table).stats.index_stats("vector_idx")["num_unindexed_rows"] == 0

@@ -55,7 +55,7 @@ func Unprotected(u rule.Unprotected) string {
 		tables += " and more"
 	}
 	return fmt.Sprintf("the rule for %s overrides that for %s, and leaves %s without: %s",
-		u.Rule, strings.Join(u.Overrides, " and "), tables, strings.Join(u.Protections, ", "))
+		u.Rule, strings.Join(u.Overrides, " and "), tables, strings.Join(u.Protections, "; "))
 }
 
 // ProtectCommand is the command line that gives a narrower rule the protections that it lacks.

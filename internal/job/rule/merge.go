@@ -18,7 +18,7 @@ type Lookups struct {
 // NeedsOverridden reports whether the edit makes a rule that inherits, and only the tables can tell from which rules. It
 // also returns that rule, with what it inherits for certain.
 func (e *Edit) NeedsOverridden(stored []Rule) (Rule, bool) {
-	if e.Replace || Find(stored, e.Tables) != nil || Find(stored, e.CopyOf) != nil {
+	if e.Replace || Find(stored, e.Tables) != nil || e.CopyOf != "" {
 		return Rule{}, false
 	}
 	r := New(e.Tables, stored, nil)
@@ -88,6 +88,9 @@ func (m *Merged) apply(e Edit, lookups Lookups) (request, *refuse.Refusal) {
 	if e.Columns != nil && len(e.Indexes) > 0 {
 		return request{}, refuse.Invalid("the rule for %+q has both indexes and index_columns; keep one", safetext.Clipped(e.Tables))
 	}
+	if e.CopyOf != "" && Find(m.stored, e.CopyOf) == nil {
+		return request{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q to copy", safetext.Clipped(e.CopyOf)), "see: lancemaster rule list")
+	}
 	r, inherited := m.startOf(&e, lookups)
 	if refusal := e.applyTo(&r, inherited, lookups.Schemas[e.Tables]); refusal != nil {
 		return request{}, refusal
@@ -116,7 +119,7 @@ func (m *Merged) startOf(e *Edit, lookups Lookups) (r Rule, inherited bool) {
 		r = *Find(m.Rules, e.Tables)
 	case old != nil:
 		r = *old
-	case Find(m.stored, e.CopyOf) != nil:
+	case e.CopyOf != "":
 		r = *Find(m.stored, e.CopyOf)
 	default:
 		return New(e.Tables, m.stored, lookups.Overridden[e.Tables]), true

@@ -85,7 +85,9 @@ func (m *Merged) all() (all []*Rule) {
 // overriddenBy reports whether another rule counts for tables that this one fits. It names them if the patterns only overlap.
 func (r *Rule) overriddenBy(other *Rule, all []*Rule, in Catalog) (tables []string, overridden bool) {
 	if root, inner := in.Inner[other.catalog()]; inner {
-		return nil, r.Fits(root + strings.TrimPrefix(other.Tables, other.catalog()))
+		// A table belongs to the innermost catalog, whose rules win however wide they are.
+		renamed := Rule{Tables: root + strings.TrimPrefix(other.Tables, other.catalog())}
+		return nil, r.Fits(renamed.Tables) || renamed.Fits(r.Tables)
 	}
 	if !r.partlyOverriddenBy(other) {
 		return nil, r.contains(other)

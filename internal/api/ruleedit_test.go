@@ -1,0 +1,69 @@
+package api_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+func storedRule(m *apitest.Master, tables string) (found rule.Rule) {
+	m.Config.State.Read(func(l *job.Live) {
+		for _, r := range l.Rules() {
+			if r.Tables == tables {
+				found = *r
+			}
+		}
+	})
+	return found
+}
+
+func TestAnEditResolvesNames(t *testing.T) {
+	m := apitest.New(t)
+	rooted(t, m)
+	var root string
+	m.Config.State.Read(func(l *job.Live) { root = l.Catalog("rooted").Root })
+	url := "http://" + m.Serve(t) + api.Prefix + api.EditPath(true)
+	for given, want := range map[string]string{
+		"typed": "rooted/typed", "typed.lance": "rooted/typed", "rooted/typed/": "rooted/typed", root + "/typed.lance": "rooted/typed",
+		"**": "rooted/**", root + "/t*": "rooted/t*", "soon": "rooted/soon",
+	} {
+		status, text := call(t, http.MethodPost, url, "", fmt.Sprintf(`{"rules": [{"tables": %q, "rows": "5%%", "hours": null}]}`, given))
+		var out api.EditedRules
+		if err := json.Unmarshal([]byte(text), &out); err != nil || status != http.StatusOK || !rule.Same(&out.Rules[0], &rule.Rule{Tables: want, RowsShare: 0.05}) {
+			t.Errorf("%s: %d %s", given, status, text)
+		}
+		if storedRule(m, want).Tables != "" {
+			t.Errorf("the dry run for %s stored a rule", given)
+		}
+	}
+	if status, text := call(t, http.MethodPost, url, "", `{"rules": [{"tables": "s3://elsewhere/*"}]}`); status != http.StatusBadRequest || !strings.Contains(text, "below no catalog") {
+		t.Errorf("an address outside of all catalogs: %d %s", status, text)
+	}
+}
+
+// Somebody changes a narrower rule while an edit of several rules reads a table. Neither change is lost.
+func TestAnEditOfSeveralRulesLosesNoChange(t *testing.T) {
+	m := apitest.New(t)
+	rooted(t, m)
+	open := m.Config.Open
+	m.Config.Open = func(ctx context.Context, target job.Target) (*lance.Dataset, error) {
+		m.Must(t, job.ChangeRules{Header: head(m, "other"), Put: []rule.Rule{{Tables: "rooted/a", Rows: 77}}})
+		return open(ctx, target)
+	}
+	const body = `{"rules": [{"tables": "rooted/indexed", "vector_indexes": {"recall": 0.9}}, {"tables": "rooted/**", "never": "cleanup", "protect_narrower": true}]}`
+	if status, text := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+api.EditPath(false), "", body); status != http.StatusOK {
+		t.Fatal(status, text)
+	}
+	if got := storedRule(m, "rooted/a"); !rule.Same(&got, &rule.Rule{Tables: "rooted/a", Rows: 77, Never: []string{"CLEANUP"}}) {
+		t.Errorf("the narrower rule is %+v", got)
+	}
+}
