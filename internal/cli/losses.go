@@ -64,17 +64,13 @@ func unprotectedText(out *page, list []unprotected) {
 
 // takeOverText warns of the protections that are lost where a wider rule takes over from a removed one.
 func takeOverText(out *page, before, after api.Rules) {
-	var left []*rule.Rule
-	for i := range after.Rules {
-		left = append(left, &after.Rules[i])
-	}
 	for _, old := range before.Rules {
-		next := rule.For(left, old.Tables)
-		if next == nil || slices.ContainsFunc(left, func(r *rule.Rule) bool { return r.Tables == old.Tables }) {
+		if rule.Find(after.Rules, old.Tables) != nil {
 			continue
 		}
-		for _, what := range next.Lacks(&old) {
-			fmt.Fprintf(out, "warning: %s is now under the rule for %s, and loses a protection: %s\n", old.Tables, next.Tables, what)
+		heir, lost := rule.Heir(after.Rules, &old)
+		for _, what := range lost {
+			fmt.Fprintf(out, "warning: %s is now under the rule for %s, and loses a protection: %s\n", old.Tables, heir, what)
 		}
 	}
 }

@@ -124,7 +124,7 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 	e = editor{Tables: tables, Back: ownPath(back)}
 	if own := rule.Find(all.Rules, tables); own != nil {
 		e.Seen = own.UpdatedAt
-		e.findHeir(all, own)
+		e.Heir, e.Losses = rule.Heir(all.Rules, own)
 		return e, *own, nil
 	}
 	if rule.Find(all.Rules, like) != nil {
@@ -135,18 +135,6 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 		return e, r, err
 	}
 	return e, start.Rules[0], nil
-}
-
-func (e *editor) findHeir(all api.Rules, own *rule.Rule) {
-	var others []*rule.Rule
-	for i := range all.Rules {
-		if all.Rules[i].Tables != own.Tables {
-			others = append(others, &all.Rules[i])
-		}
-	}
-	if heir := rule.For(others, own.Tables); heir != nil {
-		e.Heir, e.Losses = heir.Tables, heir.Lacks(own)
-	}
 }
 
 func rulePage(v *visit) (string, any, error) {

@@ -87,7 +87,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 		one, other := reflect.ValueOf(pair[0]), reflect.ValueOf(pair[1])
 		for i := range one.NumField() {
 			if name := one.Type().Field(i).Name; one.Field(i).IsZero() && other.Field(i).IsZero() && name != "UpdatedAt" && name != "UpdatedBy" {
-				t.Errorf("%s is new: give it a field in the form, and a value here", name)
+				t.Errorf("%s is new: give it a value here, and an input in indexFields if it is part of an index", name)
 			}
 		}
 	}

@@ -28,6 +28,22 @@ func (r *Rule) Lacks(old *Rule) (lost []string) {
 	return lost
 }
 
+// Heir returns the pattern of the rule that takes over if one is removed, and the protections that its tables lose then.
+// Without such a rule, both are empty.
+func Heir(rules []Rule, removed *Rule) (tables string, lost []string) {
+	var others []*Rule
+	for i := range rules {
+		if rules[i].Tables != removed.Tables {
+			others = append(others, &rules[i])
+		}
+	}
+	heir := For(others, removed.Tables)
+	if heir == nil {
+		return "", nil
+	}
+	return heir.Tables, heir.Lacks(removed)
+}
+
 // New returns what a new rule starts with: the protections of the next wider rule, and of those that count for some of
 // its tables today, which are given by their patterns.
 func New(tables string, rules []Rule, overridden []string) Rule {
