@@ -20,7 +20,7 @@ const (
 
 // Edit is a partial rule: the fields that somebody gave, and how they are to be merged. In JSON, a field that is left out
 // stays as it is, and one that is null or has its zero value returns to the default.
-type Edit struct {
+type Edit struct { //nolint:recvcheck // MarshalJSON must also work on a value
 	Rule
 	// Reset names the fields that return to the default.
 	Reset []string `json:"-"`
