@@ -32,8 +32,7 @@ func ruleAt(old *rule.Rule, tables string, expected *times.Millis) *refuse.Refus
 	if expected == nil || old == nil && *expected == 0 || old != nil && old.UpdatedAt == *expected {
 		return nil
 	}
-	return refuse.With(refuse.CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %+q meanwhile", safetext.Clipped(tables)),
-		"look at it as it is now, and ask again if you still want the change: lancemaster rule list")
+	return rule.ChangedMeanwhile(tables)
 }
 
 // changeRules changes rules together: all or none. One that says the same as before stays as it is.
