@@ -74,7 +74,11 @@ finish() {
   trap - EXIT
   for pid in $(left); do kill "$pid" 2>/dev/null || true; done # after a signal; they clean up
   end_left || true
-  { chmod -R u+w "$TMPDIR" && rm -rf "$TMPDIR"; } || true
+  if ((failed)) && [[ -n $(ls -A "$TMPDIR") ]]; then
+    echo "what the failed steps have left is in $TMPDIR" >&2
+  else
+    { chmod -R u+w "$TMPDIR" && rm -rf "$TMPDIR"; } || true
+  fi
   printf '\n%s%5d s in all\n%d passed, %d failed\n' "$report" "$SECONDS" "$passed" "$failed"
   exit $((code || failed))
 }
