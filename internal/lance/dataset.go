@@ -43,6 +43,16 @@ type Fragment struct {
 // BytesUnknown stands for a size that an old writer did not note, or for files in the folder of another dataset.
 const BytesUnknown = -1
 
+// UnsizedRows counts the rows of the fragments whose size is not known.
+func (d *Dataset) UnsizedRows() (rows int64) {
+	for _, f := range d.Fragments {
+		if f.Bytes == BytesUnknown {
+			rows += max(f.Rows, 0)
+		}
+	}
+	return rows
+}
+
 // TopLevel is the parent id of a field that is in no other.
 const TopLevel = -1
 

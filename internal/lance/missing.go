@@ -20,6 +20,8 @@ type Loss struct {
 	Partial bool     // some files were not looked for
 	// Unused are the bytes of the files that were listed on the way, and that the newest version does not need.
 	Unused int64
+	// Unsized are the bytes of its own data files whose size an old writer did not note.
+	Unsized int64
 }
 
 // String says what is missing, or nothing; of data files, also what to do.
@@ -67,6 +69,8 @@ func (r *Reader) missing(ctx context.Context, in folder, scheme string, options 
 			l.Partial = true
 		case !there, size < max(f.size, 1): // Lance writes no empty file
 			absent[f] = path
+		case f.size == 0 && !f.borrowed && folderOf(f.path) == dataDir:
+			l.Unsized += size
 		}
 	}
 	if len(absent) == 0 {

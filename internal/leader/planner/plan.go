@@ -47,6 +47,8 @@ type Evidence struct {
 	CatalogChanged times.Millis
 	// StoredBytes are those of all of the table's files, if somebody has counted them.
 	StoredBytes int64
+	// UnsizedRowBytes is what a row took in fragments without a noted size, when the files were last listed.
+	UnsizedRowBytes float64
 	// NoChecks says that there are workers, and none of them measures indexes.
 	NoChecks bool
 	// CatchUp is when somebody asked for all that is pending, or zero. Then each task that only waits for its turn is due, once.

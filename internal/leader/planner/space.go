@@ -37,7 +37,7 @@ type account struct {
 	merge    int64      // of the segments that it may have to merge besides
 }
 
-// account is false where nothing was spent, or an old writer noted no sizes.
+// account is false where nothing was spent, or the size of the table's data is not known.
 func (p *planner) account() (a account, binds bool) {
 	for _, c := range p.status.Charges {
 		a.spent = a.spent.Plus(c)
@@ -46,10 +46,14 @@ func (p *planner) account() (a account, binds bool) {
 		return a, false
 	}
 	for _, f := range p.Manifest.Fragments {
-		if f.Bytes == lance.BytesUnknown {
+		switch {
+		case f.Bytes != lance.BytesUnknown:
+			a.data += f.Bytes
+		case p.UnsizedRowBytes > 0:
+			a.data += int64(p.UnsizedRowBytes * float64(f.Rows))
+		default:
 			return a, false
 		}
-		a.data += f.Bytes
 	}
 	live, byName := a.data, map[string][]int64{}
 	for _, x := range p.Manifest.Indexes {

@@ -22,7 +22,9 @@ type spent struct {
 	forecast      int64 // by the last one
 }
 
-func (s spent) waits(m mutation.Kind) bool {
+func (s spent) waits(m mutation.Kind) bool { return s.waitsWith(m, func(*Input) {}) }
+
+func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
@@ -41,7 +43,9 @@ func (s spent) waits(m mutation.Kind) bool {
 			},
 		}}, time.Minute)
 	}
-	plan := For(Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now})
+	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now}
+	change(&in)
+	plan := For(in)
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
 }
 
@@ -63,6 +67,19 @@ func TestWhatWaitsForSpace(t *testing.T) {
 	} {
 		if got := c.table.waits(c.mutation); got != c.waits {
 			t.Errorf("%s: waits is %v", c.name, got)
+		}
+	}
+}
+
+// An old writer notes no sizes, so the budget goes by what a listing has found.
+func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
+	for rowBytes, want := range map[float64]bool{200: true, 2000: false, 0: false} {
+		got := spent{3000, 5e5, 1e6, 1e6}.waitsWith(mutation.Optimize, func(in *Input) {
+			in.Manifest.Fragments[0].Bytes = lance.BytesUnknown
+			in.UnsizedRowBytes = rowBytes
+		})
+		if got != want {
+			t.Errorf("with %v bytes a row, waits is %v", rowBytes, got)
 		}
 	}
 }

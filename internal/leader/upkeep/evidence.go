@@ -47,7 +47,11 @@ func (v *visit) indexReplaced() bool {
 func (v *visit) inspect(files, history bool) (err error) {
 	if files {
 		v.Loss, err = paid(v, func(ctx context.Context) (lance.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
-		v.audited, v.unused = v.began, v.Loss.Unused
+		v.audited = v.began
+		v.unused = v.Loss.Unused
+		if d := v.input.Manifest; d != nil && d.UnsizedRows() > 0 {
+			v.UnsizedRowBytes = float64(v.Loss.Unsized) / float64(d.UnsizedRows())
+		}
 	}
 	if history && err == nil {
 		v.History, err = paid(v, func(ctx context.Context) (lance.History, error) { return v.cfg.Tables.History(ctx, v.target) })
