@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -60,7 +62,11 @@ func (m self) Rules(ctx context.Context) (Rules, error) { return m.s.listRules(c
 
 // Plan plans whole rules.
 func (m self) Plan(ctx context.Context, b PlanBody) (report.Plan, error) {
-	return m.s.planRules(ctx, &struct{ Body PlanBody }{b})
+	plan, err := m.s.planRules(ctx, &struct{ Body PlanBody }{b})
+	if _, refused := refuse.As(err); err != nil && !refused { // or an edit would answer that its outcome is unknown
+		err = fmt.Errorf("%w: %w", job.ErrNotAppended, err)
+	}
+	return plan, err
 }
 
 // ChangeRules stores whole rules.

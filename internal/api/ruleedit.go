@@ -3,11 +3,13 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -48,6 +50,9 @@ func EditPath(dryRun bool) string {
 // editTries bounds how often an edit is merged again because somebody else has changed the same rule.
 const editTries = 5
 
+// EditTime bounds an edit. It may read the tables several times: for what new rules inherit, and for the plan.
+const EditTime = 5 * time.Minute
+
 // EditRules merges partial rules into the stored ones, plans the result, and stores it unless it is a dry run. Their
 // patterns must be resolved. The leader runs it; a client does so only where [LacksCall] says that the leader cannot.
 func EditRules(ctx context.Context, m Master, body EditRulesBody, dryRun bool) (EditedRules, error) {
@@ -84,13 +89,20 @@ func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedR
 		return out, change, refused(refusal)
 	}
 	out.Rules = merged.Rules
-	change = changeTo(stored.Rules, merged.Rules, body.Rules)
+	changed := slices.DeleteFunc(slices.Clone(merged.Rules), func(r rule.Rule) bool { return rule.Same(&r, rule.Find(stored.Rules, r.Tables)) })
+	if len(changed) > 0 {
+		change = changeTo(merged.Rules, changed, body.Rules)
+		change.stillHolds = func(now []rule.Rule) bool {
+			again, refusal := rule.Merge(now, body.Rules, lookups)
+			return refusal == nil && slices.EqualFunc(again.Rules, merged.Rules, func(a, b rule.Rule) bool { return rule.Same(&a, &b) })
+		}
+	}
 	if out.Unprotected, err = unprotected(ctx, m, &merged); err != nil {
 		return out, change, err
 	}
 	planned := merged.Rules
 	if body.Plan == PlanChanged {
-		planned = change.Rules
+		planned = changed
 	}
 	if body.Plan != PlanNone && len(planned) > 0 {
 		out.Plan, err = m.Plan(ctx, PlanBody{Rules: planned, Prune: body.Prune, CatchUp: body.CatchUp})
@@ -102,7 +114,7 @@ func prepareEdit(ctx context.Context, m Master, body EditRulesBody) (out EditedR
 func lookUp(ctx context.Context, m Master, stored []rule.Rule, edits []rule.Edit) (rule.Lookups, error) {
 	found := rule.Lookups{Overridden: map[string][]string{}, Schemas: map[string]rule.Schema{}}
 	for _, e := range edits {
-		e.Tables = strings.TrimSuffix(e.Tables, uri.DatasetSuffix) // as the rule is stored
+		e.Tables = e.StoredPattern()
 		if start, needed := e.NeedsOverridden(stored); needed {
 			plan, err := m.Plan(ctx, PlanBody{Rules: []rule.Rule{start}})
 			if err != nil {
@@ -119,27 +131,19 @@ func lookUp(ctx context.Context, m Master, stored []rule.Rule, edits []rule.Edit
 	return found, nil
 }
 
-// changeTo returns the change that stores the merged rules. It fails if one that was merged into has changed since.
-func changeTo(stored, merged []rule.Rule, edits []rule.Edit) RulesBody {
+// changeTo returns the change that stores the changed rules. Whole ones go along unchanged, so that a file is applied as one.
+func changeTo(merged, changed []rule.Rule, edits []rule.Edit) (change RulesBody) {
 	unconditional := map[string]bool{}
 	for _, e := range edits {
-		unconditional[e.Tables] = e.Replace && e.IfUpdatedAt == nil
+		unconditional[e.StoredPattern()] = e.Replace && e.IfUpdatedAt == nil
 	}
-	change := RulesBody{mergedInto: map[string]*rule.Rule{}}
-	var updatedAt times.Millis
 	for _, r := range merged {
-		old := rule.Find(stored, r.Tables)
-		if rule.Same(old, &r) {
-			continue
-		}
-		change.Rules = append(change.Rules, r)
-		if !unconditional[r.Tables] {
-			change.mergedInto[r.Tables] = old
-			updatedAt = r.UpdatedAt
+		if unconditional[r.Tables] || rule.Find(changed, r.Tables) != nil {
+			change.Rules = append(change.Rules, r)
 		}
 	}
-	if len(change.Rules) == 1 && len(change.mergedInto) == 1 { // the journal takes one time for all rules of a change
-		change.Expected = &updatedAt
+	if only := change.Rules[0]; len(change.Rules) == 1 && !unconditional[only.Tables] { // the journal takes one time for all rules
+		change.Expected = &only.UpdatedAt
 	}
 	return change
 }
@@ -160,7 +164,7 @@ func unprotected(ctx context.Context, m Master, merged *rule.Merged) ([]rule.Unp
 		}
 		catalogs[outer.Name] = rule.Catalog{Inner: inner}
 	}
-	for _, name := range merged.Overlapping() {
+	for _, name := range merged.Overlapping(catalogs) {
 		c := catalogs[name]
 		list, err := m.AllTables(ctx, name)
 		c.Listed = err == nil && list.complete()
@@ -175,6 +179,8 @@ func unprotected(ctx context.Context, m Master, merged *rule.Merged) ([]rule.Unp
 // editRules serves an edit or its dry run.
 func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body EditRulesBody }) (EditedRules, error) {
 	return func(ctx context.Context, in *struct{ Body EditRulesBody }) (EditedRules, error) {
+		ctx, cancel := context.WithTimeout(ctx, EditTime)
+		defer cancel()
 		if !dryRun { // the guard does this only for reads
 			if err := s.barrier(ctx); err != nil {
 				return EditedRules{}, err
@@ -192,6 +198,20 @@ func (s *Server) editRules(dryRun bool) func(context.Context, *struct{ Body Edit
 			}
 			e.Tables = pattern
 		}
-		return EditRules(ctx, self{s}, in.Body, dryRun)
+		out, err := EditRules(ctx, self{s}, in.Body, dryRun)
+		if err == nil && dryRun {
+			err = s.tryRules(out.Rules) // also those that were not planned
+		}
+		return out, err
 	}
+}
+
+// tryRules refuses what the journal would.
+func (s *Server) tryRules(rules []rule.Rule) (err error) {
+	s.cfg.State.Read(func(l *job.Live) {
+		if _, refusal := job.TryRules(l, rules); refusal != nil {
+			err = refusal
+		}
+	})
+	return err
 }

@@ -54,16 +54,53 @@ func TestAnEditResolvesNames(t *testing.T) {
 func TestAnEditOfSeveralRulesLosesNoChange(t *testing.T) {
 	m := apitest.New(t)
 	rooted(t, m)
+	editBeside(t, m, rule.Rule{Tables: "rooted/a", Rows: 77},
+		`{"rules": [{"tables": "rooted/indexed", "vector_indexes": {"recall": 0.9}}, {"tables": "rooted/**", "never": "cleanup", "protect_narrower": true}]}`)
+	if got := storedRule(m, "rooted/a"); !rule.Same(&got, &rule.Rule{Tables: "rooted/a", Rows: 77, Never: []string{"CLEANUP"}}) {
+		t.Errorf("the narrower rule is %+v", got)
+	}
+}
+
+// editBeside sends an edit, during which somebody else stores a rule. The edit must read the table rooted/indexed.
+func editBeside(t *testing.T, m *apitest.Master, other rule.Rule, body string) {
+	t.Helper()
 	open := m.Config.Open
 	m.Config.Open = func(ctx context.Context, target job.Target) (*lance.Dataset, error) {
-		m.Must(t, job.ChangeRules{Header: head(m, "other"), Put: []rule.Rule{{Tables: "rooted/a", Rows: 77}}})
+		m.Must(t, job.ChangeRules{Header: head(m, "other"), Put: []rule.Rule{other}})
 		return open(ctx, target)
 	}
-	const body = `{"rules": [{"tables": "rooted/indexed", "vector_indexes": {"recall": 0.9}}, {"tables": "rooted/**", "never": "cleanup", "protect_narrower": true}]}`
 	if status, text := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+api.EditPath(false), "", body); status != http.StatusOK {
 		t.Fatal(status, text)
 	}
-	if got := storedRule(m, "rooted/a"); !rule.Same(&got, &rule.Rule{Tables: "rooted/a", Rows: 77, Never: []string{"CLEANUP"}}) {
-		t.Errorf("the narrower rule is %+v", got)
+}
+
+func TestANarrowerRuleThatComesDuringAnEditIsProtected(t *testing.T) {
+	m := apitest.New(t)
+	rooted(t, m)
+	editBeside(t, m, rule.Rule{Tables: "rooted/new"},
+		`{"rules": [{"tables": "rooted/indexed", "vector_indexes": {"recall": 0.9}}, {"tables": "rooted/**", "never": "cleanup", "protect_narrower": true}]}`)
+	if got := storedRule(m, "rooted/new"); len(got.Never) != 1 {
+		t.Errorf("the new rule is %+v", got)
+	}
+}
+
+// A rule of the file that was equal when it was read must not keep somebody else's later change.
+func TestAFileIsAppliedAsOne(t *testing.T) {
+	m := apitest.New(t)
+	rooted(t, m)
+	m.Must(t, job.ChangeRules{Header: head(m, "first"), Put: []rule.Rule{{Tables: "rooted/a", Never: []string{"CLEANUP"}}}})
+	editBeside(t, m, rule.Rule{Tables: "rooted/a"},
+		`{"rules": [{"tables": "rooted/indexed", "replace": true, "vector_indexes": {"recall": 0.9}}, {"tables": "rooted/a", "replace": true, "never": "cleanup"}]}`)
+	if got := storedRule(m, "rooted/a"); len(got.Never) != 1 {
+		t.Errorf("the file's rule is %+v", got)
+	}
+}
+
+func TestADryRunWithoutAPlanRefusesWhatTheEditWould(t *testing.T) {
+	m := apitest.New(t)
+	rooted(t, m)
+	const body = `{"plan": "none", "rules": [{"tables": "rooted/a", "keep_versions": "1ms"}]}`
+	if status, text := call(t, http.MethodPost, "http://"+m.Serve(t)+api.Prefix+api.EditPath(true), "", body); status != http.StatusBadRequest {
+		t.Error(status, text)
 	}
 }

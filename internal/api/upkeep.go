@@ -60,8 +60,8 @@ type RulesBody struct {
 	// Expected keeps two people who change one rule from losing a change.
 	Expected *times.Millis `json:"if_updated_at,omitzero" doc:"refuse if a given rule was last changed at another time; empty: if there is one"`
 
-	// mergedInto is Expected for each rule of an edit that the leader has merged itself. Nil stands for a new rule.
-	mergedInto map[string]*rule.Rule
+	// stillHolds reports whether the edit that the leader has merged into Rules would give the same with the present ones.
+	stillHolds func(now []rule.Rule) bool
 }
 
 func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) (Rules, error) {
@@ -78,10 +78,8 @@ func (s *Server) changeRules(ctx context.Context, in *struct{ Body RulesBody }) 
 	}
 	defer s.changingRules.Release(1)
 	stored, _ := s.listRules(ctx, nil) // it cannot fail
-	for tables, old := range in.Body.mergedInto {
-		if !rule.Same(old, rule.Find(stored.Rules, tables)) {
-			return Rules{}, rule.ChangedMeanwhile(tables)
-		}
+	if in.Body.stillHolds != nil && !in.Body.stillHolds(stored.Rules) {
+		return Rules{}, rule.ChangedMeanwhile(c.Put[0].Tables)
 	}
 	if _, err := s.cfg.Journal.Propose(ctx, c); err != nil {
 		return Rules{}, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -49,7 +48,7 @@ begins to ask for those that the table has, or for one on its only vector column
 			if err != nil {
 				return err
 			}
-			return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, text.ProtectCommand)}, dryRun)
+			return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, nil, a.protectCommand)}, dryRun)
 		})
 		if metric := flags.goal.Metric; err == nil && metric != nil && *metric != "" {
 			a.note("queries with another metric than %s bypass these indexes", *metric)

@@ -41,11 +41,20 @@ type unprotected struct {
 	InFile  bool   `json:"in_file,omitzero"` // so applying the file again would undo the command
 }
 
-func withCommands(rules []rule.Unprotected, command func(rule.Unprotected) string) (list []unprotected) {
+func withCommands(rules []rule.Unprotected, edits []rule.Edit, command func(rule.Unprotected) string) (list []unprotected) {
 	for _, u := range rules {
-		list = append(list, unprotected{Unprotected: u, Command: command(u)})
+		inFile := slices.ContainsFunc(edits, func(e rule.Edit) bool { return e.Replace && e.StoredPattern() == u.Rule })
+		list = append(list, unprotected{Unprotected: u, Command: command(u), InFile: inFile})
 	}
 	return list
+}
+
+// protectCommand is the keep that protects the tables of a narrower rule, on the master that this command talks to.
+func (a *cli) protectCommand(u rule.Unprotected) string {
+	if flags := a.access.flags; flags != nil && flags.Changed("addr") {
+		return text.ProtectCommand(u) + " --addr " + safetext.Quoted(a.addr)
+	}
+	return text.ProtectCommand(u)
 }
 
 func (u unprotected) warning() string {
@@ -59,6 +68,15 @@ func (u unprotected) warning() string {
 func unprotectedText(out *page, list []unprotected) {
 	for _, u := range list {
 		fmt.Fprintln(out, clean(u.warning()))
+	}
+}
+
+func selfCleaningText(out *page, tables []string) {
+	for _, table := range few(out, tables) {
+		fmt.Fprintln(out, "warning: "+clean(text.SelfCleaning(table)))
+	}
+	if more := len(tables) - len(few(out, tables)); more > 0 {
+		fmt.Fprintf(out, "and %d more; see them with -o wide\n", more)
 	}
 }
 

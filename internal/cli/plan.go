@@ -71,11 +71,7 @@ func (a *cli) applyFile(ctx context.Context, path string, prune, dryRun bool) er
 		if err != nil {
 			return err
 		}
-		result := planResult{edited.Plan, withCommands(edited.Unprotected, text.ProtectCommand)}
-		for i, u := range result.Unprotected {
-			result.Unprotected[i].InFile = rule.Find(edited.Rules, u.Rule) != nil
-		}
-		return a.printPlan(result, dryRun)
+		return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, body.Rules, a.protectCommand)}, dryRun)
 	})
 }
 
@@ -123,6 +119,7 @@ func planText(out *page, p planResult, follows, follow string) {
 	}
 	lostText(out, p.Lost)
 	unprotectedText(out, p.Unprotected)
+	selfCleaningText(out, p.SelfCleaning)
 	jobs := len(p.Work) + p.More
 	for _, w := range p.Work {
 		if w.Stuck {

@@ -112,6 +112,18 @@ func TestARunSaysWhichTablesItDoesNotProtect(t *testing.T) {
 	}
 }
 
+// The next run would undo a command that changes a rule of the file.
+func TestARunSendsToTheFileForItsOwnRules(t *testing.T) {
+	t.Parallel()
+	l := newTableFolder(t)
+	if err := os.WriteFile(l.at("../rules.yaml"), []byte("rules: [{tables: '**', never: cleanup}, {tables: a}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, said := l.run(exitOK, "", "--rules", l.at("../rules.yaml")); !strings.Contains(said, "change that rule in the file") {
+		t.Errorf("it says: %s", said)
+	}
+}
+
 // Advice to leave out the query would have maintenance commit past the lock of the table's writers.
 func TestADynamoDBURIIsRefusedWithTheSafeWay(t *testing.T) {
 	t.Parallel()

@@ -125,18 +125,20 @@ func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, standing
 	}
 	untouched := slices.DeleteFunc(standing, func(old rule.Rule) bool { return rule.Find(edited.Rules, old.Tables) != nil })
 	r.result.Rules = slices.Concat(edited.Rules, untouched)
-	r.result.Unprotected = withCommands(edited.Unprotected, r.protectCommand)
+	r.result.Unprotected = withCommands(edited.Unprotected, body.Rules, r.protectCommand)
 	return edited, nil
 }
 
 // protectCommand is the command line that protects the tables of a narrower rule. Only a master that stays can take a keep.
 func (r *runner) protectCommand(u rule.Unprotected) string {
 	if r.own == nil {
-		return text.ProtectCommand(u)
+		return r.cli.protectCommand(u)
 	}
 	command := "lancemaster run " + safetext.Quoted(r.folder.String())
-	if data := r.cmd.Flag("data"); data.Changed {
-		command += " --data " + safetext.Quoted(data.Value.String())
+	for _, name := range []string{"data", "python"} {
+		if flag := r.cmd.Flag(name); flag.Changed {
+			command += " --" + name + " " + safetext.Quoted(flag.Value.String())
+		}
 	}
 	return command + " --tables " + safetext.Quoted(u.Rule) + " " + u.Flags
 }
@@ -177,6 +179,7 @@ func (r *runner) applyEdits(ctx context.Context, edits []rule.Edit, standing []r
 		}
 		lostText(out, edited.Plan.Lost)
 		unprotectedText(out, r.result.Unprotected)
+		selfCleaningText(out, edited.Plan.SelfCleaning)
 		cleanupText(out, edited.Plan)
 		fmt.Fprintln(out)
 	})

@@ -113,6 +113,11 @@ func ReadWindow(canonical string) (Window, bool) {
 // Zoned reports whether the window is in another zone than UTC.
 func (w Window) Zoned() bool { return w.zone != "" }
 
+// Within reports whether the window lies inside another one of the same time zone.
+func (w Window) Within(other Window) bool {
+	return w.zone == other.zone && (w.from-other.from+day)%day+w.length() <= other.length()
+}
+
 // Opens returns the first instant in the window that is not before now. A window in a zone that this program does not
 // know is closed, and is said to open in a day.
 func (w Window) Opens(now time.Time) time.Time {

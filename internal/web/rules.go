@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -131,6 +132,9 @@ func (v *visit) edit(tables, like, back string) (e editor, r rule.Rule, err erro
 		e.Like = like
 	}
 	start, err := v.editRule(rule.Edit{Rule: rule.Rule{Tables: tables}, CopyOf: e.Like}, api.PlanNone, true)
+	if err != nil && problemOf(err).Code == refuse.CodeNotFound { // the preview says that there is no such catalog
+		return e, rule.Rule{Tables: tables}, nil
+	}
 	if err != nil {
 		return e, r, err
 	}
@@ -153,15 +157,13 @@ func keep(v *visit) (string, any, error) {
 	}
 	seen, _ := strconv.ParseInt(v.form("seen"), 10, 64) // else the form is for a new rule
 	e.Seen = times.Millis(seen)
-	shown := r
 	e.ruleForm, err = v.readRule(&r)
-	changes := rule.Diff(&shown, &r)
-	changes.CopyOf = e.Like
+	changes := rule.Edit{Rule: r, Replace: true} // the form has every field, so what was previewed is what is saved
 	switch {
 	case err != nil:
 	case v.form("do") == "add":
 		e.addIndex()
-	case v.r.PostForm.Has("previewed") && (v.form("do") != "save" || v.form("previewed") != digest(r)):
+	case v.form("do") == "preview", v.r.PostForm.Has("previewed") && (v.form("do") != "save" || v.form("previewed") != digest(r)):
 		e.Preview, err = v.preview(changes, digest(r))
 	default:
 		changes.IfUpdatedAt = &e.Seen
@@ -197,12 +199,19 @@ func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {
 	ctx, cancel := context.WithTimeout(v.ctx, previewTime)
 	defer cancel()
 	edited, err := v.within(ctx).editRule(changes, api.PlanAll, true)
+	timedOut := err != nil && ctx.Err() != nil
+	if timedOut { // the narrower rules are known without reading a table
+		edited, err = v.editRule(changes, api.PlanNone, true)
+	}
 	p := &preview{
 		Plan: edited.Plan, Unprotected: edited.Unprotected, Jobs: edited.Plan.More,
-		Digest: digest, Changed: v.form("do") == "save", TimedOut: err != nil && ctx.Err() != nil,
+		Digest: digest, Changed: v.form("do") == "save", TimedOut: timedOut,
 	}
 	if err != nil && !p.TimedOut {
 		return nil, err
+	}
+	for _, table := range p.SelfCleaning {
+		p.Warnings = append(p.Warnings, text.SelfCleaning(table))
 	}
 	for _, w := range p.Work {
 		if w.Stuck {

@@ -358,7 +358,7 @@ func (c *Client) ChangeRules(ctx context.Context, b api.RulesBody) (api.Rules, e
 // release, which cannot, it runs the same code here; patterns must then be resolved.
 func (c *Client) EditRules(ctx context.Context, b api.EditRulesBody, dryRun bool) (api.EditedRules, error) {
 	out, err := call[api.EditedRules](ctx, c, request{
-		method: http.MethodPost, path: api.Prefix + api.EditPath(dryRun), body: b, what: "changing rules", repeatable: dryRun, waits: planTime,
+		method: http.MethodPost, path: api.Prefix + api.EditPath(dryRun), body: b, what: "changing rules", repeatable: dryRun, waits: api.EditTime,
 	})
 	if api.LacksCall(err) {
 		return api.EditRules(ctx, c, b, dryRun)

@@ -62,3 +62,8 @@ func Unprotected(u rule.Unprotected) string {
 func ProtectCommand(u rule.Unprotected) string {
 	return "lancemaster keep " + safetext.Quoted(u.Rule) + " " + u.Flags
 }
+
+// SelfCleaning warns that no rule keeps the versions of a table that cleans itself.
+func SelfCleaning(table string) string {
+	return table + " removes old versions by itself when it is written, whatever its rule keeps; to stop that, call optimize.disable_auto_cleanup() on it in pylance"
+}

@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 // NeverMode says what a given list of forbidden work does to the list that the rule has. An empty one always clears it.
@@ -46,20 +48,8 @@ func (e *Edit) Set(f Field, text string) error {
 
 func (e *Edit) gives(f Field) bool { return !f.IsDefault(&e.Rule) || slices.Contains(e.Reset, f.Name) }
 
-// Diff returns the edit that turns one rule into another.
-func Diff(from, to *Rule) Edit {
-	e := Edit{Rule: Rule{Tables: to.Tables}, NeverMode: NeverReplace}
-	for _, f := range fields {
-		switch {
-		case f.stored.equal(from, to):
-		case f.IsDefault(to):
-			e.Reset = append(e.Reset, f.Name)
-		default:
-			f.stored.copy(&e.Rule, to)
-		}
-	}
-	return e
-}
+// StoredPattern is the pattern of the rule that the edit makes or changes.
+func (e *Edit) StoredPattern() string { return strings.TrimSuffix(e.Tables, uri.DatasetSuffix) }
 
 // plainEdit is Edit without its JSON methods.
 type plainEdit Edit

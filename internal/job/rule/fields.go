@@ -96,7 +96,7 @@ var fields = []Field{
 		describe: func(r *Rule) []string { return []string{"from " + r.HoursText()} },
 		check:    (*Rule).checkHours,
 		lacks: func(r, other *Rule) []string {
-			if other.Hours != "" && r.Hours != other.Hours {
+			if !r.worksWithin(other) {
 				return []string{"work only from " + other.HoursText()}
 			}
 			return nil

@@ -37,3 +37,10 @@ func (r *Rule) FeatureLevel() int32 {
 	}
 	return 1
 }
+
+// worksWithin reports whether the rule lets work begin only when another one does.
+func (r *Rule) worksWithin(other *Rule) bool {
+	own, limited := value.ReadWindow(r.Hours)
+	theirs, _ := value.ReadWindow(other.Hours)
+	return other.Hours == "" || r.Hours == other.Hours || limited && own.Within(theirs)
+}

@@ -134,7 +134,7 @@ func TestMergeRefuses(t *testing.T) {
 }
 
 func TestUnprotected(t *testing.T) {
-	catalogs := map[string]Catalog{"l": {Inner: map[string]string{"in": "l/sub"}, Tables: []string{"l/typed", "l/tuned", "l/top", "l/red"}, Listed: true}}
+	catalogs := map[string]Catalog{"l": {Inner: map[string]string{"in": "l/sub"}, Tables: []string{"l/typed", "l/tuned", "l/top", "l/red"}, Listed: true}, "in": {Tables: []string{"in/logs1", "in/other"}, Listed: true}}
 	for _, c := range []struct{ stored, edits, want string }{
 		{`{tables: l/a, never: [CHECK]}`, `{tables: l/**, never: [cleanup]}`, "l/a [] --never check,cleanup"},
 		{`{tables: l/a*}`, `{tables: l/**, keep_versions: 30d}`, "l/a* [] --keep-versions '30 days'"},
@@ -149,7 +149,11 @@ func TestUnprotected(t *testing.T) {
 		{`{tables: m/t*}`, `{tables: m/*ed, never: [cleanup]}`, "m/t* [] --never cleanup"}, // its tables are not known
 		{`{tables: in/**}`, `{tables: l/**, never: [cleanup]}`, "in/** [] --never cleanup"},
 		{`{tables: in/**}`, `{tables: l/sub/a, never: [cleanup]}`, "in/** [] --never cleanup"},
+		{`{tables: in/**}`, `{tables: l/**/logs*, never: [cleanup]}`, "in/** [in/logs1] --never cleanup"},
+		{`{tables: l/a, hours: 05:00-07:00}`, `{tables: l/**, hours: 22:00-06:00}`, "l/a [] --hours 22:00-06:00"},
 
+		{`{tables: l/a, hours: 23:00-01:00}`, `{tables: l/**, hours: 22:00-06:00}`, ""},
+		{`{tables: in/**}`, `{tables: l/*, never: [cleanup]}`, ""},
 		{`{tables: l/x*}, {tables: l/**}, {tables: in/**}, {tables: m/red}`, `{tables: l/*ed, never: [cleanup]}`, ""},
 		{`{tables: l/**, never: [CLEANUP]}, {tables: l/a}`, `{tables: l/**, lag: 5m}`, ""},
 		{`{tables: l/a, keep_versions: 2d, fresh_handles: true}`, `{tables: l/**, replace: true}`, ""},

@@ -29,16 +29,17 @@ type Catalog struct {
 	Listed bool
 }
 
-// Overlapping returns the catalogs in which only the tables can tell whether some are left unprotected.
-func (m *Merged) Overlapping() (catalogs []string) {
+// Overlapping returns the catalogs in which only the tables can tell whether some are left unprotected. It needs no tables.
+func (m *Merged) Overlapping(catalogs map[string]Catalog) (names []string) {
 	all := m.all()
 	for _, q := range m.requests {
-		undecided := func(r *Rule) bool { return q.values.partlyOverriddenBy(r) && len(q.lackedBy(r)) > 0 }
-		if name := q.values.catalog(); !slices.Contains(catalogs, name) && slices.ContainsFunc(all, undecided) {
-			catalogs = append(catalogs, name)
+		for _, r := range all {
+			if len(q.lackedBy(r)) > 0 && q.values.overlap(r, catalogs) == partly {
+				names = appendNew(names, r.catalog())
+			}
 		}
 	}
-	return catalogs
+	return names
 }
 
 // Unprotected returns the rules that keep a given protection from some of the tables that it was given for.
@@ -48,11 +49,11 @@ func (m *Merged) Unprotected(catalogs map[string]Catalog) (list []Unprotected) {
 		u := Unprotected{Rule: r.Tables}
 		protected := *r
 		for _, q := range m.requests {
-			if len(q.fields) == 0 {
+			if len(q.lackedBy(r)) == 0 {
 				continue
 			}
-			tables, overridden := q.values.overriddenBy(r, all, catalogs[q.values.catalog()])
-			if !overridden || len(q.lackedBy(r)) == 0 {
+			tables, overridden := q.values.overriddenBy(r, all, catalogs)
+			if !overridden {
 				continue
 			}
 			u.Overrides = appendNew(u.Overrides, q.values.Tables)
@@ -82,27 +83,50 @@ func (m *Merged) all() (all []*Rule) {
 	return all
 }
 
+// overlap says for how many of the tables of one rule another one counts instead.
+type overlap int
+
+const (
+	never  overlap = iota
+	partly         // for those that fit both patterns, if there are any
+	surely
+)
+
+func (r *Rule) overlap(other *Rule, catalogs map[string]Catalog) overlap {
+	renamed := Rule{Tables: r.nameOf(other.Tables, catalogs)}
+	nested := renamed.Tables != other.Tables
+	// A table belongs to the innermost catalog, whose rules win however wide they are.
+	wins := nested || MoreSpecific(other.Tables, r.Tables)
+	switch {
+	case wins && r.Fits(renamed.Tables), nested && renamed.Fits(r.Tables):
+		return surely
+	case wins && r.Pattern() && other.Pattern() && MayShareTables(r.Tables, renamed.Tables):
+		return partly
+	}
+	return never
+}
+
+// nameOf turns a name or pattern of a nested catalog into the one that it has in the rule's catalog. Others stay.
+func (r *Rule) nameOf(name string, catalogs map[string]Catalog) string {
+	catalog, rest, _ := strings.Cut(name, "/")
+	if root, nested := catalogs[r.catalog()].Inner[catalog]; nested {
+		return root + "/" + rest
+	}
+	return name
+}
+
 // overriddenBy reports whether another rule counts for tables that this one fits. It names them if the patterns only overlap.
-func (r *Rule) overriddenBy(other *Rule, all []*Rule, in Catalog) (tables []string, overridden bool) {
-	if root, inner := in.Inner[other.catalog()]; inner {
-		// A table belongs to the innermost catalog, whose rules win however wide they are.
-		renamed := Rule{Tables: root + strings.TrimPrefix(other.Tables, other.catalog())}
-		return nil, r.Fits(renamed.Tables) || renamed.Fits(r.Tables)
+func (r *Rule) overriddenBy(other *Rule, all []*Rule, catalogs map[string]Catalog) (tables []string, overridden bool) {
+	if how := r.overlap(other, catalogs); how != partly {
+		return nil, how == surely
 	}
-	if !r.partlyOverriddenBy(other) {
-		return nil, r.contains(other)
-	}
+	in := catalogs[other.catalog()]
 	for _, name := range in.Tables {
-		if len(tables) < maxTables && r.Fits(name) && other.Fits(name) && For(all, name) == other {
+		if len(tables) < maxTables && r.Fits(r.nameOf(name, catalogs)) && other.Fits(name) && For(all, name) == other {
 			tables = append(tables, name)
 		}
 	}
 	return tables, len(tables) > 0 || !in.Listed
-}
-
-// partlyOverriddenBy reports whether another pattern wins for any tables that fit both, without lying inside this one.
-func (r *Rule) partlyOverriddenBy(other *Rule) bool {
-	return r.Pattern() && other.Pattern() && MayShareTables(r.Tables, other.Tables) && MoreSpecific(other.Tables, r.Tables) && !r.contains(other)
 }
 
 func (q *request) lackedBy(r *Rule) (lacked []string) {

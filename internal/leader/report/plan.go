@@ -21,9 +21,11 @@ type Plan struct {
 	Warnings []string  `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
 	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
 
-	Blocked  []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
-	Lost     []LostProtection `json:"lost_protections,omitzero"`
-	Cleanups []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+	Blocked []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
+	Lost    []LostProtection `json:"lost_protections,omitzero"`
+	// SelfCleaning are known only where the plan has the time to read histories.
+	SelfCleaning []string         `json:"self_cleaning,omitzero" doc:"tables whose rule keeps versions, and whose writers have Lance remove them; only in a plan of at most 100 tables"`
+	Cleanups     []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
 }
 
 // PlannedJob is a job that would follow for a table.

@@ -78,6 +78,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	slices.SortStableFunc(out.Work, func(a, b report.PlannedJob) int {
 		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Table, b.Table))
 	})
+	slices.Sort(out.SelfCleaning)
 	slices.SortFunc(out.Blocked, func(a, b report.UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	if n := len(out.Work); n > mostWork {
 		out.Work = out.Work[:mostWork]
@@ -176,6 +177,9 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 
 func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	p.Tables++
+	if v.History.AutoCleanup && !v.rule.DefaultRetention() {
+		p.SelfCleaning = append(p.SelfCleaning, name)
+	}
 	if plan.Blocked != "" {
 		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
 	}

@@ -350,3 +350,15 @@ func TestManyIndexNamesFitATablesRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestAPlanNamesTablesThatCleanThemselves(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1)
+		w.history.AutoCleanup = true
+		for want, r := range []rule.Rule{{Tables: "lake/t"}, {Tables: "lake/t", Never: []string{"CLEANUP"}}} {
+			if plan, err := w.service.Plan(context.Background(), []rule.Rule{r}, false); err != nil || len(plan.SelfCleaning) != want {
+				t.Errorf("under %+v they are %v, %v", r, plan.SelfCleaning, err)
+			}
+		}
+	})
+}
