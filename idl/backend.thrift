@@ -78,6 +78,11 @@ struct TLanceIndexJobDispatch {
   20015: optional bool no_worse
   /** CHECK: the caller's own query vectors, as little-endian float32, one after the other, in base64. */
   20016: optional string queries
+  /**
+   * The columns by which vector queries filter. A build commits no index that misses
+   * min_recall under such filters, and a CHECK measures them.
+   */
+  20017: optional list<string> filter_columns
 }
 
 /**
@@ -141,7 +146,7 @@ struct TBackendInfo {
   20008: optional list<string> mutations
   /**
    * 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
-   * old index what properties_json leaves out.
+   * old index what properties_json leaves out. 3: it heeds filter_columns, too.
    */
   20009: optional i32 protocol
   /** How many jobs that build no index it runs beside the builds. */

@@ -69,6 +69,9 @@ var _ = shared.GoUnusedProtection__
 //   - MaxIndexBytes
 //   - NoWorse: Commit no index whose recall is lower than that of the one it replaces.
 //   - Queries: CHECK: the caller's own query vectors, as little-endian float32, one after the other, in base64.
+//   - FilterColumns: The columns by which vector queries filter. A build commits no index that misses
+//
+// min_recall under such filters, and a CHECK measures them.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -106,6 +109,7 @@ type TLanceIndexJobDispatch struct {
 	MaxIndexBytes        *int64            `thrift:"max_index_bytes,20014" db:"max_index_bytes" json:"max_index_bytes,omitempty"`
 	NoWorse              *bool             `thrift:"no_worse,20015" db:"no_worse" json:"no_worse,omitempty"`
 	Queries              *string           `thrift:"queries,20016" db:"queries" json:"queries,omitempty"`
+	FilterColumns        []string          `thrift:"filter_columns,20017" db:"filter_columns" json:"filter_columns,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -357,6 +361,12 @@ func (p *TLanceIndexJobDispatch) GetQueries() string {
 	}
 	return *p.Queries
 }
+
+var TLanceIndexJobDispatch_FilterColumns_DEFAULT []string
+
+func (p *TLanceIndexJobDispatch) GetFilterColumns() []string {
+	return p.FilterColumns
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -447,6 +457,10 @@ func (p *TLanceIndexJobDispatch) IsSetNoWorse() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetQueries() bool {
 	return p.Queries != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetFilterColumns() bool {
+	return p.FilterColumns != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -831,6 +845,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20016:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20016(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20017:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20017(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1256,6 +1280,28 @@ func (p *TLanceIndexJobDispatch) ReadField20016(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20017(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]string, 0, size)
+	p.FilterColumns = tSlice
+	for i := 0; i < size; i++ {
+		var _elem5 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem5 = v
+		}
+		p.FilterColumns = append(p.FilterColumns, _elem5)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1364,6 +1410,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20016(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20017(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1907,6 +1956,29 @@ func (p *TLanceIndexJobDispatch) writeField20016(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20017(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetFilterColumns() {
+		if err := oprot.WriteFieldBegin(ctx, "filter_columns", thrift.LIST, 20017); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20017:filter_columns: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.STRING, len(p.FilterColumns)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.FilterColumns {
+			if err := oprot.WriteString(ctx, string(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20017:filter_columns: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -1977,8 +2049,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.StorageOptions {
-		_src5 := other.StorageOptions[k]
-		if _tgt != _src5 {
+		_src6 := other.StorageOptions[k]
+		if _tgt != _src6 {
 			return false
 		}
 	}
@@ -2058,8 +2130,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.KeepVersions {
-		_src6 := other.KeepVersions[i]
-		if _tgt != _src6 {
+		_src7 := other.KeepVersions[i]
+		if _tgt != _src7 {
 			return false
 		}
 	}
@@ -2075,8 +2147,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.UnreadableIndexTypes {
-		_src7 := other.UnreadableIndexTypes[k]
-		if _tgt != _src7 {
+		_src8 := other.UnreadableIndexTypes[k]
+		if _tgt != _src8 {
 			return false
 		}
 	}
@@ -2133,6 +2205,15 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.Queries) != (*other.Queries) {
+			return false
+		}
+	}
+	if len(p.FilterColumns) != len(other.FilterColumns) {
+		return false
+	}
+	for i, _tgt := range p.FilterColumns {
+		_src9 := other.FilterColumns[i]
+		if _tgt != _src9 {
 			return false
 		}
 	}
@@ -2482,13 +2563,13 @@ func (p *TMasterInfo) ReadField20001(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.CancelledInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem8 string
+		var _elem10 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem8 = v
+			_elem10 = v
 		}
-		p.CancelledInvocations = append(p.CancelledInvocations, _elem8)
+		p.CancelledInvocations = append(p.CancelledInvocations, _elem10)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -2734,8 +2815,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.CancelledInvocations {
-		_src9 := other.CancelledInvocations[i]
-		if _tgt != _src9 {
+		_src11 := other.CancelledInvocations[i]
+		if _tgt != _src11 {
 			return false
 		}
 	}
@@ -3233,7 +3314,7 @@ func (p *TLanceIndexJobProgress) String() string {
 //   - Mutations: What it does to tables, by the names of TLanceIndexMutationType. Absent: CREATE, REPLACE and DROP.
 //   - Protocol: 2: it heeds the dispatch's fields up to 20016, and a REPLACE takes from the
 //
-// old index what properties_json leaves out.
+// old index what properties_json leaves out. 3: it heeds filter_columns, too.
 //   - ShortSlots: How many jobs that build no index it runs beside the builds.
 type TBackendInfo struct {
 	BePort      int32   `thrift:"be_port,1,required" db:"be_port" json:"be_port"`
@@ -3678,13 +3759,13 @@ func (p *TBackendInfo) ReadField20001(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.IndexTypes = tSlice
 	for i := 0; i < size; i++ {
-		var _elem10 string
+		var _elem12 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem10 = v
+			_elem12 = v
 		}
-		p.IndexTypes = append(p.IndexTypes, _elem10)
+		p.IndexTypes = append(p.IndexTypes, _elem12)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3727,11 +3808,11 @@ func (p *TBackendInfo) ReadField20006(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]*TLanceIndexJobProgress, 0, size)
 	p.Jobs = tSlice
 	for i := 0; i < size; i++ {
-		_elem11 := &TLanceIndexJobProgress{}
-		if err := _elem11.Read(ctx, iprot); err != nil {
-			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem11), err)
+		_elem13 := &TLanceIndexJobProgress{}
+		if err := _elem13.Read(ctx, iprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem13), err)
 		}
-		p.Jobs = append(p.Jobs, _elem11)
+		p.Jobs = append(p.Jobs, _elem13)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3756,13 +3837,13 @@ func (p *TBackendInfo) ReadField20008(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.Mutations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem12 string
+		var _elem14 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem12 = v
+			_elem14 = v
 		}
-		p.Mutations = append(p.Mutations, _elem12)
+		p.Mutations = append(p.Mutations, _elem14)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4141,8 +4222,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.IndexTypes {
-		_src13 := other.IndexTypes[i]
-		if _tgt != _src13 {
+		_src15 := other.IndexTypes[i]
+		if _tgt != _src15 {
 			return false
 		}
 	}
@@ -4174,8 +4255,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Jobs {
-		_src14 := other.Jobs[i]
-		if !_tgt.Equals(_src14) {
+		_src16 := other.Jobs[i]
+		if !_tgt.Equals(_src16) {
 			return false
 		}
 	}
@@ -4191,8 +4272,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Mutations {
-		_src15 := other.Mutations[i]
-		if _tgt != _src15 {
+		_src17 := other.Mutations[i]
+		if _tgt != _src17 {
 			return false
 		}
 	}
@@ -4452,17 +4533,17 @@ func (p *BackendServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Dispatch
 func (p *BackendServiceClient) SubmitLanceIndexJob(ctx context.Context, dispatch *TLanceIndexJobDispatch) (_r *shared.TStatus, _err error) {
-	var _args16 BackendServiceSubmitLanceIndexJobArgs
-	_args16.Dispatch = dispatch
-	var _result18 BackendServiceSubmitLanceIndexJobResult
-	var _meta17 thrift.ResponseMeta
-	_meta17, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args16, &_result18)
-	p.SetLastResponseMeta_(_meta17)
+	var _args18 BackendServiceSubmitLanceIndexJobArgs
+	_args18.Dispatch = dispatch
+	var _result20 BackendServiceSubmitLanceIndexJobResult
+	var _meta19 thrift.ResponseMeta
+	_meta19, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args18, &_result20)
+	p.SetLastResponseMeta_(_meta19)
 	if _err != nil {
 		return
 	}
-	if _ret19 := _result18.GetSuccess(); _ret19 != nil {
-		return _ret19, nil
+	if _ret21 := _result20.GetSuccess(); _ret21 != nil {
+		return _ret21, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "submit_lance_index_job failed: unknown result")
 }
@@ -4487,9 +4568,9 @@ func (p *BackendServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFun
 
 func NewBackendServiceProcessor(handler BackendService) *BackendServiceProcessor {
 
-	self20 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self20.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
-	return self20
+	self22 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self22.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
+	return self22
 }
 
 func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -4502,12 +4583,12 @@ func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thri
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x21 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x23 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x21.Write(ctx, oprot)
+	x23.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x21
+	return false, x23
 
 }
 
@@ -4516,7 +4597,7 @@ type backendServiceProcessorSubmitLanceIndexJob struct {
 }
 
 func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err22 error
+	var _write_err24 error
 	args := BackendServiceSubmitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -4562,21 +4643,21 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc23 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
+		_exc25 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err22 = thrift.WrapTException(err2)
+			_write_err24 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc23.Write(ctx, oprot); _write_err22 == nil && err2 != nil {
-			_write_err22 = thrift.WrapTException(err2)
+		if err2 := _exc25.Write(ctx, oprot); _write_err24 == nil && err2 != nil {
+			_write_err24 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err22 == nil && err2 != nil {
-			_write_err22 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err24 == nil && err2 != nil {
+			_write_err24 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err22 == nil && err2 != nil {
-			_write_err22 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err24 == nil && err2 != nil {
+			_write_err24 = thrift.WrapTException(err2)
 		}
-		if _write_err22 != nil {
-			return false, thrift.WrapTException(_write_err22)
+		if _write_err24 != nil {
+			return false, thrift.WrapTException(_write_err24)
 		}
 		return true, err
 	} else {
@@ -4584,19 +4665,19 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.REPLY, seqId); err2 != nil {
-		_write_err22 = thrift.WrapTException(err2)
+		_write_err24 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err22 == nil && err2 != nil {
-		_write_err22 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err24 == nil && err2 != nil {
+		_write_err24 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err22 == nil && err2 != nil {
-		_write_err22 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err24 == nil && err2 != nil {
+		_write_err24 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err22 == nil && err2 != nil {
-		_write_err22 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err24 == nil && err2 != nil {
+		_write_err24 = thrift.WrapTException(err2)
 	}
-	if _write_err22 != nil {
-		return false, thrift.WrapTException(_write_err22)
+	if _write_err24 != nil {
+		return false, thrift.WrapTException(_write_err24)
 	}
 	return true, err
 }
@@ -4863,17 +4944,17 @@ func (p *HeartbeatServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) 
 // Parameters:
 //   - MasterInfo
 func (p *HeartbeatServiceClient) Heartbeat(ctx context.Context, master_info *TMasterInfo) (_r *THeartbeatResult_, _err error) {
-	var _args24 HeartbeatServiceHeartbeatArgs
-	_args24.MasterInfo = master_info
-	var _result26 HeartbeatServiceHeartbeatResult
-	var _meta25 thrift.ResponseMeta
-	_meta25, _err = p.Client_().Call(ctx, "heartbeat", &_args24, &_result26)
-	p.SetLastResponseMeta_(_meta25)
+	var _args26 HeartbeatServiceHeartbeatArgs
+	_args26.MasterInfo = master_info
+	var _result28 HeartbeatServiceHeartbeatResult
+	var _meta27 thrift.ResponseMeta
+	_meta27, _err = p.Client_().Call(ctx, "heartbeat", &_args26, &_result28)
+	p.SetLastResponseMeta_(_meta27)
 	if _err != nil {
 		return
 	}
-	if _ret27 := _result26.GetSuccess(); _ret27 != nil {
-		return _ret27, nil
+	if _ret29 := _result28.GetSuccess(); _ret29 != nil {
+		return _ret29, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "heartbeat failed: unknown result")
 }
@@ -4898,9 +4979,9 @@ func (p *HeartbeatServiceProcessor) ProcessorMap() map[string]thrift.TProcessorF
 
 func NewHeartbeatServiceProcessor(handler HeartbeatService) *HeartbeatServiceProcessor {
 
-	self28 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self28.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
-	return self28
+	self30 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self30.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
+	return self30
 }
 
 func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -4913,12 +4994,12 @@ func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot th
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x29 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x31 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x29.Write(ctx, oprot)
+	x31.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x29
+	return false, x31
 
 }
 
@@ -4927,7 +5008,7 @@ type heartbeatServiceProcessorHeartbeat struct {
 }
 
 func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err30 error
+	var _write_err32 error
 	args := HeartbeatServiceHeartbeatArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -4973,21 +5054,21 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc31 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
+		_exc33 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err30 = thrift.WrapTException(err2)
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc31.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
-			_write_err30 = thrift.WrapTException(err2)
+		if err2 := _exc33.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
-			_write_err30 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
-			_write_err30 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
+			_write_err32 = thrift.WrapTException(err2)
 		}
-		if _write_err30 != nil {
-			return false, thrift.WrapTException(_write_err30)
+		if _write_err32 != nil {
+			return false, thrift.WrapTException(_write_err32)
 		}
 		return true, err
 	} else {
@@ -4995,19 +5076,19 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.REPLY, seqId); err2 != nil {
-		_write_err30 = thrift.WrapTException(err2)
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err30 == nil && err2 != nil {
-		_write_err30 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err30 == nil && err2 != nil {
-		_write_err30 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err30 == nil && err2 != nil {
-		_write_err30 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
+		_write_err32 = thrift.WrapTException(err2)
 	}
-	if _write_err30 != nil {
-		return false, thrift.WrapTException(_write_err30)
+	if _write_err32 != nil {
+		return false, thrift.WrapTException(_write_err32)
 	}
 	return true, err
 }

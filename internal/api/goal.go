@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // SetGoal puts a goal into a request for one build.
@@ -15,6 +17,7 @@ func SetGoal(s *job.Submission, g rule.IndexGoal) {
 	var x rule.Index
 	g.Set(&x)
 	s.Recall, s.MaxSize = x.Recall, x.MaxSize
+	s.Filters = g.Filters
 	if len(x.Set) > 0 {
 		given := x.Properties()
 		maps.Copy(given, s.Properties)
@@ -36,13 +39,22 @@ func (t Table) columns() map[string]bool {
 }
 
 func (t Table) schema() rule.Schema {
-	s := rule.Schema{VectorIndexes: t.vectorIndexes()}
+	s := rule.Schema{VectorIndexes: t.vectorIndexes(), CheckFilter: t.checkFilter}
 	for path, vector := range t.columns() {
 		if !vector {
 			s.ScalarColumns = append(s.ScalarColumns, path)
 		}
 	}
 	return s
+}
+
+func (t Table) checkFilter(column string) *refuse.Refusal {
+	d := &lance.Dataset{Version: t.Version}
+	for _, f := range t.Fields {
+		d.Fields = append(d.Fields, lance.Field{ID: f.ID, ParentID: f.ParentID, Name: f.Name, LogicalType: f.Type})
+	}
+	_, refusal := planner.FilterColumn(d, column)
+	return refusal
 }
 
 // vectorIndexes are the table's own, as a rule asks for them; without any, one on its only vector column.

@@ -123,7 +123,7 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 }
 
 func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) Submitted {
-	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Advice: outcome.Advice, Estimate: outcome.Estimate}
+	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Warnings: outcome.Warnings, Advice: outcome.Advice, Estimate: outcome.Estimate}
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)
 		out.Job = &j

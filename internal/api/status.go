@@ -33,7 +33,7 @@ type Status struct {
 	Waiting    int         `json:"waiting_jobs"`
 	Workers    int         `json:"workers" doc:"that are online and take jobs"`
 
-	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall and speed-up are the current ones"`
+	Gains report.Gains `json:"gains" doc:"of the last 30 days; recall, query times and sizes are the current ones"`
 }
 
 // FailedJob is the newest of the jobs that failed at one task.

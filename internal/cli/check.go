@@ -24,8 +24,9 @@ func (a *cli) indexCheckCmd() *cobra.Command {
 		SuggestFor: []string{"verify", "test", "recall"},
 		Short:      "Measure the recall and query time of an index, or of all indexes of a table",
 		Long: `Query an index, or all indexes of a table, whoever built them, and compare with a scan. For a vector index this shows
-recall@10, and what query options change about it. A worker reads the indexed column about once, and writes nothing.
-The check runs beside builds and maintenance. The command waits for it, unless you give --wait=false.
+recall@10 without and with filters, the error of its distances, and what query options change. A worker reads the
+indexed column about once, and writes nothing. The check runs beside builds and maintenance. The command waits for it,
+unless you give --wait=false.
 
 The queries are vectors of the table. Give your own if they are of another kind, as texts that search images: --queries
 takes a .npy file, or a Parquet file with one list column, or with one that is called like the indexed column or the
@@ -38,6 +39,7 @@ index. An even sample is sent: 200 vectors, or fewer if they have more than 368 
 Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not finished, 5 timed out,
 6 an index gives wrong rows.`,
 		Example: `  lancemaster index check lake/items
+  lancemaster index check lake/items vec_idx --filter tenant
   lancemaster index check lake/items vec_idx --queries questions.npy -o json`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
@@ -46,6 +48,9 @@ Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not fi
 		s.wait = s.wait && (!s.DryRun || cmd.Flags().Changed("wait"))
 		if err := filled(cmd, "queries"); err != nil {
 			return err
+		}
+		if s.Filters != nil && len(s.Filters) == 0 {
+			return usagef("--filter is empty; give it a column or leave it out")
 		}
 		if file != "" {
 			if err := a.readQueries(ctx, &s, args[0], file); err != nil {
@@ -57,6 +62,7 @@ Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not fi
 	s.wait = true
 	a.jobFlags(cmd, &s)
 	cmd.Flags().StringVar(&file, "queries", "", "a .npy or Parquet `FILE` with your own query vectors; default: vectors of the table")
+	filterFlag(cmd, &s.Filters, "such filters are measured in place of the index's own")
 	return cmd
 }
 

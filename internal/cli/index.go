@@ -55,16 +55,22 @@ Without --type and --set, the worker chooses by a sample of the column. For vect
 a query without options. With them you get exactly what you name, and a warning if its recall is low. Either way, an
 index that misses --recall or --max-size is not committed. --dry-run estimates time, memory and size.
 
+Recall is also measured under filters. With --filter, an index that misses the target under them is not committed.
+
+A query that names no metric adopts the index's, and uses l2 without an index. So give --metric only for one that your
+queries really send: some libraries have a cosine setting that they never send, and then their scores would change.
+
 --replace rebuilds an existing index. It keeps the type and all parameters of the old one, unless you give others, or
---recall or --max-size for a vector index. Only the number of partitions follows the size of the table. An index with a
-recall target must meet it again, and one that the worker chose is chosen again for another --metric.
+--recall, --filter or --max-size for a vector index. Only the number of partitions follows the size of the table. An
+index with a recall target must meet it again, under its filters unless you give --filter ''. One that the worker chose
+is chosen again if it has filters, or for another --metric.
 
 ` + tableHelp + `.
 
 ` + waitHelp + `
 
 ` + exitWait,
-		Example: `  lancemaster index create lake/items vec --metric cosine --wait
+		Example: `  lancemaster index create lake/items vec --filter tenant --wait
   lancemaster index create lake/items vec --recall 0.99 --max-size 2GiB --replace
   lancemaster index create ./items.lance title --type bitmap --name by_title --wait
   lancemaster index create lake/items vec --type ivf_pq --set num_partitions=64`,
@@ -187,6 +193,9 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		if err != nil {
 			return err
 		}
+		for _, warning := range answer.Warnings {
+			a.note("warning: %s", warning)
+		}
 		if answer.Job == nil || !s.wait {
 			return a.print(answer, func(out *page) { submitted(out, answer) })
 		}
@@ -248,7 +257,8 @@ func (a *cli) indexListCmd() *cobra.Command {
 		Long: `List a table's indexes as its newest version has them, and the jobs that lock them. An index that is
 locked but not there yet is listed without a type.
 
-RECALL is from the index's build or its last check. EARLIER has the measurements before that, the oldest first.
+RECALL is from the index's build or its last check; "filtered" is that under the worst filter. EARLIER has the
+measurements before that, the oldest first.
 
 ` + tableHelp + ".",
 		Example: `  lancemaster index list lake/items`,
@@ -302,6 +312,9 @@ func indexTable(out *page, table api.Table) {
 	for _, q := range table.Quality {
 		if problem := cmp.Or(q.Problem(), q.Poor()); problem != "" {
 			fmt.Fprintln(out, clean(problem))
+		}
+		if q.Ignored != "" {
+			fmt.Fprintf(out, "index %s: %s\n", clean(q.Index), clean(q.Ignored))
 		}
 	}
 }

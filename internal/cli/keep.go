@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -29,11 +30,12 @@ End it with: lancemaster rule remove TABLES
 A narrower rule that exists already does not get the protections that you give, and a warning names it. With
 --protect-narrower it does, as in lancemaster run, but keeps its own --keep-versions, --hours and --fresh-handles.
 
---recall, --max-size and --metric are for the rule's vector indexes. If the rule is for one table and asks for none, it
-begins to ask for those that the table has, or for one on its only vector column.`,
+--recall, --filter, --max-size and --metric are for the rule's vector indexes. If the rule is for one table and asks for
+none, it begins to ask for those that the table has, or for one on its only vector column. With --filter, an index is
+rebuilt when its recall under filters is below the target; a table without that column gets its index all the same.`,
 		Example: `  lancemaster keep 'lake/**'
   lancemaster keep lake/items --index vector --index title:inverted --lag 10m
-  lancemaster keep lake/items --recall 0.95`,
+  lancemaster keep lake/items --recall 0.95 --filter tenant`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		edit, err := flags.read(cmd.Flags())
 		if err != nil {
@@ -51,7 +53,7 @@ begins to ask for those that the table has, or for one on its only vector column
 			return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, nil, a.protectCommand)}, dryRun)
 		})
 		if metric := flags.goal.Metric; err == nil && metric != nil && *metric != "" {
-			a.note("queries with another metric than %s bypass these indexes", *metric)
+			a.note("the metric of these indexes is %s: %s", *metric, text.MetricEffect)
 		}
 		return err
 	})

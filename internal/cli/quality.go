@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -14,4 +15,12 @@ func qualityLines(out *page, c *card, q planner.IndexQuality) {
 	}
 	c.add("  earlier", text.EarlierRecall(q))
 	c.add("  time", text.QueryTime(q.Current))
+	c.add("  filters", q.Ignored)
+}
+
+// caveatsText adds what an application must know of a job's indexes, below the job's line.
+func caveatsText(out *page, j api.Job) {
+	for _, line := range text.Caveats(j) {
+		out.item("%s: %s", line.Name, line.Value)
+	}
 }

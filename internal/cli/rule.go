@@ -28,7 +28,7 @@ func ruleFileHelp() string {
       lag: 30m
     - tables: lake/items
       indexes:
-        - {column: vector, recall: 0.97, max_size: 2GiB, set: {metric: cosine}}
+        - {column: vector, recall: 0.97, filters: [tenant], max_size: 2GiB, set: {metric: cosine}}
         - {column: title, type: inverted, name: titles}
         - category
 `

@@ -76,6 +76,17 @@ func levelOf(v reflect.Value) int32 {
 	return need
 }
 
+// withinLevel returns a struct without its own fields of higher levels.
+func withinLevel[T any](v T, level int32) T {
+	fields := reflect.ValueOf(&v).Elem()
+	for i, need := range fieldLevels(fields.Type()) {
+		if need > level {
+			fields.Field(i).SetZero()
+		}
+	}
+	return v
+}
+
 // knownLevels keeps what fieldLevels has found: each command is checked several times, and parsing tags is slow.
 var knownLevels sync.Map
 

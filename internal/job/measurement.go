@@ -1,6 +1,8 @@
 package job
 
 import (
+	"slices"
+
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -9,7 +11,8 @@ import (
 const (
 	MaxMeasurements = 32
 	MaxQueryOptions = 8
-	MaxWarnings     = 4
+	MaxWarnings     = 6
+	MaxFilterTrials = 12
 )
 
 // Measurement is what a worker found when it queried an index: before its commit, or in a CHECK. The engine writes it in
@@ -35,6 +38,27 @@ type Measurement struct {
 	Options  []QueryOptions `cbor:"14,keyasint,omitzero" json:"options,omitzero" doc:"what queries with options achieve; measured by a CHECK, and where recall is low"`
 	Wrong    string         `cbor:"15,keyasint,omitzero" json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
 	Warnings []string       `cbor:"16,keyasint,omitzero" json:"warnings,omitzero"`
+
+	FilteredRecall      *float64      `cbor:"17,keyasint,omitzero" json:"filtered_recall,omitzero" level:"3" doc:"recall@10 under the worst of the filters"`
+	FilteredRecallError float64       `cbor:"18,keyasint,omitzero" json:"filtered_recall_error,omitzero" level:"3" doc:"half the width of its 95 % confidence interval"`
+	Filters             []FilterTrial `cbor:"19,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"the filters that were tried"`
+	FilterOptions       *QueryOptions `cbor:"20,keyasint,omitzero" json:"filter_options,omitzero" level:"3" doc:"the options that cure the worst filter and infinite distances, with the filtered recall that they reach"`
+	RecallAt100         *float64      `cbor:"21,keyasint,omitzero" json:"recall_at_100,omitzero" level:"3" doc:"the recall of a query with limit 100 and no filter"`
+
+	DistanceError         *float64 `cbor:"22,keyasint,omitzero" json:"distance_error,omitzero" level:"3" doc:"95 % of the hits have a _distance within this much of the exact one; 0: distances are exact"`
+	DistanceRelativeError float64  `cbor:"23,keyasint,omitzero" json:"distance_relative_error,omitzero" level:"3" doc:"the same as a share of the mean exact distance"`
+
+	ColdBytes   int64 `cbor:"24,keyasint,omitzero" json:"cold_bytes,omitzero" level:"3" doc:"what the first query of a freshly opened table reads"`
+	FetchesRows bool  `cbor:"25,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query with limit 10 that fetches all columns; otherwise of the search alone"`
+}
+
+// FilterTrial is the recall of vector queries under one kind of filter.
+type FilterTrial struct {
+	Filter            string  `cbor:"1,keyasint" json:"filter" doc:"the rows that pass, in words"`
+	Column            string  `cbor:"2,keyasint,omitzero" json:"column,omitzero" doc:"missing: the filter is on no column of the table"`
+	Recall            float64 `cbor:"3,keyasint,omitzero" json:"recall"`
+	RecallError       float64 `cbor:"4,keyasint,omitzero" json:"recall_error,omitzero" doc:"half the width of its 95 % confidence interval"`
+	InfiniteDistances bool    `cbor:"5,keyasint,omitzero" json:"infinite_distances,omitzero" doc:"some hits had an infinite _distance"`
 }
 
 // QueryOptions are options of a vector query, and what they achieve. One that is 0 is left to Lance.
@@ -51,10 +75,29 @@ func (m Measurement) Bounded() Measurement {
 	m.Index, m.Column, m.Type, m.Wrong = boundName(m.Index), boundName(m.Column), boundName(m.Type), safetext.SanitizeMessage(m.Wrong)
 	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, safetext.SanitizeMessage)
 	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
+	m.Filters = nilIfEmpty(slices.Clone(m.Filters[:min(len(m.Filters), MaxFilterTrials)]))
+	for i := range m.Filters {
+		f := &m.Filters[i]
+		f.Filter = safetext.Cut(boundName(f.Filter), maxFilterText)
+		f.Column = safetext.Cut(boundName(f.Column), maxFilterText)
+	}
 	return m
 }
 
-const maxParameters = 32
+// AtLevel returns the measurement without what a feature level does not know.
+func (m Measurement) AtLevel(level int32) Measurement {
+	kept := withinLevel(m, level)
+	if kept.FetchesRows != m.FetchesRows { // they would be compared with times of the search alone
+		kept.QueryMillis = 0
+		kept.ScanMillis = 0
+	}
+	return kept
+}
+
+const (
+	maxParameters = 32
+	maxFilterText = 256
+)
 
 func firstOf(texts []string, most int, bound func(string) string) (kept []string) {
 	for _, text := range texts[:min(len(texts), most)] {

@@ -44,9 +44,15 @@ func (s *Spec) Inherited() (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return named[name] != "" })
 }
 
-// WorkerProtocol is what the workers of this build announce. Those that announce none ignore the oldest reader and
-// the goal, and inherit no parameters.
-const WorkerProtocol = 2
+// The protocols that workers announce.
+const (
+	// GoalProtocol is the first. Workers that announce none ignore the oldest reader and the goal, and inherit no parameters.
+	GoalProtocol = 2
+	// FilterProtocol adds the filter columns of a goal.
+	FilterProtocol = 3
+	// WorkerProtocol is that of this build.
+	WorkerProtocol = FilterProtocol
+)
 
 // NeedsProtocol reports whether a worker that announces no protocol could harm the table with this job, or miss its goal.
 func (s *Spec) NeedsProtocol() bool {
@@ -72,8 +78,12 @@ func (s *Spec) needsChoice() bool {
 	return s.IndexType == indextype.IVFFlat || s.Features(Snapshot{}).Check(s.OldestReader, s.Mutation, s.IndexType) != nil
 }
 
-// CheckGoalFits refuses a recall target for an index that is exact.
+// CheckGoalFits refuses a recall target or filter columns for an index that is exact.
 func CheckGoalFits(spec Spec) *refuse.Refusal {
+	if len(spec.Goal.Filters) > 0 && spec.Mutation.Builds() && !spec.IndexType.IsVector() {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("filter columns go with vector indexes only, and column %+q gets none", safetext.Clipped(spec.Column)),
+			"leave them out: other indexes are exact under any filter")
+	}
 	if spec.Goal.Recall != 0 && !spec.IndexType.IsVector() {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("a recall target goes with vector indexes only, and column %+q gets none", safetext.Clipped(spec.Column)),
 			"leave it out: other indexes are exact")

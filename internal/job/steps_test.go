@@ -1,6 +1,7 @@
 package job_test
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -96,7 +97,7 @@ func (w *world) checkKept(c job.Command, was, is *job.Record) {
 	if was.State.Terminal() && asJSON(w.t, was.Result) != asJSON(w.t, is.Result) {
 		w.t.Fatalf("%s: the outcome of job %d changed", c.Name(), is.ID)
 	}
-	if is.Target != was.Target || is.Spec != was.Spec || is.Snapshot != was.Snapshot || is.Creator != was.Creator {
+	if is.Target != was.Target || !reflect.DeepEqual(is.Spec, was.Spec) || is.Snapshot != was.Snapshot || is.Creator != was.Creator {
 		w.t.Fatalf("%s: job %d is about something else", c.Name(), is.ID)
 	}
 	a, b := was.Dispatch, is.Dispatch

@@ -32,6 +32,7 @@ type Submission struct {
 	Properties      map[string]string    `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
 	Recall          float64              `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
 	MaxSize         int64                `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
+	Filters         []string             `json:"filters,omitzero" doc:"of a vector index: up to 4 columns by which queries filter; the recall must hold under such filters, too. REPLACE and CHECK: default: those of the index; an empty list: none"`
 	Queries         [][]float32          `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
 	Engine          string               `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
 	ExecuteDeadline times.Duration       `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
@@ -54,6 +55,7 @@ type SubmissionOutcome struct {
 	Kind     SubmissionKind     `json:"outcome" doc:"admitted, existing, noop or dry_run"`
 	Job      *Record            `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Detail   string             `json:"detail,omitempty" doc:"why there is nothing to do"`
+	Warnings []string           `json:"warnings,omitempty" doc:"what applications will notice of the job"`
 	Advice   []Advice           `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
 	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build"`
 }

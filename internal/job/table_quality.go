@@ -54,6 +54,17 @@ type Sample struct {
 	Transaction string `cbor:"13,keyasint,omitzero" json:"-"`
 	AddedRows   int64  `cbor:"14,keyasint,omitzero" json:"-"` // IndexStatus.AddedRows then
 	Unindexed   int64  `cbor:"15,keyasint,omitzero" json:"-"` // about how many rows its queries had to scan
+
+	FilteredRecall      *float64 `cbor:"16,keyasint,omitzero" json:"filtered_recall,omitzero" level:"3" doc:"recall@10 under the worst of the filters that were tried"`
+	FilteredRecallError float64  `cbor:"17,keyasint,omitzero" json:"filtered_recall_error,omitzero" level:"3" doc:"half the width of its 95 % confidence interval"`
+	FilterKey           int64    `cbor:"18,keyasint,omitzero" json:"-" level:"3"` // indextype.FilterKey of the job's filter columns
+	ColdBytes           int64    `cbor:"19,keyasint,omitzero" json:"cold_bytes,omitzero" level:"3" doc:"what the first query of a freshly opened table reads"`
+	FetchesRows         bool     `cbor:"20,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query that fetches its rows; otherwise of the search alone"`
+}
+
+// MeasuredUnder reports whether the sample's job had exactly these filter columns.
+func (s *Sample) MeasuredUnder(filters []string) bool {
+	return s.FilterKey == indextype.FilterKey(filters)
 }
 
 // OtherKind reports whether an index is known to have another type or metric than was measured. The sample may be nil.
@@ -117,27 +128,36 @@ func (q Quality) afterBuild(r *Record) Quality {
 	case goal.Inherited:
 		next.Goal.Choose = goal.Choose || q.Goal.Choose
 		next.Goal.MaxSize = goal.MaxSize
+		next.Goal.Filters = q.filtersAfter(goal)
 	case r.Creator == ActorSystem || same && !goal.Binding():
 		next.Goal.Choose = goal.Choose || same && q.Goal.Choose
 	default:
-		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize}
+		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize, Filters: q.filtersAfter(goal)}
 	}
 	if len(r.Result.Measurements) == 0 { // an older worker, or another backend
 		next.Goal.Choose = false
 		next.BuiltFor = 0
 		return next
 	}
-	s := sampleOf(r, m)
+	s := SampleOf(r, m)
 	s.Built = true
 	s.Version = cmp.Or(r.Result.Commit.Version, r.Snapshot.DatasetVersion+1)
 	s.Transaction = r.Result.Commit.Transaction
 	return next.with(s)
 }
 
+// filtersAfter returns the filter columns that a person has set, once a person's build has ended. Inherited ones may be a rule's.
+func (q Quality) filtersAfter(goal indextype.Goal) []string {
+	if goal.InheritedFilters {
+		return q.Goal.Filters
+	}
+	return goal.Filters
+}
+
 // afterCheck returns the quality of an index once a CHECK has measured it.
 func (x IndexStatus) afterCheck(r *Record, m Measurement) Quality {
 	q := x.Quality
-	s := sampleOf(r, m)
+	s := SampleOf(r, m)
 	if last := q.Newest(); last != nil && last.Built && last.At > r.CreatedAt && last.Version > s.Version {
 		return q // it ran beside a rebuild, and may have measured the old index
 	}
@@ -159,11 +179,14 @@ func (x IndexStatus) afterCheck(r *Record, m Measurement) Quality {
 	return q.with(s)
 }
 
-func sampleOf(r *Record, m Measurement) Sample {
+// SampleOf returns what a status keeps of one of a job's measurements.
+func SampleOf(r *Record, m Measurement) Sample {
 	s := Sample{
 		At: r.Result.At, Job: r.ID, Type: safetext.Cut(m.Type, maxSampleWord), Rows: m.Rows, Bytes: m.Bytes,
 		Recall: m.Recall, RecallError: m.RecallError, QueryMillis: m.QueryMillis, ScanMillis: m.ScanMillis,
 		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
+		FilteredRecall: m.FilteredRecall, FilteredRecallError: m.FilteredRecallError, FilterKey: indextype.FilterKey(r.Spec.Goal.Filters),
+		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows,
 	}
 	for _, pair := range m.Set {
 		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {

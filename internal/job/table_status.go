@@ -66,6 +66,9 @@ func (x IndexStatus) Unoptimizable() bool {
 	return indextype.OptimizeRuins(indextype.Type(x.Type), indextype.PairsToProperties(x.Set)[indextype.Metric])
 }
 
+// CoversNothing reports whether the planner last saw the index without any of its table's rows.
+func (x IndexStatus) CoversNothing() bool { return x.StaleSince != 0 && x.CoveredRows == 0 }
+
 // Cause says why a task backs off.
 type Cause string
 

@@ -77,13 +77,18 @@ func timeCharts(t report.TableHealth) []chart {
 	}
 	recall := chart{ID: "recall", Title: "Recall", Y: "recall", Summary: "No vector index was measured yet."}
 	for _, q := range t.Quality {
-		var points []point
+		var points, filtered []point
 		for _, s := range q.History {
+			if s.FilteredRecall != nil {
+				filtered = append(filtered, point{seconds(s.At), *s.FilteredRecall, moment(s.At), job.FormatRecall(*s.FilteredRecall)})
+			}
 			if s.Recall != nil {
 				points = append(points, point{seconds(s.At), *s.Recall, moment(s.At), job.FormatRecall(*s.Recall)})
 			}
 		}
-		if recall.add(q.Index, points); q.Target != 0 && !slices.Contains(recall.Targets, q.Target) {
+		recall.add(q.Index, points)
+		recall.add(q.Index+", filtered", filtered)
+		if q.Target != 0 && !slices.Contains(recall.Targets, q.Target) {
 			recall.Targets = append(recall.Targets, q.Target)
 		}
 	}

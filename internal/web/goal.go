@@ -12,16 +12,17 @@ import (
 )
 
 // goalFields are what a form says of vector indexes.
-type goalFields struct{ Recall, MaxSize, Metric string }
+type goalFields struct{ Recall, Filters, MaxSize, Metric string }
 
 func postedGoal(form func(string) string) goalFields {
-	return goalFields{form("recall"), form("max_size"), form("metric")}
+	return goalFields{form("recall"), form("filters"), form("max_size"), form("metric")}
 }
 
 // goalOf shows the first value that any index of a rule has.
 func goalOf(r rule.Rule) (f goalFields) {
 	for _, x := range r.Indexes {
 		f.Recall = cmp.Or(f.Recall, recallText(x.Recall))
+		f.Filters = cmp.Or(f.Filters, strings.Join(x.Filters, ", "))
 		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, text.Size(x.MaxSize)), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
 	}
 	return f
@@ -36,6 +37,9 @@ func (f goalFields) changes(shown goalFields) (g rule.IndexGoal, err error) {
 	}
 	if f.Recall != shown.Recall {
 		g.Recall = &recall
+	}
+	if f.Filters != shown.Filters {
+		g.Filters = text.ParseColumns(f.Filters)
 	}
 	if f.MaxSize != shown.MaxSize {
 		g.MaxSize = &size
@@ -59,7 +63,7 @@ func (v *visit) aim(r *rule.Rule, before rule.Rule, f goalFields) error {
 			all.Set(&r.Indexes[i])
 		}
 	}
-	if changed == (rule.IndexGoal{}) {
+	if changed.IsZero() {
 		return nil
 	}
 	edited, err := v.editRule(rule.Edit{Rule: *r, Replace: true, Vectors: changed}, api.PlanNone, true)

@@ -114,12 +114,17 @@ var indexFields = []field[rule.Index]{
 		func(x *rule.Index, s string) (err error) { x.Recall, err = text.ParseRecall(s); return err },
 	},
 	{
+		input{Name: "filters", Label: "Filter columns", Default: "none", Hint: "the recall target holds under filters on them, too"},
+		func(x *rule.Index) string { return strings.Join(x.Filters, ", ") },
+		func(x *rule.Index, s string) error { x.Filters = text.ParseColumns(s); return nil },
+	},
+	{
 		input{Name: "max_size", Label: "Largest size", Default: "no limit"},
 		func(x *rule.Index) string { return text.Size(x.MaxSize) },
 		func(x *rule.Index, s string) (err error) { x.MaxSize, err = text.ParseSize(s); return err },
 	},
 	{
-		input{Name: "set", Label: "Parameters", Default: "as metric=cosine", Lines: true},
+		input{Name: "set", Label: "Parameters", Default: "as metric=cosine", Hint: "queries that send no metric adopt the index's, which changes their scores", Lines: true},
 		func(x *rule.Index) string { return strings.Join(x.Set, "\n") },
 		func(x *rule.Index, s string) error { x.Set = pairs(s); return nil },
 	},

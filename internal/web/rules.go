@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -61,6 +62,9 @@ func indexText(x rule.Index) string {
 	}
 	if x.Recall != 0 {
 		says = append(says, fmt.Sprintf("recall %v", x.Recall))
+	}
+	if len(x.Filters) > 0 {
+		says = append(says, indextype.FilterWords(x.Filters))
 	}
 	if x.MaxSize != 0 {
 		says = append(says, "at most "+text.Size(x.MaxSize))

@@ -73,7 +73,7 @@ func fullRule() rule.Rule {
 		Tables: "lake/t*", Lag: times.Duration(90 * time.Second), Rows: 1234, KeepVersions: 30 * day, Hours: "22:00-06:00 Europe/Berlin",
 		Never: []string{"COMPACT", "CHECK"}, OldestReader: readers.Lance(3, 0), FreshHandles: true,
 		Indexes: []rule.Index{
-			{Column: "vec", Name: "by <vec>", Type: indextype.IVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, MaxSize: 1_234_567},
+			{Column: "vec", Name: "by <vec>", Type: indextype.IVFPQ, Set: []string{"num_partitions=4", "metric=dot"}, Recall: 0.925, Filters: []string{"id", "title"}, MaxSize: 1_234_567},
 			{Column: "dc:title, \"short\"", Type: indextype.Inverted, Set: []string{"stem=false"}},
 		},
 	}
@@ -94,7 +94,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 	for _, r := range []rule.Rule{fullRule(), withShare} {
 		b := open(t, job.RoleAdmin)
 		b.put(r)
-		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never compact, check", "recall 0.925", "named by &lt;vec&gt;")
+		b.see("/rules", 200, "lake/t*", "30 days", "Europe/Berlin", "never compact, check", "recall 0.925", "filters on id and title", "named by &lt;vec&gt;")
 		b.see("/rules/edit?tables=lake/t*", 200)
 		b.press("preview", 200, nil, "<dd>unchanged</dd>")
 		r.Tables = "lake/i*"

@@ -42,6 +42,11 @@ type index struct {
 	Measured job.Sample // that the curve is from
 }
 
+// SetsMetric reports whether queries that name no metric get another one from the index than they would without any.
+func (x index) SetsMetric() bool {
+	return x.Metric != "" && x.Metric != lance.L2 && x.Metric != "hamming"
+}
+
 func (t *table) title() string { return t.Name }
 func (t *table) refresh() int {
 	if slices.ContainsFunc(t.Jobs.Rows, func(j jobRow) bool { return !j.State.Terminal() }) {
@@ -168,4 +173,15 @@ func (v *visit) measurements(id job.ID, known []api.Job) []job.Measurement {
 	}
 	j, _ := get[api.Job](v, jobPath(id), nil) // the page does without the curve
 	return text.Measurements(j)
+}
+
+// bestIndexes are those with the largest gain, and the number of the others.
+type bestIndexes struct {
+	Shown []report.IndexGain
+	More  int
+}
+
+func bestIndexesOf(g report.Gains) bestIndexes {
+	shown, more := text.BestIndexes(g)
+	return bestIndexes{shown, more}
 }

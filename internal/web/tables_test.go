@@ -109,10 +109,12 @@ func TestChartsOfATable(t *testing.T) {
 		b.see(fmt.Sprint("/jobs/", id+1), 200)
 		b.attempt(job.Complete{Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Measurements: []job.Measurement{{
 			Index: "Vec_IvfPq", Column: "vec", Queries: 100, Recall: &recall, QueryMillis: 2, ScanMillis: 40,
+			Rows: 256, Bytes: 41e6, ColdBytes: 60e6, FetchesRows: true, FilteredRecall: new(0.58),
 			Options: []job.QueryOptions{{RefineFactor: 5, Recall: 0.99, QueryMillis: 8}, {RefineFactor: 2, Recall: 0.95, QueryMillis: 4}, {Nprobes: 50, Recall: 0.8, QueryMillis: 6}},
 		}}})
 	}
-	b.see("/tables/lake/indexed", 200, "Search quality of Vec_IvfPq", "20× as long", "<td>job 2: check</td>")
+	b.see("/tables/lake/indexed", 200, "Search quality of Vec_IvfPq", "<td>job 2: check</td>",
+		"a scan takes 40.0 ms; the index adds 41 MB; a cold query reads 60 MB", "0.580 under the worst filter", "Vec_IvfPq, filtered")
 	var got []string
 	for _, m := range regexp.MustCompile(`data-chart="([^"]+)"`).FindAllStringSubmatch(b.page, -1) {
 		var c struct {

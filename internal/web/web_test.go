@@ -208,7 +208,10 @@ func TestGoalsInForms(t *testing.T) {
 	form = url.Values{"table": {"lake/typed"}, "column": {"vec"}, "recall": {"95"}, "metric": {"dot"}}
 	b.send("/do/create", form, 400, "95%")
 	form.Set("recall", "0.9")
-	b.send("/do/create", form, 200, "the worker chooses the type for vec, metric=dot, recall at least 0.9")
+	form.Set("filters", "id, di")
+	b.send("/do/create", form, 400, "no column", "choose one of")
+	form.Set("filters", "id")
+	b.send("/do/create", form, 200, "the worker chooses the type for vec, metric=dot, recall at least 0.9, also under filters on id")
 	b.send("/do/check", url.Values{"table": {"lake/indexed"}}, 200, "CHECK lake/indexed")
 	b.attempt(job.Complete{
 		Code: job.CodeNativeOK, Outcome: job.OutcomeDone,

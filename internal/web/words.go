@@ -46,7 +46,7 @@ func (s *site) words() template.FuncMap {
 		"tableName": text.TableName,
 		"tablePath": tablePath,
 		"condition": conditionBadge,
-		"gains":     text.Gains,
+		"gains":     text.Totals,
 		"rule":      func(r *rule.Rule) string { return text.Rule(*r) },
 		"indexText": indexText,
 		"choice":    choiceLabel,
@@ -71,15 +71,16 @@ func (s *site) words() template.FuncMap {
 		"retryable": func(j api.Job) bool { return j.CheckRetry() == nil },
 		"requestID": client.NewRequestID, // makes it safe to send a form twice
 
-		"indexTypes":   indextype.All,
-		"metrics":      indextype.Metrics,
-		"measured":     text.Measured,
-		"search":       text.Search,
-		"millis":       text.Millis,
-		"recall":       job.FormatRecall,
-		"lowestRecall": text.LowestRecall,
-		"indexRecall":  text.IndexRecall,
-		"speedUp":      func(s *job.Sample) string { return text.SpeedUp(s.ScanMillis / s.QueryMillis) },
+		"indexTypes":     indextype.All,
+		"metrics":        indextype.Metrics,
+		"measured":       text.Measured,
+		"search":         text.Search,
+		"millis":         text.Millis,
+		"recall":         job.FormatRecall,
+		"lowestRecall":   text.LowestRecall,
+		"indexRecall":    text.IndexRecall,
+		"lowestFiltered": text.LowestFilteredRecall,
+		"bestIndexes":    bestIndexesOf,
 	}
 }
 

@@ -32,6 +32,9 @@ var ErrNoPylance = errors.New("pylance is missing")
 // noPylance is the exit code of an engine without pylance.
 const noPylance = 3
 
+// maxEvent bounds a child's line, in bytes. A result may have the measurements of many indexes.
+const maxEvent = 512 << 10
+
 // event is a line that a child writes; see engine/protocol.py.
 type event struct {
 	Event string
@@ -145,6 +148,7 @@ func (c *child) live(cmd *exec.Cmd, out io.Reader, started chan<- error) {
 	started <- nil
 	go c.killOrphans()
 	lines := bufio.NewScanner(out)
+	lines.Buffer(nil, maxEvent)
 	for lines.Scan() {
 		var e event
 		if json.Unmarshal(lines.Bytes(), &e) == nil {

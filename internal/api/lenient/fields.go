@@ -109,6 +109,8 @@ var examples = map[string]string{
 	"set":          "indexes: [{column: vector, set: {metric: cosine}}]",
 	"metric":       "indexes: [{column: vector, set: {metric: cosine}}]",
 	"recall":       "indexes: [{column: vector, recall: 0.95}]",
+	"filters":      "indexes: [{column: vector, filters: [tenant]}]",
+	"filter":       "indexes: [{column: vector, filters: [tenant]}]",
 	"max_size":     "indexes: [{column: vector, max_size: 500MB}]",
 	"never":        "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
 }

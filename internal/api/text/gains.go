@@ -11,15 +11,60 @@ import (
 // Gain is one figure of what was gained, as "1.2 GB" and "freed".
 type Gain struct{ Figure, Of string }
 
-// Gains returns the figures that are not zero.
+// shownIndexGains is how many indexes have a line of their own.
+const shownIndexGains = 5
+
+// Gains returns a line for each of the indexes that gain the most, and then the totals.
 func Gains(g report.Gains) (list []Gain) {
-	if g.SpeedUp >= 1.05 {
-		list = append(list, Gain{SpeedUp(g.SpeedUp), "faster queries than a scan"})
+	shown, more := BestIndexes(g)
+	for _, x := range shown {
+		list = append(list, Gain{Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), indexGain(x)})
 	}
+	if more == 1 {
+		list = append(list, Gain{"1", "more index, which saves less time"})
+	} else if more > 1 {
+		list = append(list, Gain{Grouped(int64(more)), "more indexes, which save less time"})
+	}
+	return append(list, Totals(g)...)
+}
+
+// BestIndexes returns the few indexes that gain the most, and how many others there are.
+func BestIndexes(g report.Gains) (shown []report.IndexGain, more int) {
+	shown = g.Indexes[:min(len(g.Indexes), shownIndexGains)]
+	return shown, len(g.Indexes) - len(shown) + g.MoreIndexes
+}
+
+func indexGain(x report.IndexGain) string {
+	text := fmt.Sprintf("%s with %s of %s", timed(x.FetchesRows), x.Index, x.Table)
+	if x.Bytes > 0 {
+		text += "; it adds " + Bytes(x.Bytes)
+	}
+	if x.ColdBytes > 0 {
+		text += ", and a cold query reads " + Bytes(x.ColdBytes)
+	}
+	return text
+}
+
+// timed says what a query time is of.
+func timed(fetchesRows bool) string {
+	if fetchesRows {
+		return "a query"
+	}
+	return "a search"
+}
+
+// Totals returns the figures of all indexes and jobs together that are not zero.
+func Totals(g report.Gains) (list []Gain) {
 	if g.Measured == 1 {
 		list = append(list, Gain{job.FormatRecall(*g.Recall), "recall"})
 	} else if g.Measured > 1 {
 		list = append(list, Gain{job.FormatRecall(*g.Recall), fmt.Sprintf("median recall of %d indexes; the lowest is %s", g.Measured, job.FormatRecall(*g.LowestRecall))})
+	}
+	if lowest := g.LowestFilteredRecall; lowest != nil {
+		list = append(list, Gain{job.FormatRecall(*lowest), "recall under the worst filter"})
+	}
+	if g.IndexBytes > 0 && len(g.Indexes) > 1 {
+		list = append(list, Gain{Bytes(g.IndexBytes), "added by indexes"})
 	}
 	count := func(n int64, one, many string) {
 		if n == 1 {
@@ -35,14 +80,6 @@ func Gains(g report.Gains) (list []Gain) {
 		list = append(list, Gain{Bytes(g.Freed), "freed"})
 	}
 	return list
-}
-
-// SpeedUp is a factor, as 2.5× or 48×.
-func SpeedUp(factor float64) string {
-	if factor < 9.95 {
-		return fmt.Sprintf("%.1f×", factor)
-	}
-	return Grouped(int64(factor+0.5)) + "×"
 }
 
 // Grouped is a number with commas between its thousands.

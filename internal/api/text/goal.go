@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
@@ -35,13 +36,29 @@ func ParseSize(s string) (int64, error) {
 	return value.Size(s)
 }
 
+// ParseColumns reads columns with commas between them. The list is never nil, so that an empty one counts as given.
+func ParseColumns(s string) []string {
+	columns := []string{}
+	for column := range strings.SplitSeq(s, ",") {
+		if column = strings.TrimSpace(column); column != "" {
+			columns = append(columns, column)
+		}
+	}
+	return columns
+}
+
 // Size is a size bound in its shortest exact spelling, which ParseSize reads.
 func Size(n int64) string { return value.FormatSize(n) }
 
 // bounds says what an index has to achieve.
-func bounds(recall float64, maxSize int64) (says []string) {
+func bounds(recall float64, maxSize int64, filters []string) (says []string) {
 	if recall != 0 {
 		says = append(says, fmt.Sprintf("recall at least %v", recall))
+	}
+	if len(filters) > 0 && recall != 0 {
+		says = append(says, "also under "+indextype.FilterWords(filters))
+	} else if len(filters) > 0 {
+		says = append(says, "recall also under "+indextype.FilterWords(filters))
 	}
 	if maxSize != 0 {
 		says = append(says, "size at most "+Size(maxSize))

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -53,37 +55,131 @@ func chosen(j api.Job) string {
 // Line is a named value.
 type Line struct{ Name, Value string }
 
+type lines []Line
+
+func (l *lines) add(when bool, name, format string, args ...any) {
+	if when {
+		*l = append(*l, Line{name, fmt.Sprintf(format, args...)})
+	}
+}
+
 // Measured says what queries of an index have shown, but for the table of query options.
-func Measured(m job.Measurement, j api.Job) (lines []Line) {
-	add := func(when bool, name, format string, args ...any) {
-		if when {
-			lines = append(lines, Line{name, fmt.Sprintf(format, args...)})
-		}
-	}
-	add(m.Type != "", "type", "%s", strings.Join(append([]string{m.Type}, m.Set...), " "))
-	add(m.Wrong != "", "wrong", "%s", m.Wrong)
+func Measured(m job.Measurement, j api.Job) []Line {
+	var l lines
+	l.add(m.Type != "", "type", "%s", strings.Join(append([]string{m.Type}, m.Set...), " "))
+	l.add(m.Wrong != "", "wrong", "%s", m.Wrong)
 	if m.Recall != nil {
-		add(true, "recall@10", "%s, by %s", withError(*m.Recall, m.RecallError), queries(m.Queries))
+		l.add(true, "recall@10", "%s, by %s", withError(*m.Recall, m.RecallError), queries(m.Queries))
 	} else {
-		add(m.Wrong == "" && m.Queries > 0, "rows", "the same as a scan's, in %s", queries(m.Queries))
+		l.add(m.Wrong == "" && m.Queries > 0, "rows", "the same as a scan's, in %s", queries(m.Queries))
 	}
-	add(m.QueryMillis > 0 && m.ScanMillis > 0, "query time", "%s, and %s without the index", Millis(m.QueryMillis), Millis(m.ScanMillis))
-	add(m.QueryMillis > 0 && m.ScanMillis <= 0, "query time", "%s", Millis(m.QueryMillis))
-	add(m.Bytes > 0, "size", "%s for %s", Bytes(m.Bytes), Counted(m.Rows, "row"))
-	add(m.BuildSeconds > 0, "build time", "%.1f s, and %.1f s to verify", m.BuildSeconds, m.VerifySeconds)
+	l.addFilters(m)
+	if m.RecallAt100 != nil {
+		l.add(true, "recall@100", "%s", job.FormatRecall(*m.RecallAt100))
+	}
+	l.addDistances(m)
+	l.add(m.QueryMillis > 0, "query time", "%s", queryTime(m))
+	l.add(m.ColdBytes > 0, "cold query", "reads %s, as the first one after the table is opened", Bytes(m.ColdBytes))
+	l.add(m.Bytes > 0, "size", "%s for %s", Bytes(m.Bytes), Counted(m.Rows, "row"))
+	l.add(m.BuildSeconds > 0, "build time", "%.1f s, and %.1f s to verify", m.BuildSeconds, m.VerifySeconds)
 	for _, pair := range m.Set {
 		metric, is := strings.CutPrefix(pair, "metric=")
-		add(is, "metric", "%s; queries with another metric bypass the index", metric)
+		l.add(is, "metric", "%s; %s", metric, MetricEffect)
 	}
+	l.addAdvice(m, j)
+	return l
+}
+
+// MetricEffect says what an index's metric means for queries.
+const MetricEffect = "queries that name no metric adopt it, and those that name another bypass the index"
+
+// Caveats are the lines of Measured that an application must know of, for a report that has one line for a job.
+func Caveats(j api.Job) []Line {
+	var l lines
+	for _, m := range Measurements(j) {
+		if m.FilteredRecall != nil {
+			l.add(true, "filtered", "%s", filteredRecall(m))
+		}
+		if j.Spec.Mutation.Builds() && j.State == job.StateCommitted {
+			l.addDistances(m)
+		}
+		l.addAdvice(m, j)
+	}
+	return l
+}
+
+func (l *lines) addFilters(m job.Measurement) {
+	if m.FilteredRecall != nil {
+		l.add(true, "filtered", "%s", filteredRecall(m))
+	}
+	for _, f := range m.Filters {
+		text := withError(f.Recall, f.RecallError) + " for " + f.Filter
+		if f.InfiniteDistances {
+			text += "; some hits have an infinite _distance"
+		}
+		l.add(true, "filter", "%s", text)
+	}
+}
+
+func filteredRecall(m job.Measurement) string {
+	return withError(*m.FilteredRecall, m.FilteredRecallError) + " is the recall@10 under the worst filter"
+}
+
+func (l *lines) addDistances(m job.Measurement) {
+	if m.DistanceError == nil {
+		return
+	}
+	l.add(*m.DistanceError == 0, "distances", "exact")
+	l.add(*m.DistanceError > 0, "distances", "estimates, 95 %% of them within %s (%s %%) of the exact ones; thresholds and range searches can"+
+		" gain or lose hits near their bound; .refine_factor(1) gives exact ones", twoDigits(*m.DistanceError), twoDigits(100*m.DistanceRelativeError))
+}
+
+// twoDigits writes a number without an exponent, since distances have any scale.
+func twoDigits(x float64) string {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'g', 2, 64), 64) // it reads what it wrote
+	return strconv.FormatFloat(rounded, 'f', -1, 64)
+}
+
+func queryTime(m job.Measurement) string {
+	text := Millis(m.QueryMillis)
+	if m.ScanMillis > 0 {
+		text += fmt.Sprintf(", and %s without the index", Millis(m.ScanMillis))
+	}
+	if m.FetchesRows {
+		text += ", for 10 rows with all their columns"
+	}
+	return text
+}
+
+func (l *lines) addAdvice(m job.Measurement, j api.Job) {
 	for _, warning := range m.Warnings {
-		add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
+		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
 	}
-	problem := shortfall(m, j)
-	add(problem != "", "problem", "%s", problem)
+	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j))
+	l.add(problem != "", "problem", "%s", problem)
 	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], indextype.DefaultRecall)); found {
-		add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
+		l.add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
 	}
-	return lines
+	if o := m.FilterOptions; o != nil {
+		l.add(true, "use", "table.%s.where(filter) for a filtered recall of %s, in %s", Search(*o), job.FormatRecall(o.Recall), Millis(o.QueryMillis))
+	}
+}
+
+// filteredShortfall is shortfall under the filter columns that a check was given.
+func filteredShortfall(m job.Measurement, j api.Job) string {
+	goal := j.Spec.Goal
+	target := cmp.Or(j.Targets[m.Index], indextype.DefaultRecall)
+	if !Checked(j) || len(goal.Filters) == 0 || m.FilteredRecall == nil || *m.FilteredRecall+m.FilteredRecallError >= target {
+		return ""
+	}
+	if goal.InheritedFilters {
+		return fmt.Sprintf("filtered recall is below the index's target of %g", target)
+	}
+	command := job.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0)
+	for _, column := range goal.Filters {
+		command += " --filter " + safetext.Quoted(column)
+	}
+	return fmt.Sprintf("filtered recall is below %g; for an index that holds it, run: %s", target, command)
 }
 
 // shortfall says that a check has found a low recall, or nothing. A build says so in its message or in a warning.
@@ -119,7 +215,7 @@ func remedy(m job.Measurement, target float64) (job.QueryOptions, bool) {
 // Options are the rows of the table of query options. The first is the query without any, to compare with.
 func Options(m job.Measurement) []job.QueryOptions {
 	plain := func(o job.QueryOptions) bool { return o.Nprobes == 0 && o.RefineFactor == 0 && o.Ef == 0 }
-	if m.Recall == nil || len(m.Options) == 0 || slices.ContainsFunc(m.Options, plain) {
+	if m.Recall == nil || m.QueryMillis == 0 || len(m.Options) == 0 || slices.ContainsFunc(m.Options, plain) {
 		return m.Options
 	}
 	return append([]job.QueryOptions{{Recall: *m.Recall, QueryMillis: m.QueryMillis}}, m.Options...)

@@ -5,14 +5,18 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-// IndexRecall is an index's current recall and its target, as "0.972 ± 0.006, target 0.95", or nothing.
+// IndexRecall is an index's current recall and its target, as "0.972 ± 0.006, filtered 0.951 ± 0.010, target 0.95", or nothing.
 func IndexRecall(q planner.IndexQuality) string {
 	var parts []string
 	if _, known := q.Recall(); known {
 		parts = append(parts, sampleRecall(q.Current))
+		if s := q.Current; s.FilteredRecall != nil {
+			parts = append(parts, "filtered "+withError(*s.FilteredRecall, s.FilteredRecallError))
+		}
 	} else if q.OwnQueries == nil && (q.Target != 0 || EarlierRecall(q) != "") {
 		parts = append(parts, "not measured")
 	}
@@ -21,6 +25,9 @@ func IndexRecall(q planner.IndexQuality) string {
 	}
 	if q.Target != 0 {
 		parts = append(parts, fmt.Sprintf("target %g", q.Target))
+	}
+	if len(q.Filters) > 0 {
+		parts = append(parts, "also under "+indextype.FilterWords(q.Filters))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -37,6 +44,18 @@ func LowestRecall(qualities []planner.IndexQuality) (shown string) {
 	for _, q := range qualities {
 		if recall, known := q.Recall(); known && recall <= lowest {
 			lowest, shown = recall, job.FormatRecall(recall)
+		}
+	}
+	return shown
+}
+
+// LowestFilteredRecall is that of a table's worst index under its worst filter, or nothing.
+func LowestFilteredRecall(qualities []planner.IndexQuality) (shown string) {
+	lowest := 1.0
+	for _, q := range qualities {
+		if s := q.Current; s != nil && s.FilteredRecall != nil && *s.FilteredRecall <= lowest {
+			lowest = *s.FilteredRecall
+			shown = job.FormatRecall(lowest)
 		}
 	}
 	return shown
@@ -62,5 +81,9 @@ func QueryTime(s *job.Sample) string {
 	if s == nil || s.QueryMillis == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s a query, %s without the index", Millis(s.QueryMillis), Millis(s.ScanMillis))
+	text := fmt.Sprintf("%s a query, %s without the index", Millis(s.QueryMillis), Millis(s.ScanMillis))
+	if s.ColdBytes > 0 {
+		text += "; a cold query reads " + Bytes(s.ColdBytes)
+	}
+	return text
 }

@@ -34,7 +34,7 @@ func RuleExtras(r rule.Rule) string {
 	var says []string
 	for _, x := range r.Indexes {
 		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))
-		if goal := bounds(x.Recall, x.MaxSize); goal != nil {
+		if goal := bounds(x.Recall, x.MaxSize, x.Filters); goal != nil {
 			says[len(says)-1] += " (" + strings.Join(goal, ", ") + ")"
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // The table of index types has two parts. The basic part is what masters of level 1, workers without a protocol and other
-// backends know. A job that uses anything beyond it is extended: it needs level 2, and a worker of job.WorkerProtocol.
+// backends know. A job that uses anything beyond it is extended: it needs level 2, and a worker of job.GoalProtocol.
 
 // basic returns the type without its extensions.
 func (d Def) basic() Def {

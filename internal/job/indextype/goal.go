@@ -21,18 +21,30 @@ type Goal struct {
 	NoWorse bool `cbor:"4,keyasint,omitzero" json:"no_worse,omitzero" doc:"an index with a lower recall than the old one is not committed"`
 	// Inherited keeps the job from setting a target: one that came from a rule or the default must end with that.
 	Inherited bool `cbor:"5,keyasint,omitzero" json:"inherited,omitzero" doc:"the request names no recall, so the job has that of the index that it replaces"`
+
+	// Filters are all that a CHECK takes.
+	Filters []string `cbor:"6,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"columns by which queries filter; the recall must hold under such filters, too"`
+	// InheritedFilters is Inherited for the filters.
+	InheritedFilters bool `cbor:"7,keyasint,omitzero" json:"inherited_filters,omitzero" level:"3" doc:"the request names no filters, so the job has those of the index"`
+}
+
+// IsZero reports whether nothing is asked for.
+func (g Goal) IsZero() bool {
+	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
 // worker, and lets other backends build what they always did.
-func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 }
+func (g Goal) Binding() bool { return g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) > 0 }
 
 // CheckGoal refuses a goal that is malformed, or that the job or the cluster cannot take.
 func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 	switch {
-	case g == Goal{}:
+	case g.IsZero():
 		return nil
-	case !m.Builds():
+	case len(g.Filters) > 0 && !m.Builds() && m != mutation.Check:
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no filter columns", m), "leave them out")
+	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) == 0):
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")
@@ -40,13 +52,16 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 	if refusal := g.CheckBounds(); refusal != nil {
 		return refusal
 	}
+	if len(g.Filters) > 0 && level < FilterLevel {
+		return refuse.AboveLevel("a filter column", FilterLevel, level)
+	}
 	if level < 2 {
 		return refuse.AboveLevel("a recall target or a size bound", 2, level)
 	}
 	return nil
 }
 
-// CheckBounds refuses a recall or a size that is none. 0 stands for one that is not set.
+// CheckBounds refuses a recall, a size or a filter column that is none. 0 stands for one that is not set.
 func (g Goal) CheckBounds() *refuse.Refusal {
 	const share = "the recall is a share above 0 and at most 1, not %v"
 	switch {
@@ -57,5 +72,5 @@ func (g Goal) CheckBounds() *refuse.Refusal {
 	case g.MaxSize < 0:
 		return refuse.Invalid("the size bound is negative")
 	}
-	return nil
+	return checkFilters(g.Filters)
 }

@@ -56,7 +56,7 @@ func optionalFlag(name, help, standard string) Param {
 // Parameters of vector indexes.
 var (
 	metric = Param{
-		Name: Metric, Help: "distance metric; uint8 takes only hamming, and multivectors only cosine",
+		Name: Metric, Help: "distance metric, which queries that name none adopt; uint8 takes only hamming, and multivectors only cosine",
 		Words: []string{"l2", "cosine", "dot"}, MoreWords: []string{"hamming"}, Default: "l2",
 	}
 	codeBits = Param{

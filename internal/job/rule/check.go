@@ -74,7 +74,7 @@ func (r *Rule) checkNever(of string) *refuse.Refusal {
 func (r *Rule) textSize() int {
 	size := len(r.Tables) + len(r.Hours) + len(strings.Join(r.Never, ""))
 	for _, x := range r.Indexes {
-		size += len(x.Column) + len(x.Name) + len(x.Type) + len(strings.Join(x.Set, ""))
+		size += len(x.Column) + len(x.Name) + len(x.Type) + len(strings.Join(x.Set, "")) + len(strings.Join(x.Filters, ""))
 	}
 	return size
 }
@@ -125,12 +125,17 @@ func checkIndex(x *Index, of string) *refuse.Refusal {
 		}
 		x.Type = kind
 	}
-	if refusal := (indextype.Goal{Recall: x.Recall, MaxSize: x.MaxSize}).CheckBounds(); refusal != nil {
+	if refusal := (indextype.Goal{Recall: x.Recall, MaxSize: x.MaxSize, Filters: x.Filters}).CheckBounds(); refusal != nil {
 		refusal.Message = of + ": " + refusal.Message
 		return refusal
 	}
 	if x.Recall != 0 && !x.MayBeVector() {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s sets a recall target on the %s index of %+q, which is exact", of, x.Type, safetext.Clipped(x.Column)), "leave it out")
+	}
+	if len(x.Filters) == 0 {
+		x.Filters = nil // an empty list would need the feature level
+	} else if !x.MayBeVector() {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s sets filter columns on the %s index of %+q, which is exact", of, x.Type, safetext.Clipped(x.Column)), "leave them out")
 	}
 	for _, pair := range x.Set {
 		if key, _, ok := strings.Cut(pair, "="); !ok || key == "" {

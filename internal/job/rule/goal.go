@@ -13,16 +13,32 @@ type IndexGoal struct {
 	Recall  *float64 `json:"recall,omitzero" doc:"0 brings back the default"`
 	MaxSize *int64   `json:"max_size,omitzero" doc:"in bytes; 0 brings back the default"`
 	Metric  *string  `json:"metric,omitzero" doc:"an empty one brings back the default"`
+
+	Filters []string `json:"filters,omitzero" doc:"columns by which queries filter; an empty list: none"`
+}
+
+// IsZero reports whether the goal changes nothing.
+func (g IndexGoal) IsZero() bool {
+	return g.Recall == nil && g.MaxSize == nil && g.Metric == nil && g.Filters == nil
 }
 
 // Schema is what a goal needs to know of a table.
 type Schema struct {
 	ScalarColumns []string
 	VectorIndexes []Index // the table's own, as a rule asks for them; without any, one on its only vector column
+	// CheckFilter refuses a column by which the table's queries cannot filter. It is nil if the table is not known.
+	CheckFilter func(column string) *refuse.Refusal
+}
+
+func (s Schema) checkFilter(column string) *refuse.Refusal {
+	if s.CheckFilter == nil {
+		return nil
+	}
+	return s.CheckFilter(column)
 }
 
 func (g IndexGoal) setsAny() bool {
-	return g.Recall != nil && *g.Recall != 0 || g.MaxSize != nil && *g.MaxSize != 0 || g.Metric != nil && *g.Metric != ""
+	return g.Recall != nil && *g.Recall != 0 || g.MaxSize != nil && *g.MaxSize != 0 || g.Metric != nil && *g.Metric != "" || len(g.Filters) > 0
 }
 
 // Set changes one index.
@@ -32,6 +48,9 @@ func (g IndexGoal) Set(x *Index) {
 	}
 	if g.MaxSize != nil {
 		x.MaxSize = *g.MaxSize
+	}
+	if g.Filters != nil {
+		x.Filters = append([]string(nil), g.Filters...)
 	}
 	if g.Metric != nil {
 		x.Set = slices.DeleteFunc(slices.Clone(x.Set), func(pair string) bool { return strings.HasPrefix(strings.ToLower(pair), "metric=") })
@@ -47,10 +66,15 @@ func (g IndexGoal) apply(r *Rule, schema Schema) *refuse.Refusal {
 	vector := func(x Index) bool {
 		return x.MayBeVector() && !slices.ContainsFunc(schema.ScalarColumns, func(column string) bool { return strings.EqualFold(column, x.Column) })
 	}
+	for _, column := range g.Filters {
+		if refusal := schema.checkFilter(column); refusal != nil {
+			return refusal
+		}
+	}
 	r.Indexes = slices.Clone(r.Indexes)
 	if g.setsAny() && !slices.ContainsFunc(r.Indexes, vector) {
 		if len(schema.VectorIndexes) == 0 {
-			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("recall, size and metric are for a vector index, and the rule for %s asks for none", r.Tables),
+			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("recall, size, metric and filters are for a vector index, and the rule for %s asks for none", r.Tables),
 				"add the vector column to the rule's indexes, as with: --index COLUMN")
 		}
 		r.Indexes = append(r.Indexes, schema.VectorIndexes...)

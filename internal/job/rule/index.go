@@ -18,10 +18,13 @@ type Index struct {
 
 	Recall  float64 `cbor:"5,keyasint,omitzero" json:"recall,omitzero" level:"2" doc:"of a vector index: the recall to reach and to keep; default: 0.95 for a new index without a type"`
 	MaxSize int64   `cbor:"6,keyasint,omitzero" json:"max_size,omitzero" level:"2" doc:"the most bytes that the index may have when it is built"`
+
+	Filters []string `cbor:"7,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"of a vector index: up to 4 columns by which queries filter; its recall must hold under such filters, too"`
 }
 
 func sameIndex(a, b Index) bool {
-	return a.Column == b.Column && a.Name == b.Name && a.Type == b.Type && slices.Equal(a.Set, b.Set) && a.Recall == b.Recall && a.MaxSize == b.MaxSize
+	return a.Column == b.Column && a.Name == b.Name && a.Type == b.Type && slices.Equal(a.Set, b.Set) &&
+		a.Recall == b.Recall && a.MaxSize == b.MaxSize && slices.Equal(a.Filters, b.Filters)
 }
 
 // IndexName is the name that the index gets.

@@ -14,7 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-// checkGoal makes the checks of a request's recall and size that need no table.
+// checkGoal makes the checks of a request's recall, size and filter columns that need no table.
 func checkGoal(p *plan) error {
 	goal := p.asked()
 	if refusal := indextype.CheckGoal(p.level, p.sub.Mutation, goal); refusal != nil {
@@ -22,7 +22,7 @@ func checkGoal(p *plan) error {
 	}
 	if goal.Binding() && p.onlyOthers {
 		return invalid("start one with: lancemaster worker; or ask without them",
-			"only lancemaster workers can meet a recall target or a size bound, and none is registered")
+			"only lancemaster workers can meet a recall target, a size bound or a filter, and none is registered")
 	}
 	if p.level >= 2 {
 		goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
@@ -33,7 +33,11 @@ func checkGoal(p *plan) error {
 
 // asked is the goal as the request states it.
 func (p *plan) asked() indextype.Goal {
-	return indextype.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize}
+	goal := indextype.Goal{Recall: p.sub.Recall, MaxSize: p.sub.MaxSize}
+	if len(p.sub.Filters) > 0 {
+		goal.Filters = p.sub.Filters
+	}
+	return goal
 }
 
 // leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.
@@ -41,35 +45,66 @@ func (p *plan) leavesChoice() bool {
 	return p.level >= 2 && p.workers && indextype.LeavesChoice(p.sub.IndexType, p.sub.Properties)
 }
 
-// rebuildGoal completes the goal of a REPLACE. A person's is held to that of the old index, unless it says how to build it or
-// names a recall.
+// rebuildGoal completes the goal of a REPLACE. A person's is held to that of the old index, unless it says how to build it.
+// A recall and filter columns that it names take the place of the old ones.
 func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vectors bool) error {
 	// A target may change the type of a vector index. The type of another one says which queries it answers.
 	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || vectors)
-	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem || p.sub.Recall != 0 {
+	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem {
 		return nil
 	}
-	stored, err := s.state.TableRecord(p.target.TableKey())
+	qualities, err := s.qualities(p, d)
 	if err != nil {
 		return err
 	}
-	kept := planner.QualityOf(planner.Qualities(s.ruleOf(p), d, stored.PlannerStatus()), old.Name).Goal
-	if kept.Recall != 0 && !p.leavesChoice() {
+	kept := planner.QualityOf(qualities, old.Name).Goal
+	goal := &p.spec.Goal
+	if p.sub.Filters == nil && len(kept.Filters) > 0 && (p.leavesChoice() || p.sub.Recall != 0) {
+		goal.Filters = kept.Filters
+		goal.InheritedFilters = true
+	}
+	if p.sub.Recall != 0 {
+		return nil
+	}
+	if len(goal.Filters) > 0 && !p.leavesChoice() {
+		goal.Recall = kept.Recall
+	} else if kept.Recall != 0 && !p.leavesChoice() {
 		p.detail = fmt.Sprintf("%s has the recall target %g, which this build need not meet, as it names a type or parameters;"+
 			" to insist on it, add --recall %[2]g", old.Name, kept.Recall)
 	}
 	if !kept.Binding() || !p.leavesChoice() {
 		return nil
 	}
-	goal := &p.spec.Goal
 	goal.Inherited, goal.Recall, goal.MaxSize = true, kept.Recall, cmp.Or(goal.MaxSize, kept.MaxSize)
-	for _, metric := range p.sub.Properties { // the only one; what was chosen for another metric may not suit it
+	goal.Choose = goal.Choose || kept.Choose && len(goal.Filters) > 0 // the usual number of partitions would miss the target
+	for _, metric := range p.sub.Properties {                         // the only one; what was chosen for another metric may not suit it
 		goal.Choose = goal.Choose || kept.Choose && !strings.EqualFold(metric, string(old.Metric))
 	}
 	if kept.Recall != 0 && !goal.Choose {
 		p.detail = fmt.Sprintf("%s keeps its type and its recall target; to let the worker choose the type, add --recall %g", old.Name, kept.Recall)
 	}
 	return nil
+}
+
+func (s *Service) qualities(p *plan, d *lance.Dataset) ([]planner.IndexQuality, error) {
+	stored, err := s.state.TableRecord(p.target.TableKey())
+	if err != nil {
+		return nil, err
+	}
+	return planner.Qualities(s.ruleOf(p), d, stored.PlannerStatus()), nil
+}
+
+// warnOfMetric notes that the job changes the metric of queries that name none.
+func (p *plan) warnOfMetric(d *lance.Dataset) {
+	var warning string
+	if p.spec.Mutation == mutation.Drop {
+		warning = planner.DropChangesMetric(d, p.target.IndexName)
+	} else if p.spec.IndexType.IsVector() {
+		warning = planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, p.spec.Properties()[indextype.Metric])
+	}
+	if warning != "" {
+		p.warnings = append(p.warnings, warning)
+	}
 }
 
 func (s *Service) ruleOf(p *plan) (rule *rule.Rule) {

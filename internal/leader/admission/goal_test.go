@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -65,7 +66,7 @@ func TestGoalOfARequest(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if spec := out.Job.Spec; spec.Goal != tc.goal || spec.IndexType != tc.guess {
+			if spec := out.Job.Spec; !reflect.DeepEqual(spec.Goal, tc.goal) || spec.IndexType != tc.guess {
 				t.Errorf("got %+v", spec)
 			}
 			old := &job.WorkerInfo{IndexTypes: []indextype.Type{tc.guess}, LocalFiles: true}
@@ -111,7 +112,7 @@ func TestGoalsNeedTheLevelAndAWorker(t *testing.T) {
 		}
 	}
 	out, err := old.submit(job.Submission{Table: "indexed", Column: "vec", Mutation: mutation.Replace, Actor: job.ActorSystem})
-	if err != nil || out.Job.Spec.Goal != (indextype.Goal{}) {
+	if err != nil || !out.Job.Spec.Goal.IsZero() {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -179,7 +180,7 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 		State: job.StatePending,
 	}
 	want.Spec.UUID = got.Spec.UUID
-	if got.Target != want.Target || got.Spec != want.Spec || got.Snapshot != want.Snapshot || got.Creator != want.Creator || got.CreatedAt != want.CreatedAt || got.State != want.State {
+	if got.Target != want.Target || !reflect.DeepEqual(got.Spec, want.Spec) || got.Snapshot != want.Snapshot || got.Creator != want.Creator || got.CreatedAt != want.CreatedAt || got.State != want.State {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 	if owner, held := c.FenceOwner(want.Target.Fence()); !held || owner != 1 {

@@ -29,6 +29,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		if err := s.callerSnapshot(p); err != nil {
 			return "", err
 		}
+		p.bindRecall()
 		return "", s.guardReaders(ctx, p, nil)
 	}
 	d, err := s.tables.Open(ctx, p.target)
@@ -45,6 +46,11 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 	if err := takeQueries(p, d); err != nil {
 		return "", err
 	}
+	if err := s.takeFilters(p, d); err != nil {
+		return "", err
+	}
+	p.bindRecall()
+	p.warnOfMetric(d)
 	return "", s.guardReaders(ctx, p, d)
 }
 

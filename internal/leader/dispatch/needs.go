@@ -17,8 +17,9 @@ type needs struct {
 	short    bool
 	local    bool // the table is in the master's file system
 	worker   bool // only a lancemaster worker will do
-	protocol bool // job.WorkerProtocol
+	protocol bool // job.GoalProtocol
 	goal     bool // somebody has set a recall target or a size bound
+	filters  bool // job.FilterProtocol
 	writes   bool
 	nullable bool
 	memory   int64          // that was too little
@@ -41,6 +42,7 @@ func needsOf(rec *job.Record) needs {
 	}
 	n.memory, n.protocol = rec.Memory, spec.NeedsProtocol()
 	n.goal = spec.Goal.Binding()
+	n.filters = len(spec.Goal.Filters) > 0
 	n.worker = n.worker || n.goal || spec.Extended
 	if spec.Mutation.Builds() {
 		n.index, n.engine = spec.IndexType, spec.Engine
@@ -77,9 +79,11 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Measured().Pylance)
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
-	case n.goal && w.Protocol < job.WorkerProtocol:
+	case n.filters && w.Protocol < job.FilterProtocol:
+		return "is too old to measure recall under filters; upgrade it"
+	case n.goal && w.Protocol < job.GoalProtocol:
 		return "is too old to meet a recall target or a size bound; upgrade it"
-	case n.protocol && w.Protocol < job.WorkerProtocol:
+	case n.protocol && w.Protocol < job.GoalProtocol:
 		return "is too old to keep the parameters and formats of this table's indexes; upgrade it"
 	case n.engine != "" && !w.Runs(n.engine):
 		return "does not build with " + n.engine

@@ -47,6 +47,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 	}
 	if kind.Takes("metric") {
 		x.Recall, x.MaxSize = cmp.Or(x.Recall, goal.Recall), cmp.Or(x.MaxSize, goal.MaxSize)
+		x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
 	}
 	for _, pair := range was.Set {
 		name, _, _ := strings.Cut(pair, "=")

@@ -13,10 +13,13 @@ import (
 )
 
 // forColumn leaves out what only a vector index takes, unless the column holds vectors: keep puts that on all indexes.
+// It also leaves out the filter columns that the table lacks.
 func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 	if !holdsVectors(d, x.Column) {
 		x.Recall, x.MaxSize, x.Set = 0, 0, slices.DeleteFunc(slices.Clone(x.Set), isMetric)
+		x.Filters = nil
 	}
+	x.Filters, _ = usableFilters(d, x.Filters)
 	return x
 }
 
@@ -30,12 +33,13 @@ func isMetric(pair string) bool { return sets([]string{pair}, "metric") }
 // leftToWorker reports whether the worker chooses the definition of an index that has been there: the rule names none,
 // and either has a goal, or the worker chose the last one.
 func leftToWorker(x rule.Index, remembered indextype.Goal) bool {
-	return indextype.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || remembered.Choose)
+	return indextype.LeavesChoice(string(x.Type), x.Properties()) && (x.Recall != 0 || x.MaxSize != 0 || len(x.Filters) > 0 || remembered.Choose)
 }
 
-// targetOf returns the recall to keep, or 0: that of the rule, else a person's, else the one that the worker chooses for.
+// targetOf returns the recall to keep, or 0: that of the rule, else a person's, else the default if the worker chooses or there are
+// filter columns.
 func targetOf(x rule.Index, remembered indextype.Goal) float64 {
-	if leftToWorker(x, remembered) {
+	if leftToWorker(x, remembered) || len(x.Filters)+len(remembered.Filters) > 0 {
 		return cmp.Or(x.Recall, remembered.Recall, indextype.DefaultRecall)
 	}
 	return cmp.Or(x.Recall, remembered.Recall)
@@ -59,12 +63,17 @@ func Retarget(table string, r *rule.Rule, column, index string) string {
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.
 func Target(r *rule.Rule, st job.IndexStatus) float64 {
+	return targetOf(askedFor(r, st.Column, st.Name), st.Quality.Goal)
+}
+
+// askedFor returns what a rule says of an index, which may be nothing. The rule may be nil.
+func askedFor(r *rule.Rule, column, index string) rule.Index {
 	for _, x := range cmp.Or(r, &rule.Rule{}).Indexes {
-		if isAbout(x, st.Column, st.Name) {
-			return targetOf(x, st.Quality.Goal)
+		if isAbout(x, column, index) {
+			return x
 		}
 	}
-	return targetOf(rule.Index{}, st.Quality.Goal)
+	return rule.Index{}
 }
 
 func isAbout(x rule.Index, column, index string) bool {
@@ -82,5 +91,6 @@ func (p *planner) aimed(x rule.Index) rule.Index {
 		x.Type = cmp.Or(x.Type, indextype.Type(st.Type))
 	}
 	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
+	x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
 	return x
 }

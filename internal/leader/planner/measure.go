@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -64,9 +65,12 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 		c.Reason = "it has not been measured"
 		return c
 	}
+	filters := p.quality(st.Name).Filters
 	switch changed := p.changedSince(st, last.Rows, last.AddedRows); {
 	case last.Rows == 0 && !last.Built:
 		c.Reason, c.At = "the last check has measured nothing", times.MillisOf(last.At.Time().Add(checkAgain))
+	case len(filters) > 0 && !last.MeasuredUnder(filters):
+		c.Reason = "it has not been measured under " + indextype.FilterWords(filters)
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil:

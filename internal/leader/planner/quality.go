@@ -23,14 +23,18 @@ const PoorRecall = 0.9
 type IndexQuality struct {
 	Index      string       `json:"index"`
 	Target     float64      `json:"target,omitzero" doc:"the recall that a rule keeps"`
-	Current    *job.Sample  `json:"current,omitempty" doc:"the newest measurement; missing: there is none, or somebody else has replaced the index since"`
+	Filters    []string     `json:"filters,omitzero" doc:"the columns under whose filters the target must hold, too"`
+	Ignored    string       `json:"ignored_filters,omitzero" doc:"which of its filter columns the table lacks"`
+	Current    *job.Sample  `json:"current,omitempty" doc:"the newest measurement; missing: there is none, the index covers no rows, or somebody else has replaced it since"`
 	OwnQueries *job.Sample  `json:"own_queries,omitempty" doc:"the newest measurement with a caller's vectors"`
 	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
-	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, or clearly below what it had"`
+	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, also under its filters, or clearly below what it had"`
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
 
-	// Goal is what a rebuild has to achieve: the target, a person's size bound, and whether the worker may choose.
+	// Goal is what a rebuild has to achieve: the target, the filters, a person's size bound, and whether the worker may choose.
 	Goal indextype.Goal `json:"-"`
+	// Empty says that the index covers no rows, so that no measurement describes it.
+	Empty bool `json:"-"`
 }
 
 // Recall returns the current one, if it is known.
@@ -80,15 +84,22 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 		}
 		if holdsVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
-			q.Goal = indextype.Goal{Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize}
+			q.Filters = filtersOf(d, wanted[st.Name].Filters, st.Quality.Goal.Filters)
+			q.Ignored = ignoredFilters(d, slices.Concat(askedFor(r, st.Column, st.Name).Filters, st.Quality.Goal.Filters))
+			q.Goal = indextype.Goal{
+				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize, Filters: q.Filters,
+			}
 		}
-		if describes(st.Quality.OwnQueries, d, st.Name) {
+		q.Empty = isEmpty(st, d)
+		if !q.Empty && describes(st.Quality.OwnQueries, d, st.Name) {
 			q.OwnQueries = st.Quality.OwnQueries
 		}
-		if newest := st.Quality.Newest(); describes(newest, d, st.Name) {
-			q.Current, q.Wrong, q.Low = newest, st.Quality.Wrong, low(newest, st.Quality.Baseline, q.Target)
+		if newest := st.Quality.Newest(); !q.Empty && describes(newest, d, st.Name) {
+			q.Current = newest
+			q.Wrong = st.Quality.Wrong
+			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters())
 		}
-		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil {
+		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil || q.Ignored != "" {
 			list = append(list, q)
 		}
 	}
@@ -115,6 +126,14 @@ func describes(s *job.Sample, d *lance.Dataset, index string) bool {
 	})
 }
 
+// isEmpty reports whether an index covers no rows, as after an overwrite. Where the manifest does not tell, the status may.
+func isEmpty(st job.IndexStatus, d *lance.Dataset) bool {
+	if empty, known := health.CoversNothing(d, st.Name); known {
+		return empty
+	}
+	return st.CoversNothing()
+}
+
 func otherKind(s *job.Sample, x lance.Index) bool {
 	return s.OtherKind(string(x.Type), string(x.Metric))
 }
@@ -129,6 +148,16 @@ func low(s, baseline *job.Sample, target float64) string {
 		return fmt.Sprintf("recall %s, down from %s", job.FormatRecall(*s.Recall), job.FormatRecall(*baseline.Recall))
 	}
 	return ""
+}
+
+// lowUnderFilters is low for the filter columns that somebody has named. Other filters are only shown.
+func (q IndexQuality) lowUnderFilters() string {
+	s := q.Current
+	if len(q.Filters) == 0 || !s.MeasuredUnder(q.Filters) || s.FilteredRecall == nil || *s.FilteredRecall+s.FilteredRecallError >= q.Target {
+		return ""
+	}
+	return fmt.Sprintf("filtered recall %s, and its target is %g, also under %s",
+		job.FormatRecall(*s.FilteredRecall), q.Target, indextype.FilterWords(q.Filters))
 }
 
 func fallen(s, baseline *job.Sample) bool {

@@ -33,8 +33,9 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):
 		return "its recall is low", "the index has " + q.Low
 	case known && p.slowSamples(st) > 1:
+		first := firstTimed(st.Quality)
 		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
-			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
+			q.Current.QueryMillis, q.Current.Rows, first.QueryMillis, first.Rows)
 	case known && q.Target != 0 && outgrewFlat(st.Quality):
 		return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and is as large as %d vectors now",
 			st.Quality.Baseline.Rows, q.Current.Rows)
@@ -50,7 +51,8 @@ func outgrewFlat(q job.Quality) bool {
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one
 // would end likewise.
 func asGoodAsBuilt(q IndexQuality, kept job.Quality) bool {
-	return q.Target != 0 && kept.BuiltFor >= q.Target && kept.Baseline != nil && low(kept.Baseline, nil, q.Target) != "" && !fallen(q.Current, kept.Baseline)
+	return q.Target != 0 && kept.BuiltFor >= q.Target && kept.Baseline != nil && (len(q.Filters) == 0 || kept.Baseline.MeasuredUnder(q.Filters)) &&
+		low(kept.Baseline, nil, q.Target) != "" && !fallen(q.Current, kept.Baseline)
 }
 
 // mostlyNew stands in for a measurement where none can be had.
@@ -66,17 +68,32 @@ func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
 // slowSamples counts the newest measurements in a row whose queries were clearly slower than at first. Times are noisy, so
 // they count only once much of the table has changed.
 func (p *planner) slowSamples(st job.IndexStatus) (n int) {
-	first := st.Quality.Baseline
+	first := firstTimed(st.Quality)
 	if first == nil || first.QueryMillis <= 0 || !p.changedMuch(st, first.Rows, first.AddedRows) {
 		return 0
 	}
 	for _, s := range slices.Backward(st.Quality.History) {
-		if s.At <= first.At || !slow(s, *first) {
+		if s.At <= first.At || s.FetchesRows != first.FetchesRows || !slow(s, *first) {
 			break
 		}
 		n++
 	}
 	return n
+}
+
+// firstTimed returns the oldest sample of an index that timed the same query as the newest, or nil. Workers of earlier
+// releases timed only the search.
+func firstTimed(q job.Quality) *job.Sample {
+	first := q.Baseline
+	newest := q.Newest()
+	if first == nil || newest == nil || first.FetchesRows == newest.FetchesRows {
+		return first
+	}
+	i := slices.IndexFunc(q.History, func(s job.Sample) bool { return s.At >= first.At && s.FetchesRows == newest.FetchesRows })
+	if i < 0 {
+		return nil
+	}
+	return &q.History[i]
 }
 
 // slow compares two samples, which different machines may have measured. A slower machine has a slower scan, too; so has a

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // Chore is a task: something that a table needs, now or later. The API has released this name.
@@ -23,6 +24,7 @@ type Chore struct {
 	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
 	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
 	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
+	Warnings []string      `json:"warnings,omitzero" doc:"what a person may not expect of it; only where a table was read for the answer"`
 
 	Rows      int64          `json:"-"` // that wait for it
 	OlderThan times.Duration `json:"-"` // of a cleanup
@@ -49,6 +51,19 @@ func (c *Chore) Builds(column string) bool {
 	return c.build != nil && strings.EqualFold(c.build.Column, column)
 }
 
+// Warn notes what a person may not expect of the task: a change of the metric, or filter columns that the table lacks.
+func (c *Chore) Warn(d *lance.Dataset, r *rule.Rule) {
+	warnings := []string{c.changesMetric(d)}
+	if c.build != nil && holdsVectors(d, c.build.Column) {
+		warnings = append(warnings, ignoredFilters(d, askedFor(r, c.build.Column, c.Index).Filters))
+	}
+	for _, warning := range warnings {
+		if warning != "" {
+			c.Warnings = append(c.Warnings, warning)
+		}
+	}
+}
+
 // notBefore puts the task off.
 func (c *Chore) notBefore(at time.Time, why string) {
 	if times.MillisOf(at) <= c.At {
@@ -71,6 +86,7 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	if c.build != nil {
 		s.Column, s.IndexType, s.Properties = c.build.Column, string(c.build.Type), c.build.Properties()
 		s.Recall, s.MaxSize = c.build.Recall, c.build.MaxSize
+		s.Filters = c.build.Filters
 	}
 	return s
 }

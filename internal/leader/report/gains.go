@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -19,19 +20,45 @@ type Gains struct {
 	Measured     int      `json:"indexes_measured" doc:"vector indexes whose recall is known"`
 	Recall       *float64 `json:"recall,omitzero" doc:"their median"`
 	LowestRecall *float64 `json:"lowest_recall,omitzero"`
-	SpeedUp      float64  `json:"speed_up,omitzero" doc:"how many times faster a query is with an index than a scan; the median of those that were timed"`
+	SpeedUp      float64  `json:"speed_up,omitzero" doc:"how many times faster a query is with an index than a scan; the median of the vector indexes, or else of the others"`
+
+	LowestFilteredRecall *float64    `json:"lowest_filtered_recall,omitzero" doc:"of any index under any filter that was tried"`
+	IndexBytes           int64       `json:"index_bytes,omitzero" doc:"the space that the measured indexes add"`
+	Indexes              []IndexGain `json:"indexes,omitzero" doc:"the 20 that save a query the most time, that one first"`
+	MoreIndexes          int         `json:"more_indexes,omitzero" doc:"how many others were timed"`
 }
+
+// mostIndexGains bounds Gains.Indexes.
+const mostIndexGains = 20
+
+// IndexGain is what one index gives and costs, as last measured.
+type IndexGain struct {
+	Table   string `json:"table"`
+	Locator string `json:"locator"`
+	Index   string `json:"index"`
+	Type    string `json:"type,omitzero"`
+
+	ScanMillis  float64 `json:"scan_ms" doc:"the median time of a query without the index"`
+	QueryMillis float64 `json:"query_ms" doc:"the same with it"`
+	FetchesRows bool    `json:"fetches_rows,omitzero" doc:"the query has limit 10 and fetches all columns; otherwise the search alone was timed"`
+	Bytes       int64   `json:"bytes" doc:"the size of the index"`
+	ColdBytes   int64   `json:"cold_bytes,omitzero" doc:"what the first query of a freshly opened table reads"`
+
+	Recall         *float64 `json:"recall,omitzero" doc:"missing: the index is exact"`
+	FilteredRecall *float64 `json:"filtered_recall,omitzero" doc:"under the worst of the filters that were tried"`
+}
+
+func (x IndexGain) timed() bool { return x.QueryMillis > 0 && x.ScanMillis > 0 }
+
+func (x IndexGain) vector() bool { return x.Recall != nil || indextype.Type(x.Type).IsVector() }
 
 // Tally adds up gains.
 type Tally struct {
 	sums   Gains
-	newest map[[2]string]timing // by table and index
+	newest map[indexKey]IndexGain
 }
 
-type timing struct {
-	recall      *float64
-	query, scan float64
-}
+type indexKey struct{ locator, index string }
 
 // Add counts a job that has ended.
 func (t *Tally) Add(r *job.Record) {
@@ -48,17 +75,19 @@ func (t *Tally) Add(r *job.Record) {
 		t.sums.Freed += amount
 	case r.State != job.StateCommitted:
 		return
+	case m == mutation.Drop:
+		t.Forget(r.Target.Locator, r.Target.IndexName)
 	case m.Builds():
 		t.sums.Built++
 		t.sums.Rows += r.Result.Figures.Get(job.FigureRows)
 	}
 	for _, m := range r.Result.Measurements {
-		t.note(r.Target.Locator, m.Index, timing{m.Recall, m.QueryMillis, m.ScanMillis})
+		t.note(r.Target.DisplayName(), r.Target.Locator, m.Index, job.SampleOf(r, m))
 	}
 }
 
 // AddRecord counts what the journal keeps of a table's jobs since a time.
-func (t *Tally) AddRecord(c *job.TableRecord, since times.Millis) {
+func (t *Tally) AddRecord(table string, c *job.TableRecord, since times.Millis) {
 	for _, d := range c.Days {
 		if d.Day >= since {
 			t.sums.Rows += d.Rows
@@ -74,31 +103,59 @@ func (t *Tally) AddRecord(c *job.TableRecord, since times.Millis) {
 			t.sums.Built++
 			t.sums.Rows += b.Rows
 		}
-		if s := x.Quality.Newest(); s != nil && s.Version != 0 && (c.Status.GoneAt == 0 || s.At >= since) {
-			t.note(c.Locator, x.Name, timing{s.Recall, s.QueryMillis, s.ScanMillis})
+		if s := x.Quality.Newest(); s != nil && s.Version != 0 && !x.CoversNothing() && (c.Status.GoneAt == 0 || s.At >= since) {
+			t.note(table, c.Locator, x.Name, *s)
 		}
 	}
 }
 
+// Forget takes the measurement of an index out, as it is gone or empty. What its jobs did still counts.
+func (t *Tally) Forget(locator, index string) { delete(t.newest, indexKey{locator, index}) }
+
 // Gains returns the totals.
 func (t *Tally) Gains() Gains {
 	g := t.sums
-	var recalls, speedUps []float64
+	var recalls, filtered []float64
+	var timed []IndexGain
 	for _, x := range t.newest {
-		if x.recall != nil {
-			recalls = append(recalls, *x.recall)
+		g.IndexBytes += x.Bytes
+		if x.Recall != nil {
+			recalls = append(recalls, *x.Recall)
 		}
-		if x.query > 0 && x.scan > 0 {
-			speedUps = append(speedUps, x.scan/x.query)
+		if x.FilteredRecall != nil {
+			filtered = append(filtered, *x.FilteredRecall)
+		}
+		if x.timed() {
+			timed = append(timed, x)
 		}
 	}
 	g.Measured = len(recalls)
-	g.SpeedUp = median(speedUps)
 	if g.Measured > 0 {
 		g.Recall = new(median(recalls))
 		g.LowestRecall = new(slices.Min(recalls))
 	}
+	if len(filtered) > 0 {
+		g.LowestFilteredRecall = new(slices.Min(filtered))
+	}
+	g.SpeedUp = speedUp(timed)
+	slices.SortFunc(timed, func(a, b IndexGain) int {
+		return cmp.Or(cmp.Compare(b.ScanMillis-b.QueryMillis, a.ScanMillis-a.QueryMillis), cmp.Compare(a.Locator, b.Locator), cmp.Compare(a.Index, b.Index))
+	})
+	g.Indexes = slices.Clone(timed[:min(len(timed), mostIndexGains)])
+	g.MoreIndexes = len(timed) - len(g.Indexes)
 	return g
+}
+
+// speedUp leaves scalar indexes out where there are vector indexes: scans for them are fast anyway, so they would hide the gain.
+func speedUp(timed []IndexGain) float64 {
+	anyVector := slices.ContainsFunc(timed, IndexGain.vector)
+	var factors []float64
+	for _, x := range timed {
+		if x.vector() || !anyVector {
+			factors = append(factors, x.ScanMillis/x.QueryMillis)
+		}
+	}
+	return median(factors)
 }
 
 func median(list []float64) float64 {
@@ -109,9 +166,17 @@ func median(list []float64) float64 {
 	return (list[(len(list)-1)/2] + list[len(list)/2]) / 2
 }
 
-func (t *Tally) note(locator, index string, x timing) {
-	if t.newest == nil {
-		t.newest = map[[2]string]timing{}
+func (t *Tally) note(table, locator, index string, s job.Sample) {
+	if s.Rows == 0 || s.Unindexed >= s.Rows { // its queries scanned the table
+		t.Forget(locator, index)
+		return
 	}
-	t.newest[[2]string{locator, index}] = x
+	if t.newest == nil {
+		t.newest = map[indexKey]IndexGain{}
+	}
+	t.newest[indexKey{locator, index}] = IndexGain{
+		Table: table, Locator: locator, Index: index, Type: s.Type,
+		ScanMillis: s.ScanMillis, QueryMillis: s.QueryMillis, FetchesRows: s.FetchesRows, Bytes: s.Bytes, ColdBytes: s.ColdBytes,
+		Recall: s.Recall, FilteredRecall: s.FilteredRecall,
+	}
 }

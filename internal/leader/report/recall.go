@@ -16,6 +16,9 @@ type IndexRecall struct {
 	Target  float64  `json:"target,omitzero"`
 	Problem string   `json:"problem,omitzero"`
 
+	FilteredRecall *float64 `json:"filtered_recall,omitzero"` // under the worst of the filters that were tried
+	Filters        []string `json:"filters,omitzero"`         // the columns under whose filters the target must hold
+
 	Job     job.ID       `json:"job_id"` // that measured it
 	History []job.Sample `json:"history"`
 }
@@ -26,7 +29,7 @@ func (t *Table) Recalls() (list []IndexRecall) {
 		if _, known := q.Recall(); known || q.Wrong != "" {
 			list = append(list, IndexRecall{
 				Table: t.Name, Locator: t.Locator, Index: q.Index, Recall: q.Current.Recall, Target: q.Target, Problem: q.Problem(),
-				Job: q.Current.Job, History: q.History,
+				FilteredRecall: q.Current.FilteredRecall, Filters: q.Filters, Job: q.Current.Job, History: q.History,
 			})
 		}
 	}

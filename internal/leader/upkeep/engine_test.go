@@ -26,12 +26,16 @@ type engine struct {
 	times   func(m job.Measurement) (query, scan float64) // nil: they stay the same
 	mute    bool                                          // its checks measure nothing
 	checks  int
+
+	filtered   float64         // the recall under filters of an index that was not built for them; 0: it is not measured
+	forFilters map[string]bool // the indexes that were
+	fetches    bool            // its queries fetch their rows
 }
 
 // measuring gives the worker an engine.
 func measuring(w *world) *engine {
 	w.service.Stop()
-	w.engine = &engine{best: 0.98, trained: map[string]int64{}, recall: map[string]float64{}}
+	w.engine = &engine{best: 0.98, trained: map[string]int64{}, recall: map[string]float64{}, forFilters: map[string]bool{}}
 	w.restart()
 	return w.engine
 }
@@ -67,6 +71,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 		}
 	}
 	recall := e.fresh(rec.Spec.IndexType)
+	e.forFilters[name] = len(goal.Filters) > 0
 	measured := []job.Measurement{e.measure(lance.Index{Name: name, Type: rec.Spec.IndexType, Metric: metricOf(rec)}, recall, d)}
 	if recall < goal.Recall || goal.NoWorse && recall+recallError < e.now(d.Indexes[old], d) {
 		return nil, measured
@@ -98,6 +103,12 @@ func (e *engine) measure(x lance.Index, recall float64, d *lance.Dataset) job.Me
 	m := job.Measurement{
 		Index: x.Name, Column: "vec", Type: string(x.Type), Set: []string{"metric=" + string(x.Metric)}, Rows: d.Rows,
 		Queries: 100, Recall: &recall, RecallError: recallError, QueryMillis: 5, ScanMillis: 100,
+	}
+	m.FetchesRows = e.fetches
+	if e.forFilters[x.Name] {
+		m.FilteredRecall = &recall
+	} else if e.filtered != 0 {
+		m.FilteredRecall = new(e.filtered)
 	}
 	if e.times != nil {
 		m.QueryMillis, m.ScanMillis = e.times(m)

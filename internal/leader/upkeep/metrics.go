@@ -76,6 +76,7 @@ var (
 
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
+	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, of the same indexes as the plain recall. Only on the leader.", "table", "index")
 	targetDesc = gauge("index_recall_target", "The recall to keep, of those of the 20 worst indexes that have a target. Only on the leader.", "table", "index")
 )
 
@@ -85,7 +86,7 @@ type collector struct{ *Service }
 // Describe names the metrics.
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, targetDesc,
+		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, filterDesc, targetDesc,
 	} {
 		ch <- d
 	}
@@ -121,6 +122,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for _, x := range sum.Recalls {
 		if x.Recall != nil {
 			send(recallDesc, *x.Recall, x.Table, x.Index)
+		}
+		if x.FilteredRecall != nil {
+			send(filterDesc, *x.FilteredRecall, x.Table, x.Index)
 		}
 		if x.Target != 0 {
 			send(targetDesc, x.Target, x.Table, x.Index)

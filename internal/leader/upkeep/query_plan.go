@@ -157,7 +157,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 			v.catchUp = ask.catchUp
 			plan, err := v.preview(len(found) <= fewTables)
 			if err == nil && ask.prune {
-				plan.Tasks = append(plan.Tasks, s.drops(target, plan.Prunable)...)
+				plan.Tasks = append(plan.Tasks, s.drops(v, plan.Prunable)...)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -207,6 +207,7 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 	}
 	plan := v.plan()
 	for i, c := range plan.Tasks {
+		plan.Tasks[i].Warn(v.input.Manifest, v.rule)
 		if !thorough || v.rule.Tables == "" || !c.Due(v.rule.Opens(v.read)) {
 			continue
 		}
@@ -224,10 +225,12 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 }
 
 // drops are the tasks that prune a table's indexes.
-func (s *Service) drops(target job.Target, indexes []string) (list []planner.Chore) {
+func (s *Service) drops(v *visit, indexes []string) (list []planner.Chore) {
+	target := v.target
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range indexes {
 			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
+			c.Warn(v.input.Manifest, v.rule)
 			target.IndexName = name
 			target.IndexKey = job.FenceName(c.Mutation, name)
 			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {

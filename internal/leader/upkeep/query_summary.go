@@ -2,7 +2,6 @@ package upkeep
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
@@ -86,30 +85,4 @@ func (s *Service) LowRecall() (low []report.IndexRecall) {
 	r.mu.Unlock()
 	report.WorstFirst(low)
 	return low
-}
-
-// GainsPeriod is how far back the totals of all tables reach.
-const GainsPeriod = 30 * 24 * time.Hour
-
-// Gains adds up the last GainsPeriod of all tables, under a rule or not.
-func (s *Service) Gains(ctx context.Context) (report.Gains, error) {
-	if r := s.current(); r != nil {
-		return r.gains.get(ctx, r, s.tally)
-	}
-	return s.tally(ctx)
-}
-
-func (s *Service) tally(ctx context.Context) (report.Gains, error) {
-	var t report.Tally
-	since := times.MillisOf(s.cfg.Now().Add(-GainsPeriod))
-	for after := (job.TableKey{}); ; {
-		page, err := s.cfg.State.TableRecordsAfter(after, sweepPage)
-		for _, c := range page {
-			after = job.TableKey{Store: c.Store, Locator: c.Locator}
-			t.AddRecord(c, since)
-		}
-		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) < sweepPage {
-			return t.Gains(), err
-		}
-	}
 }

@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -113,7 +114,7 @@ func TestADriftingTableKeepsItsTarget(t *testing.T) {
 			if len(builds) < fewest || len(builds) > int(0.2*3/(0.98-c.target)) {
 				t.Fatalf("with a target %s there were %d builds", name, len(builds))
 			}
-			if b := builds[len(builds)-1]; b.Goal != (indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != indextype.IVFSQ {
+			if b := builds[len(builds)-1]; !reflect.DeepEqual(b.Goal, indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != indextype.IVFSQ {
 				t.Errorf("with a target %s the last build was %+v", name, b)
 			}
 			if q := w.quality(); q.Target != c.target || len(q.History) != job.MaxSamples || q.Low != "" {
@@ -161,7 +162,7 @@ func TestWithoutATargetAnIndexKeepsItsDefinition(t *testing.T) {
 				if told := w.worst().Problems; len(builds) > 0 || len(told) != 1 || !strings.Contains(told[0], "recall 0.600, down from 0.700") {
 					t.Errorf("an index that the rule does not name got %+v, and a person is told %q", builds, told)
 				}
-			} else if len(builds) != 2 || builds[1].IndexType != indextype.IVFPQ || builds[1].Goal != (indextype.Goal{NoWorse: true}) {
+			} else if len(builds) != 2 || builds[1].IndexType != indextype.IVFPQ || !reflect.DeepEqual(builds[1].Goal, indextype.Goal{NoWorse: true}) {
 				t.Errorf("the builds were %+v", builds)
 			}
 		})
@@ -390,7 +391,7 @@ func TestAPersonsRebuildMustMeetTheTarget(t *testing.T) {
 			}
 			w.ask(c.again)
 			i := slices.IndexFunc(w.done, func(r *job.Record) bool { return r.Spec.Mutation == mutation.Replace })
-			if got, q := w.done[i].Spec.Goal, w.quality(); got != c.want || q.Target != c.want.Recall || q.Current.Job < w.done[i].ID {
+			if got, q := w.done[i].Spec.Goal, w.quality(); !reflect.DeepEqual(got, c.want) || q.Target != c.want.Recall || q.Current.Job < w.done[i].ID {
 				t.Errorf("%s: the goal was %+v, and the quality is %+v", name, got, q)
 			}
 			if w.keep(aiming(0, "vec")); c.rule != 0 && w.quality().Target != indextype.DefaultRecall {
@@ -436,7 +437,7 @@ func TestAChosenIndexIsChosenAgainAfterAnOverwrite(t *testing.T) {
 		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
 		w.wait(day)
 		builds := w.builds()
-		if len(builds) != 1 || builds[0].Goal != (indextype.Goal{Choose: true, Recall: 0.9}) || builds[0].Properties()["metric"] != "dot" {
+		if len(builds) != 1 || !reflect.DeepEqual(builds[0].Goal, indextype.Goal{Choose: true, Recall: 0.9}) || builds[0].Properties()["metric"] != "dot" {
 			t.Errorf("the builds were %+v", builds)
 		}
 		if q := w.show("t").QualityOf("mine"); q.Target != 0.9 || q.Current == nil {

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -361,7 +362,7 @@ func TestRestartBetweenSteps(t *testing.T) {
 // sameIntent compares the fields that never change.
 func sameIntent(a, b api.Job) bool {
 	return a.ID == b.ID && a.Creator == b.Creator && a.RequestID == b.RequestID && a.CreatedAt == b.CreatedAt &&
-		a.Target == b.Target && a.Spec == b.Spec && a.Snapshot == b.Snapshot
+		a.Target == b.Target && reflect.DeepEqual(a.Spec, b.Spec) && a.Snapshot == b.Snapshot
 }
 
 // checkRevisions checks that each revision has one event, and that the job was RUNNING only once.

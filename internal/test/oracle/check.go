@@ -3,6 +3,7 @@ package oracle
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -107,7 +108,7 @@ func (c *checker) submissions() {
 }
 
 func sameIntent(a, b *api.Job) bool {
-	return a.Target == b.Target && a.Spec == b.Spec && a.Snapshot == b.Snapshot && a.Creator == b.Creator && a.CreatedAt == b.CreatedAt
+	return a.Target == b.Target && reflect.DeepEqual(a.Spec, b.Spec) && a.Snapshot == b.Snapshot && a.Creator == b.Creator && a.CreatedAt == b.CreatedAt
 }
 
 // record checks what must be true of every job at the end.

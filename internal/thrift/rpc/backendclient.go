@@ -230,9 +230,10 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 
 // addGoal tells a worker what the index has to achieve, and with which queries.
 func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
-	if goal := spec.Goal; goal != (indextype.Goal{}) {
+	if goal := spec.Goal; !goal.IsZero() && spec.Mutation.Builds() {
 		d.Choose, d.MinRecall, d.MaxIndexBytes, d.NoWorse = &goal.Choose, &goal.Recall, &goal.MaxSize, &goal.NoWorse
 	}
+	d.FilterColumns = spec.Goal.Filters
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -364,6 +365,15 @@ func TestDispatchOfDrop(t *testing.T) {
 	}
 	if r := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: mutation.Replace}}}); r.IfExists != nil || r.IfNotExists != nil {
 		t.Error("a REPLACE has no condition")
+	}
+}
+
+func TestFilterColumnsGoWithBuildsAndChecks(t *testing.T) {
+	for _, m := range []mutation.Kind{mutation.Create, mutation.Check} {
+		d := dispatchOf(&job.Invocation{Record: &job.Record{Spec: job.Spec{Mutation: m, Goal: indextype.Goal{Filters: []string{"tenant"}}}}})
+		if request, err := json.Marshal(d); err != nil || !strings.Contains(string(request), `"filter_columns":["tenant"]`) {
+			t.Errorf("the engine's request for %s is %s, %v", m, request, err)
+		}
 	}
 }
 

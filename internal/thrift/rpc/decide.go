@@ -110,7 +110,11 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 	var level int32
 	s.cfg.State.Read(func(l *job.Live) { level = l.Cluster().Level })
 	if rec.Dispatch.Settles && level >= job.OutcomeLevel {
-		c.Outcome, c.Figures, c.Measurements = e.Result.Outcome, e.Result.Figures, e.Result.Measurements
+		c.Outcome = e.Result.Outcome
+		c.Figures = e.Result.Figures
+		for _, m := range e.Result.Measurements {
+			c.Measurements = append(c.Measurements, m.AtLevel(level))
+		}
 	}
 	_, err := s.cfg.Journal.Propose(ctx, c)
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}

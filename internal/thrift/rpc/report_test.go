@@ -493,3 +493,22 @@ func TestOutcomeAndFigures(t *testing.T) {
 		}
 	}
 }
+
+// A current worker may report while masters of an earlier release are still there.
+func TestMeasurementsKeepToTheFeatureLevel(t *testing.T) {
+	const reported = `[{"index":"a","recall":0.97,"query_ms":5,"scan_ms":90,"fetches_rows":true,"filtered_recall":0.5,"distance_error":0,` +
+		`"filters":[{"filter":"6 rows","recall":1}],"filter_options":{"nprobes":9},"recall_at_100":0.9,"cold_bytes":7}]`
+	for level, queryMillis := range map[int32]float64{2: 0, 3: 5} {
+		b := newBench(t)
+		b.master = newMasterAt(t, level, true)
+		r := b.running(t, "a")
+		w := reportOf(r, nativeOK)
+		w.MeasurementsJSON = ptr(reported)
+		b.result(t, w, fateApplied)
+		r, _ = b.Job(r.ID)
+		m := r.Result.Measurements[0]
+		if job.LevelOf(r) != level || *m.Recall != 0.97 || m.QueryMillis != queryMillis || m.DistanceError != nil != (level == 3) {
+			t.Errorf("at level %d: %+v", level, m)
+		}
+	}
+}

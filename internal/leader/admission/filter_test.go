@@ -1,0 +1,58 @@
+package admission_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
+)
+
+func TestAFilterBindsTheTargetAndNeedsACurrentWorker(t *testing.T) {
+	filters := []string{"ID", "id"}
+	for recall, s := range map[float64]job.Submission{
+		0.95: {Table: "typed", Column: "vec", IndexType: "ivf_pq", Filters: filters},
+		0.9:  {Table: "indexed", Column: "vec", Mutation: mutation.Replace, Recall: 0.9, Filters: filters},
+		0:    {Table: "indexed", Mutation: mutation.Check, Filters: filters},
+	} {
+		c := newCluster(t)
+		out, err := c.submit(s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if goal := out.Job.Spec.Goal; goal.Recall != recall || !slices.Equal(goal.Filters, []string{"id"}) {
+			t.Errorf("%s has the goal %+v", s.Mutation, goal)
+		}
+		w := job.WorkerInfo{IndexTypes: []indextype.Type{indextype.IVFPQ}, Mutations: []string{"CHECK"}, LocalFiles: true}
+		for protocol, want := range map[int32]string{job.GoalProtocol: "is too old to measure recall under filters; upgrade it", job.WorkerProtocol: ""} {
+			w.Protocol = protocol
+			if why := dispatch.Unable(&w, out.Job, c.Settings(), true); why != want {
+				t.Errorf("%s with protocol %d: %q", s.Mutation, protocol, why)
+			}
+		}
+		if _, err := newClusterAt(t, 2).submit(s); err == nil || !strings.Contains(err.Error(), "needs feature level 3") {
+			t.Errorf("%s at level 2: %v", s.Mutation, err)
+		}
+	}
+}
+
+func TestFiltersThatAreRefused(t *testing.T) {
+	id := []string{"id"}
+	for says, s := range map[string]job.Submission{
+		`no column "di" to filter by`: {Column: "vec", Filters: []string{"di"}},
+		`"vec" holds neither`:         {Column: "vec", Filters: []string{"vec"}},
+		"the limit is 4":              {Column: "vec", Filters: []string{"a", "b", "c", "d", "e"}},
+		"must not be empty":           {Column: "vec", Filters: []string{""}},
+		`column "id" gets none`:       {Column: "id", IndexName: "other", Filters: id},
+		"the check has none":          {Mutation: mutation.Check, IndexName: "id_btree", Filters: id},
+		"COMPACT takes no filter":     {Mutation: mutation.Compact, Filters: id},
+	} {
+		s.Table = "indexed"
+		if _, err := newCluster(t).submit(s); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want %q", err, says)
+		}
+	}
+}

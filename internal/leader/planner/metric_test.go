@@ -1,0 +1,48 @@
+package planner
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+func TestWhatChangesTheMetricOfQueries(t *testing.T) {
+	const drop = "drop"
+	for _, c := range []struct {
+		has          map[string]lance.Metric
+		column, asks string // of the index a
+		want         string
+	}{
+		{nil, "vec", "", ""},
+		{nil, "vec", "l2", ""},
+		{nil, "vec", "Cosine", "get l2 now, and will get cosine"},
+		{nil, "bits", "", ""},
+		{nil, "id", "cosine", ""},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", "", ""},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", "cosine", ""},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", "dot", "get cosine now, and will get dot"},
+		{map[string]lance.Metric{"A": "cosine"}, "vec", drop, "get cosine now, and will get l2"},
+		{map[string]lance.Metric{"A": "l2"}, "vec", drop, ""},
+		{map[string]lance.Metric{"A": ""}, "vec", "dot", ""},
+		{map[string]lance.Metric{"b": "cosine"}, "vec", "", "get cosine now, and will get cosine or l2"},
+		{map[string]lance.Metric{"A": "cosine", "b": "cosine"}, "vec", drop, ""},
+	} {
+		d := &lance.Dataset{Fields: []lance.Field{
+			{ID: 0, ParentID: -1, Name: "id", LogicalType: "int64"},
+			{ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:8"},
+			{ID: 2, ParentID: -1, Name: "bits", LogicalType: "fixed_size_list:uint8:8"},
+		}}
+		for name, metric := range c.has {
+			d.Indexes = append(d.Indexes, lance.Index{Name: name, Type: indextype.IVFSQ, Metric: metric, FieldIDs: []int32{1}})
+		}
+		got := BuildChangesMetric(d, "a", c.column, c.asks)
+		if c.asks == drop {
+			got = DropChangesMetric(d, "a")
+		}
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package upkeep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func filtering(columns ...string) rule.Rule {
+	return rule.Rule{Tables: "lake/*", Indexes: []rule.Index{{Column: "vec", Filters: columns}}}
+}
+
+func TestFilteredRecallBindsOnlyWithAFilter(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		e.filtered = 0.6
+		w.fill(20)
+		w.keep(filtering())
+		w.wait(day)
+		if q := w.quality(); *q.Current.FilteredRecall != 0.6 || q.Low != "" || w.show("t").Condition != report.Healthy || len(w.builds()) != 1 {
+			t.Fatalf("without a filter: %+v after %d builds", q, len(w.builds()))
+		}
+
+		forbidding := filtering("ID")
+		forbidding.Never = []string{"REPLACE"}
+		w.keep(forbidding)
+		w.wait(day)
+		low := w.service.LowRecall()
+		if e.checks != 1 || len(low) != 1 || *low[0].FilteredRecall != 0.6 || !strings.Contains(low[0].Problem, "filtered recall 0.600, and its target is 0.95") {
+			t.Fatalf("after %d checks the low ones are %+v", e.checks, low)
+		}
+
+		w.keep(filtering("ID"))
+		w.wait(day)
+		builds := w.builds()
+		if goal := builds[len(builds)-1].Goal; len(builds) != 2 || !goal.Choose || goal.Recall != 0.95 || !slices.Equal(goal.Filters, []string{"id"}) {
+			t.Fatalf("the builds are %+v", builds)
+		}
+		if q := w.quality(); q.Low != "" || e.checks != 1 {
+			t.Errorf("after the rebuild and %d checks: %+v", e.checks, q)
+		}
+
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})
+		if w.keep(filtering()); len(w.quality().Filters) > 0 {
+			t.Errorf("the filter of a rule has outlasted it: %+v", w.quality())
+		}
+	})
+}
+
+func TestAPersonsFilterStaysWithTheIndex(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		e.filtered = 0.6
+		e.drift = 0.2
+		w.fill(20)
+		w.ask(job.Submission{Column: "vec", Filters: []string{"id"}})
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", Recall: 0.96})
+		w.keep(filtering())
+		w.roll(20)
+		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		w.wait(day)
+		seen := map[mutation.Kind]bool{}
+		for _, r := range w.done {
+			if m := r.Spec.Mutation; m.Builds() || m == mutation.Check {
+				seen[m] = seen[m] || r.Creator == job.ActorSystem
+				if !slices.Equal(r.Spec.Goal.Filters, []string{"id"}) {
+					t.Errorf("job %d, %s, has the goal %+v", r.ID, m, r.Spec.Goal)
+				}
+			}
+		}
+		if !seen[mutation.Check] || !seen[mutation.Replace] || !seen[mutation.Create] {
+			t.Errorf("maintenance has done %v", seen)
+		}
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", Filters: []string{}})
+		if q := w.quality(); len(q.Filters) > 0 || q.Low != "" || q.Target != 0.96 {
+			t.Errorf("after an empty list: %+v", q)
+		}
+	})
+}
+
+func TestATableWithoutTheFilterColumnGetsItsIndex(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		w.fill(20)
+		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{filtering("tenant")}, false)
+		if err != nil || len(plan.Work) != 1 || plan.Work[0].Stuck || !strings.Contains(strings.Join(plan.Work[0].Warnings, ""), `no column "tenant"`) {
+			t.Errorf("the plan is %+v, %v", plan.Work, err)
+		}
+		w.keep(filtering("tenant", "id"))
+		w.wait(day)
+		q := w.quality()
+		if builds := w.builds(); len(builds) != 1 || !slices.Equal(builds[0].Goal.Filters, []string{"id"}) || e.checks > 0 || !strings.Contains(q.Ignored, `"tenant"`) {
+			t.Errorf("after the builds %+v and %d checks: %+v", builds, e.checks, q)
+		}
+	})
+}
+
+// An upgraded worker times queries that fetch their rows, which is no slowdown. From then on its own times are compared.
+func TestTimesOfDifferentQueriesAreNotCompared(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		w.fill(20)
+		w.keep(aiming(0.9, "vec"))
+		w.wait(hour)
+		e.fetches = true
+		e.times = func(job.Measurement) (float64, float64) { return 30, 100 }
+		if w.roll(30); len(w.builds()) != 1 {
+			t.Fatalf("there were %d builds", len(w.builds()))
+		}
+		e.times = func(job.Measurement) (float64, float64) { return 95, 100 }
+		if w.roll(8); len(w.builds()) != 2 {
+			t.Errorf("after a real slowdown there were %d builds", len(w.builds()))
+		}
+	})
+}
+
+func TestAnEmptiedIndexIsNoGain(t *testing.T) {
+	for _, ruled := range []bool{true, false} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.ask(job.Submission{Column: "vec"})
+			if ruled {
+				w.keep(rule.Rule{Tables: "lake/t", Never: []string{"OPTIMIZE"}})
+			}
+			w.wait(day)
+			if g, err := w.service.Gains(w.t.Context()); err != nil || g.Measured != 1 || len(g.Indexes) != 1 || g.Indexes[0].Table != "lake/t" {
+				t.Fatalf("got %+v, %v", g, err)
+			}
+			w.edit(func(d *lance.Dataset) { d.Indexes[0].Covers = roaring.New() })
+			w.wait(day)
+			g, err := w.service.Gains(w.t.Context())
+			if err != nil || g.Recall != nil || g.SpeedUp != 0 || len(g.Indexes) > 0 || g.Built != 1 || w.quality().Current != nil {
+				t.Errorf("under a rule: %v; got %+v, %v", ruled, g, err)
+			}
+		})
+	}
+}

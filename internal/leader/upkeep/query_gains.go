@@ -1,0 +1,112 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+const (
+	// GainsPeriod is how far back the totals of all tables reach.
+	GainsPeriod = 30 * 24 * time.Hour
+	// Nobody polls a table under no rule, so it is read to see whether its measurements still hold. These bound that; beyond
+	// them, the journal is believed.
+	mostUnwatched = 20
+	unwatchedTime = 2 * time.Second
+)
+
+// Gains adds up the last GainsPeriod of all tables, under a rule or not.
+func (s *Service) Gains(ctx context.Context) (report.Gains, error) {
+	if r := s.current(); r != nil {
+		return r.gains.get(ctx, r, s.tally)
+	}
+	return s.tally(ctx)
+}
+
+func (s *Service) tally(ctx context.Context) (report.Gains, error) {
+	var t report.Tally
+	var p places
+	var unwatched []*job.TableRecord
+	s.cfg.State.Read(func(l *job.Live) { p = placesOf(l) })
+	since := times.MillisOf(s.cfg.Now().Add(-GainsPeriod))
+	for after := (job.TableKey{}); ; {
+		page, err := s.cfg.State.TableRecordsAfter(after, sweepPage)
+		for _, c := range page {
+			after = job.TableKey{Store: c.Store, Locator: c.Locator}
+			name, qualities := s.lastSeen(c.Locator)
+			t.AddRecord(cmp.Or(name, catalog.TableName(p.catalogs, c.Locator)), c, since)
+			for _, q := range qualities {
+				if q.Empty {
+					t.Forget(c.Locator, q.Index)
+				}
+			}
+			if name == "" && len(unwatched) < mostUnwatched && isMeasured(c.Status) {
+				unwatched = append(unwatched, c)
+			}
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return t.Gains(), err
+		}
+		if len(page) < sweepPage {
+			s.forgetOutdated(ctx, &t, p, unwatched)
+			return t.Gains(), nil
+		}
+	}
+}
+
+// lastSeen returns the name of a watched table and the quality of its indexes, or nothing.
+func (s *Service) lastSeen(locator string) (name string, _ []planner.IndexQuality) {
+	r := s.current()
+	if r == nil {
+		return "", nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.tables[locator]; t != nil {
+		return t.Name, t.Outlook.Quality
+	}
+	return "", nil
+}
+
+func isMeasured(status *job.PlannerStatus) bool {
+	return status != nil && slices.ContainsFunc(status.Indexes, func(x job.IndexStatus) bool { return x.Quality.Newest() != nil })
+}
+
+// forgetOutdated reads tables, and takes out the measurements of indexes that are gone, replaced or empty.
+func (s *Service) forgetOutdated(ctx context.Context, t *report.Tally, p places, records []*job.TableRecord) {
+	ctx, cancel := context.WithTimeout(ctx, unwatchedTime)
+	defer cancel()
+	var mu sync.Mutex
+	var reading sync.WaitGroup
+	for _, c := range records {
+		reading.Go(func() {
+			var qualities []planner.IndexQuality
+			target := job.TargetIn(p.catalogs, c.Locator)
+			if target.Store != c.Store { // the master has no way to it
+				return
+			}
+			if d, err := s.cfg.Tables.Examine(ctx, target); err == nil {
+				qualities = planner.Qualities(nil, d, c.Status)
+			} else if lance.CodeOf(err) != lance.DatasetMissing {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, x := range c.Status.Indexes {
+				if planner.QualityOf(qualities, x.Name).Current == nil {
+					t.Forget(c.Locator, x.Name)
+				}
+			}
+		})
+	}
+	reading.Wait()
+}
