@@ -13,7 +13,7 @@ from importlib import metadata
 from lancemaster._client import Client, connect
 from lancemaster._local import Master, run, up
 from lancemaster._program import Error, Failed, Rule, TimedOut, UsageError
-from lancemaster._results import Gains, Job, Measurement, Plan, Run, Status
+from lancemaster._results import Gains, IndexGain, Job, Measurement, Plan, Run, Status
 
 __version__ = metadata.version("lancemaster")
 __all__ = [
@@ -21,6 +21,7 @@ __all__ = [
     "Error",
     "Failed",
     "Gains",
+    "IndexGain",
     "Job",
     "Master",
     "Measurement",

@@ -37,6 +37,7 @@ class Client:
         type: str | None = None,
         metric: str | None = None,
         recall: float | None = None,
+        filter: str | Sequence[str] | None = None,
         max_size: str | int | None = None,
         parameters: Mapping[str, object] | None = None,
         replace: bool = False,
@@ -44,8 +45,11 @@ class Client:
         wait: bool = True,
         timeout: Timeout | None = None,
     ) -> Job | None:
-        """Build an index. None says that `if_not_exists` has found one."""
-        options = flags(name=name, type=type, metric=metric, recall=recall, max_size=max_size)
+        """Build an index. None says that `if_not_exists` has found one.
+
+        `filter` names columns under whose filters the recall must hold. Queries that send no metric adopt `metric`.
+        """
+        options = flags(name=name, type=type, metric=metric, recall=recall, filter=filter, max_size=max_size)
         options += flags(replace=replace or None, if_not_exists=if_not_exists or None)
         options += [f"--set={key}={value}" for key, value in (parameters or {}).items()]
         job = self._call("index create", options, [table, column], lambda s: Job.of(s["job"]) if "job" in s else False)
@@ -58,11 +62,18 @@ class Client:
         return self._call("job wait", flags(timeout=timeout), [str(job.id if isinstance(job, Job) else job)], Job.of)
 
     def check(
-        self, table: Folder, index: str | None = None, *, queries: Folder | None = None, timeout: Timeout | None = None
+        self,
+        table: Folder,
+        index: str | None = None,
+        *,
+        queries: Folder | None = None,
+        filter: str | Sequence[str] | None = None,
+        timeout: Timeout | None = None,
     ) -> list[Measurement]:
         """Measure an index, or all of a table. `queries` is a .npy or Parquet file with vectors of your own."""
         args = [table] if index is None else [table, index]
-        return self._call("index check", flags(queries=queries, timeout=timeout), args, Job.of).measurements
+        options = flags(queries=queries, filter=filter, timeout=timeout)
+        return self._call("index check", options, args, Job.of).measurements
 
     def status(self) -> Status:
         """Say what needs attention, what runs, and what was gained."""

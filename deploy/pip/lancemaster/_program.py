@@ -33,6 +33,7 @@ class Rule(TypedDict, total=False):
 
     index: str | Sequence[str]
     recall: float
+    filter: str | Sequence[str]
     metric: str
     max_size: str | int
     lag: Duration

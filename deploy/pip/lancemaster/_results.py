@@ -24,6 +24,21 @@ class Measurement:
     def of(cls, m: JSON) -> Measurement:
         return cls(m["index"], m.get("type", ""), m.get("recall"), m.get("query_ms"), m.get("scan_ms"), m["bytes"], m)
 
+    @property
+    def filtered_recall(self) -> float | None:
+        """Recall@10 under the worst of the filters that were tried."""
+        return self.raw.get("filtered_recall")
+
+    @property
+    def distance_error(self) -> float | None:
+        """95 % of the hits have a `_distance` within this much of the exact one."""
+        return self.raw.get("distance_error")
+
+    @property
+    def cold_bytes(self) -> int | None:
+        """What the first query of a freshly opened table reads."""
+        return self.raw.get("cold_bytes")
+
 
 @dataclass(frozen=True)
 class Job:
@@ -59,8 +74,24 @@ class Job:
 
 
 @dataclass(frozen=True)
+class IndexGain:
+    """The time of a query without and with an index, and what the index costs."""
+
+    table: str
+    index: str
+    scan_ms: float
+    query_ms: float
+    bytes: int
+    cold_bytes: int | None
+
+    @classmethod
+    def of(cls, x: JSON) -> IndexGain:
+        return cls(x["table"], x["index"], x["scan_ms"], x["query_ms"], x["bytes"], x.get("cold_bytes"))
+
+
+@dataclass(frozen=True)
 class Gains:
-    """What jobs have achieved. Recall and speed-up are medians."""
+    """What jobs have achieved. Recall and speed-up are medians, of the vector indexes if there are any."""
 
     indexes_built: int
     rows_indexed: int
@@ -68,11 +99,14 @@ class Gains:
     bytes_freed: int
     recall: float | None
     speed_up: float | None
+    lowest_filtered_recall: float | None = None
+    indexes: tuple[IndexGain, ...] = ()  # the 20 that save the most time
 
     @classmethod
     def of(cls, g: JSON) -> Gains:
         sums = g["indexes_built"], g["rows_indexed"], g["fragments_compacted"], g["bytes_freed"]
-        return cls(*sums, g.get("recall"), g.get("speed_up"))
+        indexes = tuple(IndexGain.of(x) for x in g.get("indexes", []))
+        return cls(*sums, g.get("recall"), g.get("speed_up"), g.get("lowest_filtered_recall"), indexes)
 
 
 def unprotected_in(answer: JSON) -> list[tuple[str, str]]:
@@ -90,7 +124,8 @@ class Plan:
 
     @classmethod
     def of(cls, p: JSON) -> Plan:
-        return cls(p["tables"], [(w["table"], w["text"]) for w in p["work"]], p.get("warnings", []), p)
+        of_work = [f"{w['table']}: {warning}" for w in p["work"] for warning in w.get("warnings", [])]
+        return cls(p["tables"], [(w["table"], w["text"]) for w in p["work"]], p.get("warnings", []) + of_work, p)
 
     @property
     def unprotected(self) -> list[tuple[str, str]]:

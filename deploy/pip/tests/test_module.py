@@ -43,8 +43,9 @@ def test_a_master_beside_an_application(tmp_path):
     table = tmp_path / "items.lance"
     write(table, 1000)
     with lancemaster.up(tmp_path) as master:
-        built = master.create("items", "vector", metric="cosine", recall=0.9)
-        assert built.measurements[0].recall >= 0.9
+        built = master.create("items", "vector", metric="cosine", recall=0.9, filter="id")
+        assert min(built.measurements[0].recall, built.measurements[0].filtered_recall) >= 0.9
+        assert built.raw["intent"]["goal"]["filters"] == ["id"]
         assert master.create(table, "vector", if_not_exists=True) is None
         job = master.create("local/items", "--odd name", name="odd", wait=False)
         assert lancemaster.connect(master.url).wait(job.id).state == "COMMITTED"
@@ -65,6 +66,7 @@ def test_a_master_beside_an_application(tmp_path):
         assert lance.dataset(table).stats.index_stats("vector_idx")["num_unindexed_rows"] == 0
         status = master.status()
         assert (status.gains.indexes_built, [j.index for j in status.failed]) == (2, ["id_idx"])
+        assert {x.index for x in status.gains.indexes} == {"odd", "vector_idx"}
     assert not listens(master.address)
 
 
