@@ -38,7 +38,10 @@ struct TLanceIndexJobReport {
   20008: optional string outcome
   /** What the job has measured: at most 16 numbers, with names of at most 32 bytes. */
   20009: optional map<string, i64> figures
-  /** What queries of the index have shown: a JSON list, as result.measurements in the API. */
+  /**
+   * What queries of the index have shown: a JSON list, as result.measurements in the API.
+   * With distance_scale, the text of wrong is the first of the warnings.
+   */
   20010: optional string measurements_json
 }
 

@@ -43,6 +43,8 @@ var _ = shared.GoUnusedProtection__
 //   - Outcome: What happened, in the words of docs/reference/jobs.md. result_code follows from it.
 //   - Figures: What the job has measured: at most 16 numbers, with names of at most 32 bytes.
 //   - MeasurementsJSON: What queries of the index have shown: a JSON list, as result.measurements in the API.
+//
+// With distance_scale, the text of wrong is the first of the warnings.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`

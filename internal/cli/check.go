@@ -37,7 +37,7 @@ index. An even sample is sent: 200 vectors, or fewer if they have more than 368 
 ` + manyHelp + `
 
 Exit status: 0 checked, also if recall is low, 1 failed, 2 wrong usage, 3 not finished, 5 timed out,
-6 an index gives wrong rows.`,
+6 an index gives wrong rows, or distances of another scale.`,
 		Example: `  lancemaster index check lake/items
   lancemaster index check lake/items vec_idx --filter tenant
   lancemaster index check lake/items vec_idx --queries questions.npy -o json`,

@@ -72,7 +72,7 @@ func (b *batch) verdict() error {
 		what   string
 		is     func(tableOutcome) bool
 	}{
-		{exitWrongRows, "an index gives wrong rows", func(t tableOutcome) bool {
+		{exitWrongRows, "an index gives wrong rows or distances", func(t tableOutcome) bool {
 			return t.Job != nil && text.Checked(*t.Job) && len(text.WrongIndexes(*t.Job)) > 0
 		}},
 		{exitUnknown, "the outcome is unknown", func(t tableOutcome) bool { return ended(t, job.StateUnknown) }},

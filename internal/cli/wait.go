@@ -37,7 +37,7 @@ func (a *cli) jobWaitCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "wait JOB",
 		Short: "Wait for a job, and exit by its outcome",
-		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows.",
+		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.",
 		Example: `  lancemaster job wait 7
   lancemaster job wait 7 --timeout 30m`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -90,6 +90,11 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 		return err
 	}
 	switch wrong := text.WrongIndexes(j); {
+	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
+		return &statusError{
+			status: exitWrongRows, message: "distances of another scale with " + strings.Join(wrong, ", "),
+			next: "a rebuild changes the application's scores, so adjust its thresholds and then run: " + strings.Join(text.Rebuilds(j), " && "),
+		}
 	case text.Checked(j) && len(wrong) > 0:
 		return &statusError{
 			status: exitWrongRows, message: "wrong rows or failed queries with " + strings.Join(wrong, ", "),

@@ -11,7 +11,7 @@ import (
 const (
 	MaxMeasurements = 32
 	MaxQueryOptions = 8
-	MaxWarnings     = 6
+	MaxWarnings     = 7 // one is for a wrong scale
 	MaxFilterTrials = 12
 )
 
@@ -36,7 +36,7 @@ type Measurement struct {
 	VerifySeconds float64 `cbor:"13,keyasint,omitzero" json:"verify_seconds,omitzero"`
 
 	Options  []QueryOptions `cbor:"14,keyasint,omitzero" json:"options,omitzero" doc:"what queries with options achieve; measured by a CHECK, and where recall is low"`
-	Wrong    string         `cbor:"15,keyasint,omitzero" json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
+	Wrong    string         `cbor:"15,keyasint,omitzero" json:"wrong,omitzero" doc:"a query that failed, or whose rows or distances differ from a scan's"`
 	Warnings []string       `cbor:"16,keyasint,omitzero" json:"warnings,omitzero"`
 
 	FilteredRecall      *float64      `cbor:"17,keyasint,omitzero" json:"filtered_recall,omitzero" level:"3" doc:"recall@10 under the worst of the filters"`
@@ -50,6 +50,8 @@ type Measurement struct {
 
 	ColdBytes   int64 `cbor:"24,keyasint,omitzero" json:"cold_bytes,omitzero" level:"3" doc:"what the first query of a freshly opened table reads"`
 	FetchesRows bool  `cbor:"25,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query with limit 10 that fetches all columns; otherwise of the search alone"`
+
+	DistanceScale float64 `cbor:"26,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"with wrong: the rows are right, but distances are so many times the exact ones"`
 }
 
 // FilterTrial is the recall of vector queries under one kind of filter.
@@ -84,9 +86,23 @@ func (m Measurement) Bounded() Measurement {
 	return m
 }
 
-// AtLevel returns the measurement without what a feature level does not know.
+// ScaleAsWarning makes a wrong scale the first warning. Masters of earlier releases would take it for wrong rows, and
+// their rebuild would change an application's scores unasked. AtLevel takes that back.
+func (m Measurement) ScaleAsWarning() Measurement {
+	if m.DistanceScale != 0 && m.Wrong != "" {
+		m.Warnings = append([]string{m.Wrong}, m.Warnings...)
+		m.Wrong = ""
+	}
+	return m
+}
+
+// AtLevel returns the measurement as the masters of a feature level can take it.
 func (m Measurement) AtLevel(level int32) Measurement {
-	kept := withinLevel(m, level)
+	kept := withinLevel(m.ScaleAsWarning(), level)
+	if kept.DistanceScale != 0 && len(kept.Warnings) > 0 {
+		kept.Wrong = kept.Warnings[0]
+		kept.Warnings = nilIfEmpty(kept.Warnings[1:])
+	}
 	if kept.FetchesRows != m.FetchesRows { // they would be compared with times of the search alone
 		kept.QueryMillis = 0
 		kept.ScanMillis = 0

@@ -60,6 +60,7 @@ type Sample struct {
 	FilterKey           int64    `cbor:"18,keyasint,omitzero" json:"-" level:"3"` // indextype.FilterKey of the job's filter columns
 	ColdBytes           int64    `cbor:"19,keyasint,omitzero" json:"cold_bytes,omitzero" level:"3" doc:"what the first query of a freshly opened table reads"`
 	FetchesRows         bool     `cbor:"20,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query that fetches its rows; otherwise of the search alone"`
+	DistanceScale       float64  `cbor:"21,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"its distances are so many times the exact ones; missing: their scale is right"`
 }
 
 // MeasuredUnder reports whether the sample's job had exactly these filter columns.
@@ -104,6 +105,10 @@ func (q Quality) with(s Sample) Quality {
 	q.History = append(slices.Clone(q.History[max(len(q.History)-MaxSamples+1, 0):]), s)
 	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.OtherKind(s.Type, s.Metric) {
 		q.Baseline = &s
+	}
+	if s.FetchesRows && !q.Baseline.FetchesRows { // earlier releases tested with easier queries, and timed only the search
+		q.Baseline = &s
+		q.BuiltFor = 0
 	}
 	return q
 }
@@ -186,7 +191,7 @@ func SampleOf(r *Record, m Measurement) Sample {
 		Recall: m.Recall, RecallError: m.RecallError, QueryMillis: m.QueryMillis, ScanMillis: m.ScanMillis,
 		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
 		FilteredRecall: m.FilteredRecall, FilteredRecallError: m.FilteredRecallError, FilterKey: indextype.FilterKey(r.Spec.Goal.Filters),
-		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows,
+		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows, DistanceScale: m.DistanceScale,
 	}
 	for _, pair := range m.Set {
 		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {

@@ -107,7 +107,7 @@ func badgeOf(j api.Job) badge {
 	case text.Noop(j):
 		return badge{"", "nothing to do"}
 	case text.Checked(j) && len(text.WrongIndexes(j)) > 0:
-		return badge{"bad", "wrong rows"}
+		return badge{"bad", text.Fault(j)}
 	case j.State == job.StateCommitted:
 		return badge{"good", lower(text.State(j))}
 	case j.State == job.StatePending:

@@ -51,6 +51,7 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 		for j, warning := range m.Warnings {
 			m.Warnings[j] = clean(warning, options)
 		}
+		*m = m.ScaleAsWarning()
 	}
 	text, _ := json.Marshal(measurements) //nolint:errchkjson // its numbers were read from JSON
 	return string(text)

@@ -51,6 +51,14 @@ func TestAJobThatDiesReportsWhatItHadCommitted(t *testing.T) {
 	}
 }
 
+// A master of an earlier release would rebuild an index that it is told is wrong.
+func TestAWrongScaleIsReportedAsAWarning(t *testing.T) {
+	got := measurementsJSON([]job.Measurement{{Index: "a", Wrong: "twice", DistanceScale: 2, Warnings: []string{"slow"}}}, nil)
+	if strings.Contains(got, `"wrong"`) || !strings.Contains(got, `"warnings":["twice","slow"]`) {
+		t.Errorf("reported %s", got)
+	}
+}
+
 type nowhere struct{}
 
 func (nowhere) Write(p []byte) (int, error) { return len(p), nil }

@@ -58,7 +58,7 @@ class UsageError(Error, ValueError):
 
 
 class Failed(Error):
-    """A job has failed, an index gives wrong rows, or a table needs attention."""
+    """A job has failed, an index gives wrong rows or distances, or a table needs attention."""
 
 
 class TimedOut(Error, TimeoutError):

@@ -67,7 +67,8 @@ func (l *lines) add(when bool, name, format string, args ...any) {
 func Measured(m job.Measurement, j api.Job) []Line {
 	var l lines
 	l.add(m.Type != "", "type", "%s", strings.Join(append([]string{m.Type}, m.Set...), " "))
-	l.add(m.Wrong != "", "wrong", "%s", m.Wrong)
+	l.add(m.Wrong != "" && m.DistanceScale == 0, "wrong", "%s", m.Wrong)
+	l.add(m.DistanceScale != 0, "wrong", "%s; its rows are right. A rebuild corrects that, which changes the application's scores", m.Wrong)
 	if m.Recall != nil {
 		l.add(true, "recall@10", "%s, by %s", withError(*m.Recall, m.RecallError), queries(m.Queries))
 	} else {
@@ -86,6 +87,9 @@ func Measured(m job.Measurement, j api.Job) []Line {
 		metric, is := strings.CutPrefix(pair, "metric=")
 		l.add(is, "metric", "%s; %s", metric, MetricEffect)
 	}
+	for _, warning := range m.Warnings {
+		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
+	}
 	l.addAdvice(m, j)
 	return l
 }
@@ -93,7 +97,7 @@ func Measured(m job.Measurement, j api.Job) []Line {
 // MetricEffect says what an index's metric means for queries.
 const MetricEffect = "queries that name no metric adopt it, and those that name another bypass the index"
 
-// Caveats are the lines of Measured that an application must know of, for a report that has one line for a job.
+// Caveats are the lines of Measured that an application must know of, but for the warnings.
 func Caveats(j api.Job) []Line {
 	var l lines
 	for _, m := range Measurements(j) {
@@ -126,7 +130,7 @@ func filteredRecall(m job.Measurement) string {
 }
 
 func (l *lines) addDistances(m job.Measurement) {
-	if m.DistanceError == nil {
+	if m.DistanceError == nil || m.DistanceScale != 0 {
 		return
 	}
 	l.add(*m.DistanceError == 0, "distances", "exact")
@@ -152,9 +156,6 @@ func queryTime(m job.Measurement) string {
 }
 
 func (l *lines) addAdvice(m job.Measurement, j api.Job) {
-	for _, warning := range m.Warnings {
-		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
-	}
 	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j))
 	l.add(problem != "", "problem", "%s", problem)
 	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], indextype.DefaultRecall)); found {
@@ -243,7 +244,7 @@ func Millis(ms float64) string {
 	return fmt.Sprintf("%.0f ms", ms)
 }
 
-// Rebuilds are the commands that rebuild the indexes that gave wrong rows.
+// Rebuilds are the commands that rebuild the indexes that gave wrong rows or distances.
 func Rebuilds(j api.Job) (commands []string) {
 	for _, m := range Measurements(j) {
 		if m.Wrong != "" {
@@ -253,7 +254,7 @@ func Rebuilds(j api.Job) (commands []string) {
 	return commands
 }
 
-// WrongIndexes names the indexes that gave wrong rows.
+// WrongIndexes names the indexes that gave wrong rows or distances.
 func WrongIndexes(j api.Job) (names []string) {
 	for _, m := range Measurements(j) {
 		if m.Wrong != "" {
@@ -262,3 +263,14 @@ func WrongIndexes(j api.Job) (names []string) {
 	}
 	return names
 }
+
+// Fault says in a few words what is wrong with the indexes of a check.
+func Fault(j api.Job) string {
+	if slices.ContainsFunc(Measurements(j), func(m job.Measurement) bool { return m.Wrong != "" && m.DistanceScale == 0 }) {
+		return WrongRows
+	}
+	return "wrong distances"
+}
+
+// WrongRows is the Fault of an index that must be rebuilt.
+const WrongRows = "wrong rows"

@@ -29,7 +29,7 @@ type IndexQuality struct {
 	OwnQueries *job.Sample  `json:"own_queries,omitempty" doc:"the newest measurement with a caller's vectors"`
 	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
 	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, also under its filters, or clearly below what it had"`
-	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows differ from a scan's"`
+	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows or distances differ from a scan's"`
 
 	// Goal is what a rebuild has to achieve: the target, the filters, a person's size bound, and whether the worker may choose.
 	Goal indextype.Goal `json:"-"`
@@ -45,9 +45,14 @@ func (q IndexQuality) Recall() (recall float64, known bool) {
 	return *q.Current.Recall, true
 }
 
+// WrongScale reports whether only the scale of its distances is wrong. Applications may have tuned their thresholds to it.
+func (q IndexQuality) WrongScale() bool { return q.Wrong != "" && q.Current.DistanceScale != 0 }
+
 // Problem says why searches with the index do not work as they should, or nothing.
 func (q IndexQuality) Problem() string {
 	switch {
+	case q.WrongScale():
+		return fmt.Sprintf("index %s gives right rows, but %s", q.Index, q.Wrong)
 	case q.Wrong != "":
 		return fmt.Sprintf("index %s gives wrong rows: %s", q.Index, q.Wrong)
 	case q.Low != "":
@@ -161,7 +166,8 @@ func (q IndexQuality) lowUnderFilters() string {
 }
 
 func fallen(s, baseline *job.Sample) bool {
-	return baseline != nil && baseline.Recall != nil && *baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
+	return baseline != nil && baseline.Recall != nil && baseline.FetchesRows == s.FetchesRows &&
+		*baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
 }
 
 // qualityProblems ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.

@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -17,9 +18,9 @@ const (
 	slower, noticeMillis = 3, 5
 	// outgrown is by what factor a table must have grown, if the scan has slowed down along with the index.
 	outgrown = 4
-	// A flat index is as large as its column. If the worker chose it, it chooses again once the table is so many times
-	// larger, and has so many rows.
-	flatOutgrown, flatRows = 10, 100_000
+	// A flat index is as large as its column, and a query reads all of an index with one partition. If the worker chose
+	// either, it chooses again once the table is so many times larger, and has so many rows.
+	choiceOutgrown, choiceRows = 10, 100_000
 )
 
 // retraining says why a vector index is to be trained again, in a few words and in full; or nothing.
@@ -33,19 +34,36 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):
 		return "its recall is low", "the index has " + q.Low
 	case known && p.slowSamples(st) > 1:
-		first := firstTimed(st.Quality)
 		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
-			q.Current.QueryMillis, q.Current.Rows, first.QueryMillis, first.Rows)
-	case known && q.Target != 0 && outgrewFlat(st.Quality):
-		return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and is as large as %d vectors now",
-			st.Quality.Baseline.Rows, q.Current.Rows)
+			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
+	case known && q.Target != 0 && outgrewChoice(st.Quality):
+		if drawback := drawbackOf(q, st.Quality); drawback != "" {
+			return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and %s", st.Quality.Baseline.Rows, drawback)
+		}
 	}
 	return "", ""
 }
 
-func outgrewFlat(q job.Quality) bool {
-	first := q.Baseline
-	return q.Goal.Choose && first != nil && first.Type == string(indextype.IVFFlat) && q.Newest().Rows >= max(flatOutgrown*first.Rows, flatRows)
+func outgrewChoice(q job.Quality) bool {
+	return q.Goal.Choose && q.Baseline != nil && q.Newest().Rows >= max(choiceOutgrown*q.Baseline.Rows, choiceRows)
+}
+
+// drawbackOf says why an index suits only a small table, or nothing. Filter columns may need a single partition at any size.
+func drawbackOf(q IndexQuality, kept job.Quality) string {
+	switch {
+	case kept.Baseline.Type == string(indextype.IVFFlat):
+		return fmt.Sprintf("is as large as %d vectors now", q.Current.Rows)
+	case len(q.Filters) == 0 && slices.Contains(strings.Fields(kept.Set), "num_partitions=1"):
+		return fmt.Sprintf("has one partition, so each query goes through %d rows now", q.Current.Rows)
+	}
+	return ""
+}
+
+// heldForScale keeps maintenance from rebuilding an index with distances of another scale, and says what a person can do.
+func (p *planner) heldForScale(c *Chore, column string) {
+	c.Stuck = true
+	c.Wrong = true
+	c.Waits = "that changes the application's scores, so adjust its thresholds and then run: " + job.RebuildCommand(p.Table, column, c.Index, 0)
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one
@@ -68,7 +86,7 @@ func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
 // slowSamples counts the newest measurements in a row whose queries were clearly slower than at first. Times are noisy, so
 // they count only once much of the table has changed.
 func (p *planner) slowSamples(st job.IndexStatus) (n int) {
-	first := firstTimed(st.Quality)
+	first := st.Quality.Baseline
 	if first == nil || first.QueryMillis <= 0 || !p.changedMuch(st, first.Rows, first.AddedRows) {
 		return 0
 	}
@@ -79,21 +97,6 @@ func (p *planner) slowSamples(st job.IndexStatus) (n int) {
 		n++
 	}
 	return n
-}
-
-// firstTimed returns the oldest sample of an index that timed the same query as the newest, or nil. Workers of earlier
-// releases timed only the search.
-func firstTimed(q job.Quality) *job.Sample {
-	first := q.Baseline
-	newest := q.Newest()
-	if first == nil || newest == nil || first.FetchesRows == newest.FetchesRows {
-		return first
-	}
-	i := slices.IndexFunc(q.History, func(s job.Sample) bool { return s.At >= first.At && s.FetchesRows == newest.FetchesRows })
-	if i < 0 {
-		return nil
-	}
-	return &q.History[i]
 }
 
 // slow compares two samples, which different machines may have measured. A slower machine has a slower scan, too; so has a

@@ -29,6 +29,8 @@ type engine struct {
 
 	filtered   float64         // the recall under filters of an index that was not built for them; 0: it is not measured
 	forFilters map[string]bool // the indexes that were
+	scale      float64         // of the distances that checks find; 0: the right one
+	set        []string        // further parameters of what it builds
 	fetches    bool            // its queries fetch their rows
 }
 
@@ -57,6 +59,10 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 		if e.wrong != "" {
 			m.Set, m.Recall = nil, nil
 		}
+		if e.scale != 0 {
+			m.Wrong = "its distances are 2.0 times the exact ones"
+			m.DistanceScale = e.scale
+		}
 		if e.mute {
 			return rec, nil
 		}
@@ -77,6 +83,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 		return nil, measured
 	}
 	measured[0].Set = append(measured[0].Set, "num_bits="+cmp.Or(rec.Spec.Properties()["num_bits"], "8"))
+	measured[0].Set = append(measured[0].Set, e.set...)
 	e.trained[name], e.recall[name] = written(d), recall
 	return rec, measured
 }

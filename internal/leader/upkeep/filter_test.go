@@ -123,6 +123,40 @@ func TestTimesOfDifferentQueriesAreNotCompared(t *testing.T) {
 	})
 }
 
+// An upgraded worker tests with harder queries. Lower recall is then no fall, but it may well be below a target.
+func TestRecallOfHarderQueries(t *testing.T) {
+	for target, builds := range map[float64]int{0: 0, 0.95: 1} {
+		play(t, func(w *world) {
+			e := measuring(w)
+			w.fill(20)
+			w.ask(job.Submission{Column: "vec", IndexType: "ivf_sq", Recall: target})
+			w.keep(aiming(0, "vec"))
+			e.fetches = true
+			e.recall["vec_idx"] = 0.91
+			if w.roll(5); len(w.builds()) != builds || w.quality().Low != "" {
+				t.Errorf("with the target %v there were %d builds: %+v", target, len(w.builds()), w.quality())
+			}
+		})
+	}
+}
+
+func TestASinglePartitionIsChosenAgainUnlessFiltersNeedIt(t *testing.T) {
+	for builds, r := range map[int]rule.Rule{2: filtering(), 1: filtering("id")} {
+		play(t, func(w *world) {
+			measuring(w).set = []string{"num_partitions=1"}
+			w.fill(10)
+			w.keep(r)
+			for range 12 {
+				w.wait(day)
+				w.write("t", 10_000)
+			}
+			if got := w.builds(); len(got) != builds || builds == 2 && !strings.Contains(got[1].Origin.Reason, "chosen for 10000 rows, and has one partition") {
+				t.Errorf("with %+v the builds were %+v", r.Indexes, got)
+			}
+		})
+	}
+}
+
 func TestAnEmptiedIndexIsNoGain(t *testing.T) {
 	for _, ruled := range []bool{true, false} {
 		play(t, func(w *world) {

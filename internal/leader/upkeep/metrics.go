@@ -74,7 +74,7 @@ var (
 	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
 	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
 
-	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows. Only on the leader.")
+	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows or distances. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
 	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, of the same indexes as the plain recall. Only on the leader.", "table", "index")
 	targetDesc = gauge("index_recall_target", "The recall to keep, of those of the 20 worst indexes that have a target. Only on the leader.", "table", "index")

@@ -497,7 +497,8 @@ func TestOutcomeAndFigures(t *testing.T) {
 // A current worker may report while masters of an earlier release are still there.
 func TestMeasurementsKeepToTheFeatureLevel(t *testing.T) {
 	const reported = `[{"index":"a","recall":0.97,"query_ms":5,"scan_ms":90,"fetches_rows":true,"filtered_recall":0.5,"distance_error":0,` +
-		`"filters":[{"filter":"6 rows","recall":1}],"filter_options":{"nprobes":9},"recall_at_100":0.9,"cold_bytes":7}]`
+		`"filters":[{"filter":"6 rows","recall":1}],"filter_options":{"nprobes":9},"recall_at_100":0.9,"cold_bytes":7,` +
+		`"distance_scale":2,"warnings":["twice"]}]`
 	for level, queryMillis := range map[int32]float64{2: 0, 3: 5} {
 		b := newBench(t)
 		b.master = newMasterAt(t, level, true)
@@ -507,7 +508,8 @@ func TestMeasurementsKeepToTheFeatureLevel(t *testing.T) {
 		b.result(t, w, fateApplied)
 		r, _ = b.Job(r.ID)
 		m := r.Result.Measurements[0]
-		if job.LevelOf(r) != level || *m.Recall != 0.97 || m.QueryMillis != queryMillis || m.DistanceError != nil != (level == 3) {
+		if job.LevelOf(r) != level || *m.Recall != 0.97 || m.QueryMillis != queryMillis || m.DistanceError != nil != (level == 3) ||
+			m.Wrong == "twice" != (level == 3) || len(m.Warnings) == 0 != (level == 3) {
 			t.Errorf("at level %d: %+v", level, m)
 		}
 	}
