@@ -38,6 +38,8 @@ type SingleOptions struct {
 	// Config, if set, is the configuration by key, in place of DataDir, Listen and the free ports.
 	Config map[string]string
 	Logger *slog.Logger
+	// LogLevel is that of Logger and of the backend's logger; it may be nil. See Stop.
+	LogLevel *slog.LevelVar
 }
 
 // AnyPort is a free port that only this machine reaches.
@@ -48,6 +50,7 @@ type Single struct {
 	app     *App
 	backend Backend
 	id      job.BackendID // of the backend
+	level   *slog.LevelVar
 }
 
 const (
@@ -80,7 +83,7 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Single{}
+	s := &Single{level: o.LogLevel}
 	s.app, err = New(cfg, Options{Logger: o.Logger})
 	if err != nil {
 		return nil, err
@@ -228,7 +231,12 @@ func (s *Single) Disconnect() { s.app.Disconnect() }
 func (s *Single) Addrs() Addresses { return s.app.Addrs() }
 
 // Stop ends the backend and then the master, which hears how its jobs ended. No job is sent meanwhile.
+// From here on only errors are logged, unless more than warnings were asked for: each part would warn that another has
+// stopped answering.
 func (s *Single) Stop(ctx context.Context) error {
+	if s.level != nil && s.level.Level() == slog.LevelWarn {
+		s.level.Set(slog.LevelError)
+	}
 	if s.backend == nil {
 		return s.app.Stop(ctx)
 	}

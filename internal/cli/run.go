@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"time"
@@ -102,9 +103,10 @@ type runner struct {
 	began  time.Time
 
 	master  *client.Client
-	catalog api.Catalog // that has the folder
-	own     *app.Single // nil: another process is the master
-	scratch string      // the journal of a preview, where there is none yet
+	catalog api.Catalog  // that has the folder
+	own     *app.Single  // nil: another process is the master
+	log     *slog.Logger // of that master and its worker
+	scratch string       // the journal of a preview, where there is none yet
 	stop    context.CancelCauseFunc
 	first   bool // no rule was about the folder before
 	result  runResult

@@ -176,12 +176,13 @@ func (r *runner) use(ctx context.Context, c *client.Client) (served bool, err er
 
 // startMaster starts the run's own. Its worker starts only once there is work.
 func (r *runner) startMaster(ctx context.Context, root folder, data string) error {
-	log, err := r.logger(r.local)
+	log, level, err := r.logger(r.local)
 	if err != nil {
 		return err
 	}
+	r.log = log
 	r.local.data = data
-	own, err := app.StartSingle(ctx, app.SingleOptions{Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: log, OnDemand: true})
+	own, err := app.StartSingle(ctx, app.SingleOptions{Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: log, LogLevel: level, OnDemand: true})
 	if err != nil {
 		return err
 	}

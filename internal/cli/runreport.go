@@ -89,11 +89,7 @@ func (r *runner) catchUp(ctx context.Context) error {
 }
 
 func (r *runner) startWorker(ctx context.Context) error {
-	log, err := r.logger(r.local)
-	if err != nil {
-		return err
-	}
-	w, err := r.localWorker(ctx, r.local, log)
+	w, err := r.localWorker(ctx, r.local, r.log)
 	if err != nil {
 		return err
 	}

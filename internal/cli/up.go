@@ -116,9 +116,12 @@ func (a *cli) stopSignals(o up) (<-chan os.Signal, func()) {
 	return signals, end
 }
 
-func (a *cli) logger(o up) (*slog.Logger, error) {
-	level, err := logLevel(o.level)
-	return config.NewLogger(a.Err, level, "text"), err
+// logger is that of a master and its worker, with its level.
+func (a *cli) logger(o up) (*slog.Logger, *slog.LevelVar, error) {
+	asked, err := logLevel(o.level)
+	level := new(slog.LevelVar)
+	level.Set(asked)
+	return config.NewLogger(a.Err, level, "text"), level, err
 }
 
 func isFree(ctx context.Context, address string) error {
@@ -133,7 +136,7 @@ func isFree(ctx context.Context, address string) error {
 }
 
 func (a *cli) up(ctx context.Context, o up, tables folder) error {
-	log, err := a.logger(o)
+	log, level, err := a.logger(o)
 	if err != nil {
 		return err
 	}
@@ -148,7 +151,7 @@ func (a *cli) up(ctx context.Context, o up, tables folder) error {
 		signals: signals,
 		bound:   func() time.Duration { return upStop },
 		start: func(ctx context.Context) (_ node, err error) {
-			options := app.SingleOptions{Tables: tables.String(), DataDir: o.data, Listen: o.listen, Logger: log, Stub: o.stub}
+			options := app.SingleOptions{Tables: tables.String(), DataDir: o.data, Listen: o.listen, Logger: log, LogLevel: level, Stub: o.stub}
 			if o.stub {
 				options.Backend, err = stub.New(localEndpoint(log))
 			} else {

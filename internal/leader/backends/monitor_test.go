@@ -471,3 +471,23 @@ func TestMetricsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+// A busy machine misses a heartbeat now and then.
+func TestOnlyABackendThatIsNoLongerAliveIsWorthAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, nil)
+		f.add("a")
+		f.start(1)
+		defer f.monitor.Stop()
+		warningsAfter := func(behaviour string, d time.Duration) int {
+			f.set("a", behaviour, 100)
+			await.Pass(d)
+			synctest.Wait()
+			return strings.Count(f.logs.String(), "level=WARN")
+		}
+		got := []int{warningsAfter("hangs", 9*time.Second), warningsAfter("ok", time.Minute), warningsAfter("hangs", time.Minute)}
+		if !reflect.DeepEqual(got, []int{0, 0, 1}) {
+			t.Errorf("the warnings are %v:\n%s", got, f.logs)
+		}
+	})
+}

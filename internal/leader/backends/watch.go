@@ -44,6 +44,7 @@ type probe struct {
 	version      string
 	lastError    string
 	lastErrorAt  time.Time
+	lastLevel    slog.Level // at which lastError was logged
 	observations []Observation
 	worker       *job.WorkerInfo
 	wake         chan struct{} // asks for a heartbeat at once
@@ -279,9 +280,14 @@ func (w *watch) record(
 	if result != resultOK {
 		p.failures++
 		message := failure(reply, err, result)
-		if message != p.lastError {
-			log().Warn("the backend's heartbeat failed", "result", string(result), "error", message)
+		level := slog.LevelWarn
+		if result == resultTimeout && p.alive(now, w.interval) { // a busy machine misses one now and then
+			level = slog.LevelInfo
 		}
+		if message != p.lastError || level != p.lastLevel {
+			log().Log(ctx, level, "the backend's heartbeat failed", "result", string(result), "error", message)
+		}
+		p.lastLevel = level
 		p.lastError, p.lastErrorAt = message, now
 		return false
 	}
