@@ -14,8 +14,10 @@ import (
 // What maintenance replaces stays on disk until retention has passed. Within that time it may write as many bytes as the
 // table would take without it, so that the table takes at most twice that space.
 const (
-	// leastBudget is granted to compaction and to optimize each, so that tiny tables do not wait over a few kilobytes.
-	leastBudget = 1e6
+	// leastBudget is that of a smaller table: saving less is not worth slow searches.
+	leastBudget = 100e6
+	// leastCompaction is granted whatever optimize has written, so that tiny fragments do not wait over a few kilobytes.
+	leastCompaction = 1e6
 	// indexShare of the budget is reserved for indexing new rows.
 	indexShare = 0.1
 	// manifestEntry is the least that a fragment adds to each manifest.
@@ -30,7 +32,7 @@ const (
 
 // account is the space budget of a table, in bytes.
 type account struct {
-	budget   float64    // the estimated size of the table without maintenance
+	budget   float64    // the estimated size of the table without maintenance, or leastBudget
 	spent    job.Charge // against it
 	data     int64      // of the newest version
 	optimize float64    // what an optimize of all indexes is expected to write
@@ -68,7 +70,7 @@ func (p *planner) account() (a account, binds bool) {
 	}
 	a.optimize = float64(p.status.OptimizeBytes) * p.growth()
 	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
-	a.budget = float64(live-a.spent.Written+a.spent.Replaced) + manifestEntry*appends*appends/2
+	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget)
 	return a, a.data > 0
 }
 
@@ -84,12 +86,10 @@ func (p *planner) growth() float64 {
 }
 
 // granted is what compaction may still write, whatever optimize has written.
-func (a account) granted() float64 { return leastBudget - float64(a.spent.Written-a.spent.Indexed) }
+func (a account) granted() float64 { return leastCompaction - float64(a.spent.Written-a.spent.Indexed) }
 
 // reserved is what optimize may still write, whatever other jobs have written.
-func (a account) reserved() float64 {
-	return max(indexShare*a.budget, leastBudget) - float64(a.spent.Indexed)
-}
+func (a account) reserved() float64 { return indexShare*a.budget - float64(a.spent.Indexed) }
 
 // lapsed reports whether the files that a charge stands for are gone, or have counted long enough. Its last commit came
 // neither after the end of its jobs nor after the table's last write.
@@ -128,11 +128,11 @@ func (p *planner) roomToCompact() time.Time {
 // roomToOptimize is roomToCompact for an index.
 func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
 	a, binds := p.account()
-	if !binds || a.optimize == 0 || p.urgent(x.Coverage, a.data) {
+	if !binds || a.optimize == 0 || p.coversNothing(x) || p.urgent(x.Coverage, a.data) {
 		return time.Time{}
 	}
-	// The same share is left over, as a job may write more than the last one, and so is what compaction is granted.
-	room := max(a.budget-float64(a.spent.Written)-max(indexShare*a.budget, a.granted()), a.reserved())
+	// The same share is left over, as a job may write more than the last one. It covers what compaction is granted.
+	room := max((1-indexShare)*a.budget-float64(a.spent.Written), a.reserved())
 	jobs := (room - float64(a.merge)) / a.optimize
 	switch first, last := a.spent.First.Time(), a.spent.Last.Time(); {
 	case jobs < 1:

@@ -15,9 +15,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// spent is a table of 10,000 indexed rows in 2 MB, with an index of 1 MB, after optimizes that replaced what they wrote.
+// spent is a table of 10,000 indexed rows in 200 MB, with an index of 100 MB, after optimizes that replaced what they wrote.
 type spent struct {
-	newRows       int64 // in 60 fragments of 10 kB
+	newRows       int64 // in 60 fragments of 1 MB
 	earlier, last int64 // bytes that they wrote
 	forecast      int64 // by the last one
 }
@@ -28,11 +28,11 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	d := &lance.Dataset{
 		Version: 1, Timestamp: now, Rows: 10_000 + s.newRows, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
-		Fragments: []lance.Fragment{{Rows: 10_000, Bytes: 2e6}},
-		Indexes:   []lance.Index{{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), Bytes: 1e6}},
+		Fragments: []lance.Fragment{{Rows: 10_000, Bytes: 200e6}},
+		Indexes:   []lance.Index{{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), Bytes: 100e6}},
 	}
 	for id := range uint32(60) {
-		d.Fragments = append(d.Fragments, lance.Fragment{ID: id + 1, Rows: s.newRows / 60, Bytes: 1e4})
+		d.Fragments = append(d.Fragments, lance.Fragment{ID: id + 1, Rows: s.newRows / 60, Bytes: 1e6})
 	}
 	var status *job.PlannerStatus
 	for _, bytes := range []int64{s.earlier, s.last} {
@@ -49,7 +49,7 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
 }
 
-// The table's budget is 3.6 MB, of which optimize leaves 1 MB to compaction.
+// The table's budget is 360 MB, of which optimize leaves 36 MB to compaction.
 func TestWhatWaitsForSpace(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -57,13 +57,13 @@ func TestWhatWaitsForSpace(t *testing.T) {
 		table    spent
 		waits    bool
 	}{
-		{"an index that is rewritten whole fits", mutation.Optimize, spent{600, 5e5, 1e6, 1e6}, false},
-		{"it does not with many new rows", mutation.Optimize, spent{3000, 5e5, 1e6, 1e6}, true},
-		{"nor after a job on a small index", mutation.Optimize, spent{600, 2e6, 1e4, 1e6}, true},
-		{"a bulk load at most doubles the estimate", mutation.Optimize, spent{90_000, 3e5, 3e5, 3e5}, false},
-		{"a small segment fits after a large merge", mutation.Optimize, spent{600, 1e4, 2e6, 0}, false},
-		{"but not in compaction's part", mutation.Optimize, spent{600, 1e4, 27e5, 0}, true},
-		{"a small compaction runs whatever optimize wrote", mutation.Compact, spent{600, 5e6, 1e6, 1e6}, false},
+		{"an index that is rewritten whole fits", mutation.Optimize, spent{600, 110e6, 100e6, 100e6}, false},
+		{"it does not with many new rows", mutation.Optimize, spent{3000, 110e6, 100e6, 100e6}, true},
+		{"nor after a job on a small index", mutation.Optimize, spent{600, 260e6, 1e6, 100e6}, true},
+		{"a bulk load is urgent", mutation.Optimize, spent{90_000, 300e6, 100e6, 100e6}, false},
+		{"a small segment fits after a large merge", mutation.Optimize, spent{600, 1e6, 260e6, 0}, false},
+		{"but not in compaction's part", mutation.Optimize, spent{600, 1e6, 330e6, 0}, true},
+		{"a compaction leaves room for new rows", mutation.Compact, spent{600, 1e6, 100e6, 100e6}, true},
 	} {
 		if got := c.table.waits(c.mutation); got != c.waits {
 			t.Errorf("%s: waits is %v", c.name, got)
@@ -71,10 +71,42 @@ func TestWhatWaitsForSpace(t *testing.T) {
 	}
 }
 
+// shrink makes the table a hundredth of its size: 3.6 MB.
+func shrink(in *Input) {
+	for i := range in.Manifest.Fragments {
+		in.Manifest.Fragments[i].Bytes /= 100
+	}
+	in.Manifest.Indexes[0].Bytes /= 100
+}
+
+func TestTheBudgetOfASmallTable(t *testing.T) {
+	emptied := func(in *Input) {
+		shrink(in)
+		in.Manifest.Indexes[0].Covers = roaring.New()
+	}
+	for _, c := range []struct {
+		name     string
+		mutation mutation.Kind
+		table    spent
+		change   func(*Input)
+		waits    bool
+	}{
+		{"ten times its size is below the floor", mutation.Optimize, spent{600, 35e6, 1e6, 1e6}, shrink, false},
+		{"the floor binds, too", mutation.Optimize, spent{600, leastBudget, 1e6, 1e6}, shrink, true},
+		{"but never an index that covers nothing", mutation.Optimize, spent{600, 10 * leastBudget, 1e6, 1e6}, emptied, false},
+		{"a bulk load at most doubles the estimate", mutation.Optimize, spent{90_000, 20e6, 20e6, 20e6}, shrink, false},
+		{"a small compaction runs whatever optimize wrote", mutation.Compact, spent{600, 10 * leastBudget, 1e6, 1e6}, shrink, false},
+	} {
+		if got := c.table.waitsWith(c.mutation, c.change); got != c.waits {
+			t.Errorf("%s: waits is %v", c.name, got)
+		}
+	}
+}
+
 // An old writer notes no sizes, so the budget goes by what a listing has found.
 func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
-	for rowBytes, want := range map[float64]bool{200: true, 2000: false, 0: false} {
-		got := spent{3000, 5e5, 1e6, 1e6}.waitsWith(mutation.Optimize, func(in *Input) {
+	for rowBytes, want := range map[float64]bool{20_000: true, 200_000: false, 0: false} {
+		got := spent{300, 130e6, 100e6, 100e6}.waitsWith(mutation.Optimize, func(in *Input) {
 			in.Manifest.Fragments[0].Bytes = lance.BytesUnknown
 			in.UnsizedRowBytes = rowBytes
 		})
