@@ -37,6 +37,9 @@ func (p *planner) observe() {
 	p.observeCompaction(&s.Compaction)
 	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
 	p.observeRejections()
+	if !p.SparedSince.IsZero() { // so that cleanup is repeated, also if the job ends without a commit
+		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(times.Earlier(p.SparedSince, p.Written)))
+	}
 	s.Charges = slices.DeleteFunc(s.Charges, p.lapsed)
 }
 

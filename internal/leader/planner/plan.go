@@ -49,6 +49,8 @@ type Evidence struct {
 	StoredBytes int64
 	// UnsizedRowBytes is what a row took in fragments without a noted size, when the files were last listed.
 	UnsizedRowBytes float64
+	// SparedSince is when the oldest job was admitted for which a cleanup spares versions, or zero.
+	SparedSince time.Time
 	// NoChecks says that there are workers, and none of them measures indexes.
 	NoChecks bool
 	// CatchUp is when somebody asked for all that is pending, or zero. Then each task that only waits for its turn is due, once.

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -63,6 +64,7 @@ func (v *visit) inspect(files, history bool) (err error) {
 // supplement finds out what a plan needs and no manifest says.
 func (v *visit) supplement() (err error) {
 	v.readSegments()
+	v.noteSpared()
 	if v.input.Record.Last(mutation.Cleanup) != 0 {
 		v.OnlyVersion = false
 		return nil
@@ -76,6 +78,33 @@ func (v *visit) supplement() (err error) {
 	before, err := v.written(v.version - 1)
 	v.OnlyVersion = before.IsZero()
 	return err
+}
+
+// noteSpared finds the oldest open job that needs an old version. A cleanup may outlast that job, so it still counts in the
+// first reading after both have ended.
+func (v *visit) noteSpared() {
+	var admitted time.Time
+	cleaning := false
+	v.cfg.State.Read(func(l *job.Live) {
+		key := v.target.TableKey()
+		if l.UnresolvedAtTable(key) == 0 {
+			return
+		}
+		for _, r := range l.Jobs() { // the oldest first
+			switch {
+			case r.State.Terminal() || r.Target.TableKey() != key:
+			case r.Spec.Mutation == mutation.Cleanup:
+				cleaning = true
+			case r.Snapshot.DatasetVersion < v.version:
+				admitted = cmp.Or(admitted, r.CreatedAt.Time())
+			}
+		}
+	})
+	v.SparedSince = cmp.Or(v.spared, admitted)
+	v.spared = admitted
+	if cleaning {
+		v.spared = v.SparedSince
+	}
 }
 
 // readSegments fills in what old writers leave out of the manifest: the sizes of index segments for the space budget, and

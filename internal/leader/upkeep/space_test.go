@@ -9,12 +9,15 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
-const tableBytes, segmentBytes = 15_000_000, 1_000_000
+// The table is larger than the least budget.
+const tableBytes, segmentBytes = 150_000_000, 10_000_000
 
 func (w *world) waitsForSpace() bool {
 	return slices.ContainsFunc(w.worst().Next, func(c planner.Chore) bool { return strings.Contains(c.Waits, "twice its unmaintained size") })
@@ -68,4 +71,29 @@ func TestSteadyDeletesRewriteATableOncePerRetention(t *testing.T) {
 			t.Errorf("after retention the jobs were %v", jobs)
 		}
 	})
+}
+
+// A cleanup spares the versions from that of an open job on. If the job ends without a commit, no write calls for another.
+func TestACleanupThatSparedVersionsIsRepeated(t *testing.T) {
+	for name, cancelAfter := range map[string]time.Duration{"after the cleanup": 10 * time.Minute, "during it": time.Second} {
+		play(t, func(w *world) {
+			w.idle = func(r *job.Record) bool { return r.Spec.Mutation == mutation.Create }
+			w.write("t", 1000)
+			open, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Create, Column: "id"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.write("t", 1000)
+			w.wait(2 * hour)
+			w.keep(rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(hour)})
+			w.wait(cancelAfter)
+			w.must(job.Cancel{Header: w.head("ann"), Job: open.Job.ID, Expected: open.Job.Revision})
+			w.wait(10 * time.Minute)
+			w.restart()
+			w.wait(3 * day)
+			if jobs := w.jobs(); jobs["cleanup t"] != 2 {
+				t.Errorf("with a job that ends %s, the jobs were %v", name, jobs)
+			}
+		})
+	}
 }
