@@ -20,6 +20,8 @@ const (
 	leastCompaction = 1e6
 	// indexShare of the budget is reserved for indexing new rows.
 	indexShare = 0.1
+	// compactionMargin covers what the prediction of a compaction leaves out: its manifests, and the metadata of its files.
+	compactionMargin = 1.02
 	// manifestEntry is the least that a fragment adds to each manifest.
 	manifestEntry = 60
 	// slowScan is from how many unindexed bytes on searches matter more than space.
@@ -119,7 +121,7 @@ func (p *planner) roomToCompact() time.Time {
 		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}
 	room = max(room, a.granted())
-	if float64(health.NextCompaction(p.Manifest).Bytes) <= room {
+	if compactionMargin*float64(health.NextCompaction(p.Manifest).Bytes) <= room {
 		return time.Time{}
 	}
 	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, times.MillisOf(p.Now)))

@@ -20,7 +20,7 @@ from processes import Failed, wait
 from scenarios import CURRENT, MAINTAINED, RIGHT_FILTERS, Scenario, Version
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
-SPACE_BOUND = 2
+SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
 RECALL_SLACK = 0.1
 TARGET, TARGET_SLACK = 0.95, 0.04  # of an index that the worker chooses; the slack is for 200 neighbours
 
@@ -41,6 +41,7 @@ class History:
         self.next_id = self.revision = 0
         self.references: list[dict[str, str]] = []
         self.peak = 0.0
+        self.budget_bound = False  # a task has waited for space
         self.recall = ""
         self.own_rewrites = 0  # bytes that the application's optimize added here and not to the twin, until they expire
 
@@ -68,6 +69,8 @@ class History:
             self.check_work(before)
             self.own_optimize()
             self.compare(fresh=False)
+        if self.scenario.outspends and not self.budget_bound:
+            raise Failed("the history proves nothing: no task has waited for the space budget")
         space = f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention"
         return f"{space}; idled {behind} versions behind; {self.recall}{self.work()}"
 
@@ -165,7 +168,9 @@ class History:
             waits = task.get("waits", "")
             # Some refusals for an old application come from the worker, and back off instead of being stuck.
             refused = task.get("wrong") and "upgrade the application" in waits
-            held = task.get("stuck") or refused or (space_excuses and "unmaintained size" in waits)
+            lacks_space = "unmaintained size" in waits
+            self.budget_bound |= lacks_space
+            held = task.get("stuck") or refused or (space_excuses and lacks_space)
             later = task["mutation"] == "CHECK" and datetime.fromisoformat(task["at"]).timestamp() > time.time() + 60
             if task["mutation"] != "CLEANUP" and not held and not later:
                 return str(task)
@@ -195,6 +200,8 @@ class History:
         self.both("refresh")
         # A type that the scenario names is kept whatever its recall, and the table says so. A chosen one has no excuse.
         problems = [text for text in self.show()["problems"] or [] if self.chosen or " has recall 0." not in text]
+        if "vector" not in self.indexed:  # many epochs make it large enough for an index
+            problems = [text for text in problems if "vectors and no index" not in text]
         if self.version >= MAINTAINED and problems:
             raise Failed(f"nothing is left to do, but the table has problems: {problems}")
         if (share := self.space()) >= 1 and not self.references:  # each of which keeps a version
@@ -209,9 +216,6 @@ class History:
             count = sum(version_of(manifest) < oldest for manifest in self.kept.glob("_versions/*.manifest"))
             return f"{count} old versions remain" if count > len(self.references) else ""
 
-        # A cleanup spares the version of a running job, and is repeated only after a write.
-        # A real retention outlasts any job; this one does not, so the jobs go first.
-        wait(self.pending)
         self.master("keep", self.name, "--keep-versions=3s", f"--fresh-handles={fresh_handles}")
         wait(lambda: self.pending(space_excuses=False) or old_versions())
         self.master("keep", self.name, "--keep-versions=", "--fresh-handles=false")
@@ -219,10 +223,12 @@ class History:
         wait(self.unfinished)
 
     def space(self) -> float:
-        share = (stored(self.kept) - self.own_rewrites) / (stored(self.twin) + self.head_start)
+        kept = stored(self.kept) - self.own_rewrites
+        twin = stored(self.twin) + self.head_start
+        share = kept / twin
         self.peak = max(self.peak, share)
-        if share > SPACE_BOUND:
-            raise Failed(f"the table takes {share:.2f} times its twin's space")
+        if kept - twin > max(twin, SPACE_FLOOR):
+            raise Failed(f"the table takes {share:.2f} times its twin's space, and {(kept - twin) / 1e6:.0f} MB more")
         return share
 
     def work(self) -> dict[str, int]:

@@ -25,6 +25,7 @@ class Scenario:
     events: list[str] = field(default_factory=list)  # each happens once in an epoch
     stable_ids: bool = False
     blobs: bool = False
+    outspends: bool = False  # its maintenance would write more than the space budget allows
 
 
 def scenarios(version: Version, dice: Random) -> list[Scenario]:
@@ -54,7 +55,7 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
         ),
         Scenario(
             "narrow",
-            dice.randrange(120_000, 150_000),  # over 2 MB, from where the bound on space holds
+            dice.randrange(120_000, 150_000),
             0,
             [("append", 100), ("append", dice.choice([1, 100])), *upserts],
             indexes={"id": {}},
@@ -83,6 +84,9 @@ def scenarios(version: Version, dice: Random) -> list[Scenario]:
     if version >= STABLE_IDS:
         # With an index, older versions find an upserted row twice, or lack a feature flag.
         tables.append(Scenario("stable", 2000, 256, small, asked=["vector", "id:btree"] * current, stable_ids=True))
+    if maintained:
+        # Each tenth of its 74 MB that is deleted calls for a rewrite of the rest.
+        tables.append(Scenario("churned", 9000, 2048, [("append", 1), *[("delete", 190)] * 2], outspends=True))
     if current:
         tables.append(Scenario("blobs", 300, 0, mixed, indexes={"id": {}}, stable_ids=True, blobs=True))
     return [s for s in tables if maintained or s.name not in ("tuned", "chosen")]  # they need newer versions
