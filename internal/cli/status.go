@@ -37,11 +37,18 @@ func statusText(out *page, s api.Status) {
 	} else if s.Summary.Rules == 0 {
 		fmt.Fprintln(out, "There is no rule, so nothing is maintained. See your tables: lancemaster table list")
 	}
-	if s.Fine() {
+	if len(s.Warnings)+len(s.Gaps)+len(s.Failed)+s.Summary.Conditions[report.Attention] == 0 {
 		fmt.Fprintln(out, "\nNothing needs attention.")
 	} else {
 		fmt.Fprintln(out, "\nNeeds attention")
 		attentionText(out, s)
+	}
+	if s.Summary.Conditions[report.Late] > 0 {
+		fmt.Fprintln(out, "\nBehind their rule")
+		conditionText(out, s, report.Late)
+	}
+	if n := s.Summary.Conditions[report.Degraded]; n > 0 {
+		fmt.Fprintf(out, "\nNo rule covers a problem of %s; see: lancemaster table list --state %s\n", text.Counted(n, "table"), report.Degraded)
 	}
 	fmt.Fprintf(out, "\nJobs: %d running, %d waiting, %s online\n", s.RunningAll, s.Waiting, text.Counted(s.Workers, "worker"))
 	for _, j := range few(out, s.Running) {
@@ -67,13 +74,8 @@ func attentionText(out *page, s api.Status) {
 	for _, gap := range few(out, s.Gaps) {
 		out.item("%s", gap)
 	}
-	tables, failed := few(out, s.Attention), few(out, s.Failed)
-	for _, t := range tables {
-		out.item("%s: %s", t.Name, cmp.Or(t.Trouble(), "its indexes lag by "+text.Span(time.Duration(t.Lag))))
-	}
-	if more := s.Summary.Conditions[report.Attention] + s.Summary.Conditions[report.Late] - len(tables); more > 0 {
-		out.item("and %d more; see: lancemaster table list", more)
-	}
+	conditionText(out, s, report.Attention)
+	failed := few(out, s.Failed)
 	for _, f := range failed {
 		times := ""
 		if f.Times > 1 {
@@ -83,6 +85,17 @@ func attentionText(out *page, s api.Status) {
 	}
 	if more := len(s.Failed) + s.MoreFailed - len(failed); more > 0 {
 		out.item("and %d more; see: lancemaster job list --state failed", more)
+	}
+}
+
+// conditionText names the worst tables that have a condition.
+func conditionText(out *page, s api.Status, c report.Condition) {
+	tables := few(out, report.Having(c, s.Attention))
+	for _, t := range tables {
+		out.item("%s: %s", t.Name, cmp.Or(t.Trouble(), "its indexes lag by "+text.Span(time.Duration(t.Lag))))
+	}
+	if all := s.Summary.Conditions[c]; all > len(tables) {
+		out.item("%d in all; see: lancemaster table list --state %s", all, c)
 	}
 }
 

@@ -51,7 +51,7 @@ are listed; --state no-rule lists the others.`,
 	return cmd
 }
 
-var tableStates = []string{"attention", "behind", "due", "healthy", "no-rule"}
+var tableStates = []string{"attention", "behind", "degraded", "due", "healthy", "no-rule"}
 
 func readTableQuery(q *report.Query, state string) error {
 	sort, known := value.Word(q.Sort, report.Sorts...)

@@ -13,7 +13,7 @@ const homeRows = 5
 
 type home struct {
 	api.Status
-	Troubled         int // tables that need attention or are behind their rule
+	Troubled, Behind tableGroup
 	Shares           []share
 	FailedJobs, Work jobList
 	Failures         int
@@ -23,6 +23,21 @@ type home struct {
 	Unruled  tableList
 	NoGoal   goalFields
 }
+
+// tableGroup is the tables that have a condition. Its count, its rows and its link all come from that condition.
+type tableGroup struct {
+	report.Condition
+	Count int
+	Worst []report.TableHealth
+}
+
+func groupOf(s api.Status, c report.Condition) tableGroup {
+	worst := report.Having(c, s.Attention)
+	return tableGroup{Condition: c, Count: s.Summary.Conditions[c], Worst: worst[:min(len(worst), homeRows)]}
+}
+
+// Link is the path of the list of all of them.
+func (g tableGroup) Link() string { return tablesLink(report.Query{Condition: g.Condition}) }
 
 // share is the part of all tables that has a condition. X and Width are in percent.
 type share struct {
@@ -46,9 +61,10 @@ func homePage(v *visit) (string, any, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	counts := status.Summary.Conditions
-	d := home{Status: status, Troubled: counts[report.Attention] + counts[report.Late], Shares: shares(counts), Failures: len(status.Failed) + status.MoreFailed}
-	d.Attention = d.Attention[:min(len(d.Attention), homeRows)]
+	d := home{
+		Status: status, Troubled: groupOf(status, report.Attention), Behind: groupOf(status, report.Late),
+		Shares: shares(status.Summary.Conditions), Failures: len(status.Failed) + status.MoreFailed,
+	}
 	if slices.ContainsFunc(d.Warnings, func(w members.Warning) bool { return w.Code == api.WarnNoBackend }) {
 		d.Summary.Halted = "" // which says the same
 	}

@@ -159,7 +159,7 @@ func tablePath(name string) string {
 }
 
 func conditionBadge(c report.Condition) badge {
-	tones := map[report.Condition]string{report.Attention: "bad", report.Late: "warn", report.Due: "busy", report.Healthy: "good"}
+	tones := map[report.Condition]string{report.Attention: "bad", report.Late: "warn", report.Degraded: "warn", report.Due: "busy", report.Healthy: "good"}
 	return badge{tones[c], c.Words()}
 }
 

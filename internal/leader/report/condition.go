@@ -2,8 +2,10 @@ package report
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -15,12 +17,13 @@ const (
 	NoRule    Condition = "no_rule"   // nothing is done for it by itself
 	Attention Condition = "attention" // a person has to act
 	Late      Condition = "behind"    // an index lags longer than the rule allows
-	Due       Condition = "due"       // work waits for a worker, or is under way; or the table is about to be read
-	Healthy   Condition = "healthy"
+	Due       Condition = "due"       // work is under way, waits for a worker, or is scheduled against each problem; or the table is about to be read
+	Degraded  Condition = "degraded"  // it has a problem that its rule does nothing about
+	Healthy   Condition = "healthy"   // it has no problem
 )
 
 // Conditions are all of them, the worst first.
-var Conditions = []Condition{Attention, Late, Due, Healthy, NoRule}
+var Conditions = []Condition{Attention, Late, Degraded, Due, Healthy, NoRule}
 
 // Words are those for people.
 func (c Condition) Words() string {
@@ -47,8 +50,19 @@ func (t *Table) Condition(now time.Time) Condition {
 		return Late
 	case t.Polled.IsZero(), t.due(now):
 		return Due
+	case slices.ContainsFunc(t.Outlook.Problems, t.unplanned):
+		return Degraded
+	case len(t.Outlook.Problems) > 0:
+		return Due
 	}
 	return Healthy
+}
+
+// unplanned reports whether no task is scheduled against a problem.
+func (t *Table) unplanned(p health.Problem) bool {
+	return !slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool {
+		return !c.Stuck && (strings.EqualFold(c.Mutation.String(), string(p.Cure)) || c.Builds(p.Column))
+	})
 }
 
 func (t *Table) due(now time.Time) bool {

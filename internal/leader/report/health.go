@@ -35,12 +35,17 @@ type TableHealth struct {
 	LookAt       times.Millis            `json:"next_look_at,omitzero"`
 	Error        string                  `json:"error,omitzero" doc:"why the last poll failed"`
 
-	Condition     Condition      `json:"condition" enum:"attention,behind,due,healthy,no_rule"`
+	Condition     Condition      `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
 	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
 	Lag           times.Duration `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
 	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
 	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
 	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
+}
+
+// Having returns the tables that have a condition.
+func Having(c Condition, tables []TableHealth) []TableHealth {
+	return slices.DeleteFunc(slices.Clone(tables), func(v TableHealth) bool { return v.Condition != c })
 }
 
 // Soonest is what will be done first, or nil.

@@ -11,7 +11,7 @@ import (
 // Query selects and sorts tables.
 type Query struct {
 	Search     string    `query:"search" doc:"only tables with this text in their name, in any case"`
-	Condition  Condition `query:"condition" enum:"attention,behind,due,healthy,no_rule" doc:"missing: all tables under a rule. Those with no_rule are sorted by name"`
+	Condition  Condition `query:"condition" enum:"attention,behind,degraded,due,healthy,no_rule" doc:"missing: all tables under a rule. Those with no_rule are sorted by name"`
 	Sort       string    `query:"sort" enum:"worst,name,rows,size,reclaimable,unindexed,lag,recall" doc:"missing: the worst first"`
 	Descending bool      `query:"descending" doc:"the largest first"`
 	Offset     int       `query:"offset" minimum:"0" doc:"how many to leave out"`
