@@ -43,6 +43,7 @@ func (a *cli) runCmd() *cobra.Command {
 		Short: "Do what the tables in a folder need now, say what was gained, and exit",
 		Long: `Do what the tables in a folder need now, say what was gained, and exit: for cron, Airflow and CI. It builds the indexes
 that you ask for, indexes new rows, compacts, and removes versions older than 7 days, from a day after its first run on.
+It names the vector columns that would gain from an index, with the command that builds it.
 
 The flags are those of lancemaster keep. They make or change the rule for all tables in the folder, or for --tables.
 Rules stay in the journal, so a later run without flags follows them. Here --never adds to what a rule forbids, and
@@ -102,14 +103,16 @@ type runner struct {
 	folder folder
 	began  time.Time
 
-	master  *client.Client
-	catalog api.Catalog  // that has the folder
-	own     *app.Single  // nil: another process is the master
-	log     *slog.Logger // of that master and its worker
-	scratch string       // the journal of a preview, where there is none yet
-	stop    context.CancelCauseFunc
-	first   bool // no rule was about the folder before
-	result  runResult
+	master    *client.Client
+	catalog   api.Catalog  // that has the folder
+	own       *app.Single  // nil: another process is the master
+	log       *slog.Logger // of that master and its worker
+	scratch   string       // the journal of a preview, where there is none yet
+	stop      context.CancelCauseFunc
+	edits     []rule.Edit // that the flags and the file ask for
+	allTables string      // the pattern of the folder
+	first     bool        // no rule was about the folder before
+	result    runResult
 }
 
 var (
@@ -177,16 +180,16 @@ func (r *runner) work(ctx context.Context) error {
 	if len(r.forget) > 0 {
 		return r.removeRules(ctx)
 	}
-	edits, standing, err := r.chooseEdits(ctx)
+	standing, err := r.chooseEdits(ctx)
 	if err != nil {
 		return err
 	}
 	if r.dryRun {
-		return r.preview(ctx, edits, standing)
+		return r.preview(ctx, standing)
 	}
 	r.result.Folder = r.folder.String()
 	r.result.Jobs = []api.Job{}
-	if err := r.applyEdits(ctx, edits, standing); err != nil {
+	if err := r.applyEdits(ctx, standing); err != nil {
 		return err
 	}
 	return r.end(ctx, r.catchUp(ctx))

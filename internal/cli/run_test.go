@@ -195,3 +195,23 @@ func TestJournalsOfAnObjectStore(t *testing.T) {
 		t.Errorf("with another endpoint: %v", err)
 	}
 }
+
+func TestARunListsTheRealColumns(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	status := Run(t.Context(), []string{"run", newTableFolder(t).dir, "--index", "vek"}, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	said := out.String()
+	if status != exitNeedsCare || !strings.Contains(said, `the nearest name is "vec", and the columns are `) || strings.Contains(said, "nothing was due") {
+		t.Errorf("exit %d\n%s", status, said)
+	}
+}
+
+func TestARunSaysThatWorkIsDeferred(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	args := []string{"run", lake(t, "behind.lance", "t.lance"), "--never", "optimize,compact,check,cleanup"}
+	status := Run(t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	if status != exitOK || !strings.Contains(out.String(), "1 table, 0 jobs, some work deferred, in ") {
+		t.Errorf("exit %d\n%s", status, &out)
+	}
+}

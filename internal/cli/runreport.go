@@ -42,7 +42,10 @@ type runResult struct {
 	Seconds  float64 `json:"seconds"`
 	Advice   string  `json:"advice,omitzero"` // what only the application can do
 
-	Unprotected []unprotected `json:"unprotected,omitzero"`
+	Unprotected   []unprotected `json:"unprotected,omitzero"`
+	IndexWarnings []string      `json:"index_warnings,omitzero"` // of the workers that built or checked them
+	Prose         []proseColumn `json:"full_text_columns,omitzero"`
+	Next          []string      `json:"next,omitzero"` // runs that build the indexes that the tables would gain from
 
 	ask   report.CatchUp
 	tally report.Tally
@@ -110,6 +113,7 @@ func (r *runner) take(b api.Backlog) error {
 			}
 			res.known[j.ID], res.Jobs = true, append(res.Jobs, j)
 			res.tally.Add(&j.Record)
+			res.noteWarnings(j)
 			if blames(j) {
 				res.Failed++
 				fmt.Fprintf(out, "%s: job %d, %s, failed: %s\n", text.TableName(j.Target), j.ID, strings.ToLower(j.Spec.Mutation.String()), text.Happened(j))
@@ -143,6 +147,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	}
 	r.countUnruled(ctx)
 	r.advise()
+	res.Next, _ = r.nextRuns()
 	res.Gains, res.Seconds = res.tally.Gains(), r.now().Sub(r.began).Round(time.Millisecond).Seconds()
 	switch err := r.print(res, r.resultText); {
 	case err != nil, cause != nil:
@@ -178,8 +183,11 @@ func (r *runner) resultText(out *page) {
 	switch {
 	case res.Failed > 0:
 		did += fmt.Sprintf(", of which %d failed", res.Failed)
-	case len(res.Jobs) == 0 && res.Finished:
+	case len(res.Jobs)+len(res.Later)+len(res.Attention) == 0 && res.Finished:
 		did = "nothing was due"
+	}
+	if len(res.Later) > 0 && res.Finished {
+		did += ", some work deferred"
 	}
 	if !res.Finished {
 		did += fmt.Sprintf(", %s not finished", text.Counted(res.Left, "table"))
@@ -203,6 +211,7 @@ func (r *runner) resultText(out *page) {
 		}
 	}
 	r.troubleText(out)
+	r.indexAdviceText(out)
 	if res.Advice != "" {
 		fmt.Fprintln(out)
 		for line := range strings.SplitSeq(res.Advice, "\n") {
@@ -229,8 +238,16 @@ func (r *runner) troubleText(out *page) {
 			out.item("%s: %s", t.Table, t.Error)
 		}
 	}
-	if len(res.Warnings)+len(res.Skipped)+res.Unruled > 0 {
+	if len(res.IndexWarnings)+len(res.Warnings)+len(res.Skipped)+res.Unruled > 0 {
 		fmt.Fprintln(out)
+	}
+	shown := res.IndexWarnings
+	if !out.wide {
+		shown = shown[:min(len(shown), worstShown)]
+	}
+	gapsText(out, shown, nil)
+	if more := len(res.IndexWarnings) - len(shown); more > 0 {
+		fmt.Fprintf(out, "%d more warnings about indexes; see them with -o wide\n", more)
 	}
 	gapsText(out, res.Warnings, res.Skipped)
 	if res.Unruled > 0 {

@@ -40,35 +40,35 @@ func (r *runner) pattern(ctx context.Context, given string) (string, error) {
 	return rule.OnlyTable(r.name()+"/") + cmp.Or(strings.TrimSuffix(name, lance.Suffix), "**"), nil
 }
 
-// chooseEdits returns the edits that the file and the flags ask for, and the stored rules that may count in the run's
-// folder. Without either it makes a rule only where there is none: tables that somebody has left out stay so.
-func (r *runner) chooseEdits(ctx context.Context) (edits []rule.Edit, standing []rule.Rule, err error) {
+// chooseEdits notes the edits that the file and the flags ask for, and returns the stored rules that may count in the
+// run's folder. Without either it makes a rule only where there is none: tables that somebody has left out stay so.
+func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err error) {
 	for _, whole := range r.rules {
 		if whole.Tables != "" { // else the master refuses it
 			if whole.Tables, err = r.pattern(ctx, whole.Tables); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
-		edits = append(edits, rule.Edit{Rule: whole, Replace: true, ProtectNarrower: true})
+		r.edits = append(r.edits, rule.Edit{Rule: whole, Replace: true, ProtectNarrower: true})
 	}
-	folder, err := r.pattern(ctx, "")
+	r.allTables, err = r.pattern(ctx, "")
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	all, err := r.master.Rules(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, folder) })
+	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, r.allTables) })
 	r.first = len(standing) == 0
 
 	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
 	flags := r.edit
 	flags.NeverMode = rule.NeverAdd
 	flags.ProtectNarrower = true
-	if len(r.tables) == 0 && (r.flagged || len(edits)+len(standing) == 0) {
-		flags.Tables = folder
-		edits = append(edits, flags)
+	if len(r.tables) == 0 && (r.flagged || len(r.edits)+len(standing) == 0) {
+		flags.Tables = r.allTables
+		r.edits = append(r.edits, flags)
 	}
 	for _, tables := range r.tables {
 		flags.Tables, err = r.pattern(ctx, tables)
@@ -76,11 +76,11 @@ func (r *runner) chooseEdits(ctx context.Context) (edits []rule.Edit, standing [
 			err = r.checkTables(ctx, flags.Tables)
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		edits = append(edits, flags)
+		r.edits = append(r.edits, flags)
 	}
-	return edits, standing, nil
+	return standing, nil
 }
 
 // checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.
@@ -134,18 +134,26 @@ func (r *runner) protectCommand(u rule.Unprotected) string {
 	if r.own == nil {
 		return r.cli.protectCommand(u)
 	}
+	return r.command() + " --tables " + safetext.Quoted(u.Rule) + " " + u.Flags
+}
+
+// command is the start of another run on the same folder, with the same master and the same worker.
+func (r *runner) command() string {
 	command := "lancemaster run " + safetext.Quoted(r.folder.String())
-	for _, name := range []string{"data", "python"} {
+	if r.cmd.Flags().Changed("addr") {
+		command += " --addr " + safetext.Quoted(r.result.Master) // which has no password
+	}
+	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "data", "python", "job-memory"} {
 		if flag := r.cmd.Flag(name); flag.Changed {
 			command += " --" + name + " " + safetext.Quoted(flag.Value.String())
 		}
 	}
-	return command + " --tables " + safetext.Quoted(u.Rule) + " " + u.Flags
+	return command
 }
 
 // preview plans all rules of the folder, also those that no edit touches.
-func (r *runner) preview(ctx context.Context, edits []rule.Edit, standing []rule.Rule) error {
-	if _, err := r.sendEdits(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanNone}, standing); err != nil {
+func (r *runner) preview(ctx context.Context, standing []rule.Rule) error {
+	if _, err := r.sendEdits(ctx, api.EditRulesBody{Rules: r.edits, Plan: api.PlanNone}, standing); err != nil {
 		return err
 	}
 	plan, err := r.master.Plan(ctx, api.PlanBody{Rules: r.result.Rules, CatchUp: true})
@@ -156,6 +164,9 @@ func (r *runner) preview(ctx context.Context, edits []rule.Edit, standing []rule
 		plan.Halted = "" // a real run starts one
 	}
 	err = r.printPlan(planResult{plan, r.result.Unprotected}, true)
+	if err == nil && r.output != "json" {
+		err = r.tell(func(out *page) { r.previewAdviceText(out, plan.IndexAdvice) })
+	}
 	if err == nil && len(plan.Failed) > 0 {
 		return &statusError{status: exitFailed}
 	}
@@ -163,8 +174,8 @@ func (r *runner) preview(ctx context.Context, edits []rule.Edit, standing []rule
 }
 
 // applyEdits changes the rules, and says what that means for protections and old versions.
-func (r *runner) applyEdits(ctx context.Context, edits []rule.Edit, standing []rule.Rule) error {
-	edited, err := r.sendEdits(ctx, api.EditRulesBody{Rules: edits, Plan: api.PlanChanged, CatchUp: true}, standing)
+func (r *runner) applyEdits(ctx context.Context, standing []rule.Rule) error {
+	edited, err := r.sendEdits(ctx, api.EditRulesBody{Rules: r.edits, Plan: api.PlanChanged, CatchUp: true}, standing)
 	if err != nil {
 		return err
 	}

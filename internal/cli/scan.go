@@ -57,7 +57,7 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		if err != nil {
 			return err
 		}
-		s := scan{cli: a, address: args[0], found: scanned{Tables: []scannedTable{}, Failures: []scanFailure{}}}
+		s := scan{cli: a, address: args[0], folder: folder(locator), found: scanned{Tables: []scannedTable{}, Failures: []scanFailure{}}}
 		reader := lance.Reader{Whole: true, Audit: true}
 		err = reader.Find(ctx, locator, nil, listing, s.add)
 		s.progress("")
@@ -90,6 +90,8 @@ type scanned struct {
 	Tables   []scannedTable   `json:"tables"` // the worst first
 	Failures []scanFailure    `json:"failures"`
 	Skipped  []report.Skipped `json:"skipped,omitzero"`
+	report.IndexAdvice
+	Next string `json:"next,omitzero"` // the run that does the maintenance, and builds the missing vector indexes
 }
 
 type scannedTable struct {
@@ -117,6 +119,7 @@ type scanFailure struct {
 type scan struct {
 	*cli
 	address string
+	folder  folder
 	mu      sync.Mutex
 	found   scanned
 	ailing  int
@@ -221,6 +224,7 @@ func (s *scan) end() error {
 	})
 	slices.SortFunc(failures, func(a, b scanFailure) int { return cmp.Compare(a.Table, b.Table) })
 	slices.SortFunc(s.found.Skipped, func(a, b report.Skipped) int { return cmp.Compare(a.Table, b.Table) })
+	s.advise()
 	if err := s.print(s.found, s.people); err != nil {
 		return err
 	}
@@ -240,18 +244,18 @@ func (s *scan) end() error {
 	return nil
 }
 
-// runArguments also asks for the vector indexes that are missing.
-func (s *scan) runArguments() string {
-	var columns []string
+// advise finds the run that cures the tables, if any can be cured.
+func (s *scan) advise() {
+	if !slices.ContainsFunc(s.found.Tables, func(t scannedTable) bool { return len(t.cures) > 0 }) {
+		return
+	}
+	first := rule.Rule{Tables: "local/**"} // that of a first run
 	for _, t := range s.found.Tables {
-		columns = append(columns, t.Unindexed...)
+		s.found.AddUnindexed(t.Table, &first, t.Report)
 	}
-	slices.Sort(columns)
-	args := safetext.Quoted(s.address)
-	for _, column := range slices.Compact(columns) {
-		args += " --index " + safetext.Quoted(column)
-	}
-	return args
+	s.found.GroupUnindexed()
+	flags := advisedFlags(first, s.found.IndexAdvice, nil)
+	s.found.Next = strings.TrimSpace("lancemaster run " + safetext.Quoted(s.folder.String()) + " " + flags)
 }
 
 func (s *scan) people(out *page) {
@@ -279,7 +283,11 @@ func (s *scan) people(out *page) {
 		fmt.Fprintf(out, "%d of them are not shown; see all with -o wide\n", more)
 	}
 	gapsText(out, nil, s.found.Skipped)
-	if slices.ContainsFunc(shown, func(t scannedTable) bool { return len(t.cures) > 0 }) {
-		out.printf("\nThe commands above need a master. To do the maintenance without one: lancemaster run %s\n", s.runArguments())
+	if s.found.Next == "" {
+		return
+	}
+	out.printf("\nThe commands above need a master. To do the maintenance without one: %s\n", s.found.Next)
+	if _, ruled, _ := s.nearestJournal(s.folder); ruled && len(s.found.Unindexed) > 0 {
+		fmt.Fprintln(out, "If an earlier run was given --index, this replaces that list. A run without flags prints the command that keeps it.")
 	}
 }

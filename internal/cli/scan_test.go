@@ -173,9 +173,16 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 	if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); !slices.Equal(got.Problems, want) || !slices.Equal(got.cures, []string{want[0].Next}) {
 		t.Errorf("got %+v", got)
 	}
-	d.Rows = 20_000
-	if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); len(got.Problems) > 0 {
-		t.Errorf("with few rows got %+v", got)
+	for _, c := range []struct {
+		rows      int64
+		dimension string
+		gains     bool
+	}{{20_000, "384", true}, {20_000, "32", true}, {20_000, "8", false}, {100_000, "8", true}, {10_000, "1536", true}, {9000, "1536", false}} {
+		d.Rows = c.rows
+		d.Fields[1].LogicalType = "fixed_size_list:float:" + c.dimension
+		if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); len(got.Problems) > 0 != c.gains {
+			t.Errorf("%+v: got %+v", c, got.Problems)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/worker"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
@@ -50,6 +53,8 @@ func (a *cli) upCmd() *cobra.Command {
 		Long: `Run a master and a worker on this machine. DIR is the folder with your tables, by default this one:
 DIR/items.lance is the table local/items. Only this machine can call the master. For a URI such as s3://lake/db, the
 credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.
+
+It maintains only tables that have a rule, from lancemaster keep or from an earlier lancemaster run.
 
 The worker needs Python 3.10 or newer. If that has no pylance, or one that does not fit, a private one is installed into
 your cache folder, once. Your own packages stay as they are.
@@ -176,25 +181,48 @@ func (a *cli) up(ctx context.Context, o up, tables folder) error {
 
 // ready says where the master is. If it cannot read its store it goes on, so that the catalog can be given options.
 func (a *cli) ready(ctx context.Context, address string, tables folder, data string) error {
-	if c, err := client.New(client.Config{Addresses: []string{address}}); err == nil && !tables.onDisk() {
-		defer c.Close()
-		if err := a.checkStore(ctx, c, "local"); err != nil {
-			a.report(err)
-		}
-	}
 	at := struct {
 		Address string `json:"address"`
 		Tables  string `json:"tables"`
 		Data    string `json:"data"`
-	}{address, tables.String(), data}
+		Next    string `json:"next,omitzero"` // the command that starts maintenance, if no rule does it
+	}{Address: address, Tables: tables.String(), Data: data}
+	if c, err := client.New(client.Config{Addresses: []string{address}}); err == nil {
+		defer c.Close()
+		if !tables.onDisk() {
+			if err := a.checkStore(ctx, c, "local"); err != nil {
+				a.report(err)
+			}
+		}
+		at.Next = firstKeep(ctx, c, address)
+	}
 	return a.print(at, func(out *page) {
-		out.printf("Ready: the tables in %s are the catalog local. Try, in another terminal:\n\n", at.Tables)
+		out.printf("Ready: the tables in %s are the catalog local.\n\n", at.Tables)
+		if at.Next != "" {
+			out.printf("Nothing is maintained yet, as they have no rule. To start, run this in another terminal:\n\n  %s\n\n", at.Next)
+			out.printf("New rows are then indexed, small fragments compacted, and versions older than 7 days deleted. Also try:\n\n")
+		} else {
+			out.printf("They are maintained as their rules say. Try, in another terminal:\n\n")
+		}
 		if at.Address != defaultAddress {
 			fmt.Fprintf(out, "  export LANCEMASTER_ADDR=%s\n", at.Address)
 		}
-		out.printf("  lancemaster table list\n  lancemaster index create local/TABLE COLUMN --wait\n  lancemaster keep 'local/**'\n  lancemaster status\n\n")
+		out.printf("  lancemaster table list\n  lancemaster index create local/TABLE COLUMN --wait\n  lancemaster status\n\n")
 		out.printf("In a browser:  http://%s/\nIn LanceDB:    lancedb.connect(\"db://local\", api_key=\"any\", host_override=\"http://%s\")\n\nCtrl-C stops it.\n", at.Address, at.Address)
 	})
+}
+
+// firstKeep returns the command that puts the tables of the catalog local under a rule, or nothing if it has one.
+func firstKeep(ctx context.Context, c *client.Client, address string) string {
+	all, err := c.Rules(ctx)
+	if err == nil && slices.ContainsFunc(all.Rules, func(r rule.Rule) bool { return strings.HasPrefix(r.Tables, "local/") }) {
+		return ""
+	}
+	command := "lancemaster keep 'local/**'"
+	if address != defaultAddress {
+		command += " --addr " + safetext.Quoted(address)
+	}
+	return command
 }
 
 // checkStore says why a master cannot list a catalog.

@@ -21,7 +21,10 @@ const (
 	DeletedShare       = 0.10 // of the rows of one fragment
 	Segments           = 10   // of one index
 	UnusedBytes        = 1e9
-	UnindexedVectors   = 100_000 // in a column without any index
+	// A column without an index needs one from so many vectors on, if they hold so many numbers in all. Workers give fewer
+	// vectors an exact index, and fewer numbers are scanned in about the time that any query takes.
+	UnindexedVectors = 10_000
+	UnindexedNumbers = 500_000
 
 	// smallRows is what a fragment has that is not small.
 	smallRows = 100_000
@@ -49,7 +52,7 @@ type Report struct {
 	// can run.
 	Deferred bool          `json:"deferred_remap"`
 	Indexes  []IndexHealth `json:"indexes"`
-	// Unindexed are the columns of 100,000 vectors or more that have no index.
+	// Unindexed are the vector columns that have no index, and are large enough to gain from one.
 	Unindexed []string `json:"unindexed_columns,omitzero"`
 }
 
@@ -149,6 +152,9 @@ func unindexed(d *lance.Dataset) (columns []string) {
 	for _, f := range d.Fields {
 		kind := f.Type()
 		if kind.Kind != lance.VectorKind || kind.Dimension < leastDimension || !strings.HasPrefix(kind.Element, "float") {
+			continue
+		}
+		if d.Rows*int64(kind.Dimension) < UnindexedNumbers {
 			continue
 		}
 		column, err := d.Column(d.PathOf(f.ID))

@@ -46,6 +46,7 @@ type Remainder struct {
 	More      int           `json:"more,omitzero" doc:"entries that are left out of both"`
 	Warnings  []string      `json:"warnings,omitzero" doc:"poor recall, missing columns, and rules that count for no table"`
 	Skipped   []Skipped     `json:"skipped,omitzero"`
+	IndexAdvice
 }
 
 // Progress is how far a catch-up has come with a table.
@@ -71,6 +72,9 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	case poor != "": // nobody has asked for more, so the run does not fail
 		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.Name, poor, indextype.DefaultRecall))
 	}
+	if t.Outlook.Blocked == "" {
+		m.AddUnindexed(t.Name, t.Rule, t.Outlook.Report)
+	}
 	for _, task := range t.Outlook.Tasks {
 		if trouble == task.Text+": "+task.Waits {
 			continue
@@ -89,11 +93,20 @@ func isPutOff(c planner.Chore, now time.Time) bool {
 	return !c.Due(now) && c.Mutation != mutation.Check && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }
 
+// rank puts cleanups last: on a first run every table has one that waits, and they would crowd out what slows searches.
+func (j PlannedJob) rank() int {
+	if j.Mutation == mutation.Cleanup {
+		return 1
+	}
+	return 0
+}
+
 // maxRemaining bounds each list of a Remainder.
 const maxRemaining = 100
 
 // Finish sorts and bounds the lists, and warns of columns that rules name. lacking has the tables without each.
 func (m *Remainder) Finish(lacking map[string][]string) {
+	m.GroupUnindexed()
 	slices.Sort(m.Warnings)
 	m.Warnings = m.Warnings[:min(len(m.Warnings), maxRemaining)]
 	for _, column := range slices.Sorted(maps.Keys(lacking)) {
@@ -104,7 +117,9 @@ func (m *Remainder) Finish(lacking map[string][]string) {
 		m.Warnings = append(m.Warnings, fmt.Sprintf("there is no column %q to index in %s", column, strings.Join(names, ", ")))
 	}
 	slices.SortFunc(m.Attention, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
-	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int { return cmp.Compare(a.Table, b.Table) })
+	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Table, b.Table))
+	})
 	m.More = max(len(m.Attention)-maxRemaining, 0) + max(len(m.Later)-maxRemaining, 0)
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]

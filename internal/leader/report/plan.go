@@ -20,6 +20,7 @@ type Plan struct {
 
 	Warnings []string  `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
 	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
+	IndexAdvice
 
 	Blocked []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
 	Lost    []LostProtection `json:"lost_protections,omitzero"`

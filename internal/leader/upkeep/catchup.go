@@ -55,8 +55,9 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 		for _, g := range gaps {
 			switch {
 			case !overlap(g.folder, ask.Folder):
-			case g.column: // most likely a typing error, which would go unnoticed in a cron job
+			case g.column != nil: // most likely a typing error, which would go unnoticed in a cron job
 				left.Attention = append(left.Attention, report.UnreadTable{Table: g.rule, Error: g.text})
+				left.Unknown = append(left.Unknown, *g.column)
 			default:
 				left.Warnings = append(left.Warnings, g.text)
 			}

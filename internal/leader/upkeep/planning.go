@@ -138,7 +138,7 @@ func (v *visit) take(d *lance.Dataset) {
 	v.firstRead = cmp.Or(v.firstRead, now)
 	v.OnlyVersion = v.OnlyVersion && v.version == d.Version
 	v.CatalogChanged = v.places.catalog(v.target.Catalog).UpdatedAt
-	v.lacks = lacks(v.rule, d)
+	v.mismatch = mismatchOf(v.rule, d)
 	v.version = d.Version
 	v.scheme = d.NamingScheme
 	v.stored = d.Stored

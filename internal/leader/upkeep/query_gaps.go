@@ -2,7 +2,6 @@ package upkeep
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -35,56 +33,25 @@ func noTable(rule *rule.Rule, names []string) string {
 	return text
 }
 
-// coverage collects which columns the tables of a rule have.
-type coverage struct {
-	found   map[string]bool // of those that the rule names
-	columns map[string]bool // paths
-}
-
-func (c *coverage) add(rule *rule.Rule, d *lance.Dataset) {
-	for _, x := range rule.Indexes {
-		if _, err := d.Column(x.Column); lance.CodeOf(err) != lance.ColumnMissing {
-			put(&c.found, x.Column, true)
-		}
-	}
-	for _, f := range d.Fields {
-		put(&c.columns, d.PathOf(f.ID), true)
-	}
-}
-
-// gaps names the columns of a rule that none of its tables has.
-func (c *coverage) gaps(rule *rule.Rule) (texts []string) {
-	for _, x := range rule.Indexes {
-		if !c.found[x.Column] && len(c.columns) > 0 {
-			nearest := safetext.Nearest(x.Column, slices.Collect(maps.Keys(c.columns)))
-			texts = append(texts, fmt.Sprintf("no table under the rule for %s has a column %q; the nearest name is %q", rule.Tables, x.Column, nearest))
-		}
-	}
-	return texts
-}
-
 // gap is something that a rule asks for, and that is not there.
 type gap struct {
 	rule, folder, text string
-	column             bool // else it is a table
+	column             *report.UnknownColumn // nil: it is a table
 }
 
 // gaps says which rules ask for what is not there, and which tables are set aside, as far as the listings and polls know.
 func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count := map[*rule.Rule]int{}
-	lacking := map[*rule.Rule]map[string]int{}
+	columns := map[*rule.Rule]*coverage{}
 	for _, t := range r.tables {
 		if t.absent {
 			continue
 		}
-		count[t.Rule]++
-		for _, column := range t.cache.lacks {
-			counts := lacking[t.Rule]
-			put(&counts, column, counts[column]+1)
-			lacking[t.Rule] = counts
+		if columns[t.Rule] == nil {
+			columns[t.Rule] = &coverage{}
 		}
+		columns[t.Rule].add(t.cache.mismatch)
 	}
 	pending := map[string]bool{}
 	for folder, l := range r.listings {
@@ -97,25 +64,13 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	for _, rule := range r.places.rules {
 		folder := r.places.folder(rule).Locator
 		see := "; see: lancemaster keep " + safetext.Quoted(rule.Tables) + " --dry-run"
-		if count[rule] == 0 && !pending[r.places.folder(rule).Catalog] {
-			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " applies to no table" + see, false})
+		if columns[rule] == nil && !pending[r.places.folder(rule).Catalog] {
+			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " applies to no table" + see, nil})
 		}
-		for _, x := range rule.Indexes {
-			if count[rule] > 0 && lacking[rule][x.Column] == count[rule] {
-				warnings = append(warnings, gap{rule.Tables, folder, fmt.Sprintf("no table under the rule for %s has a column %q%s", rule.Tables, x.Column, see), true})
-			}
+		for _, u := range columns[rule].unknown(rule) {
+			warnings = append(warnings, gap{rule.Tables, folder, noColumn(u), &u})
 		}
 	}
 	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })
 	return warnings, slices.Compact(skipped[:min(len(skipped), mostWork)])
-}
-
-// lacks returns the columns that a rule names and a table does not have.
-func lacks(rule *rule.Rule, d *lance.Dataset) (columns []string) {
-	for _, x := range rule.Indexes {
-		if _, err := d.Column(x.Column); lance.CodeOf(err) == lance.ColumnMissing && !slices.Contains(columns, x.Column) {
-			columns = append(columns, x.Column)
-		}
-	}
-	return columns
 }

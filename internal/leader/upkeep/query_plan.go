@@ -71,8 +71,12 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	found := s.gather(ctx, p, given, &out)
 	columns := s.foresee(ctx, p, found, ask, &out)
 	for _, rule := range given {
-		out.Warnings = append(out.Warnings, cmp.Or(columns[rule], &coverage{}).gaps(rule)...)
+		out.Unknown = append(out.Unknown, columns[rule].unknown(rule)...)
 	}
+	for _, u := range out.Unknown {
+		out.Warnings = append(out.Warnings, noColumn(u))
+	}
+	out.GroupUnindexed()
 	out.Lost = lostProtections(before, p, found)
 	out.Cleanups = s.count(ctx, out.Cleanups)
 	slices.SortStableFunc(out.Work, func(a, b report.PlannedJob) int {
@@ -164,7 +168,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 			if err == nil {
 				v.addTo(out, name, plan)
 				columns[rule] = cmp.Or(columns[rule], &coverage{})
-				columns[rule].add(rule, v.input.Manifest)
+				columns[rule].add(v.mismatch)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
 				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Error: err.Error()})
 			}
@@ -182,6 +186,8 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	}
 	if plan.Blocked != "" {
 		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
+	} else {
+		p.AddUnindexed(name, v.rule, plan.Report)
 	}
 	for _, c := range plan.Tasks {
 		if c.Mutation == mutation.Cleanup && c.At.Time().Sub(v.read) <= 2*job.FirstCleanupWait {

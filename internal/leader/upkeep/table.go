@@ -59,8 +59,8 @@ type cache struct {
 	// audited is when its files were last listed, and inspected when its history was last read.
 	audited, inspected time.Time
 	planner.Evidence
-	spared   time.Time            // what the next reading takes for SparedSince at the latest
-	lacks    []string             // columns that its rule names
+	spared time.Time // what the next reading takes for SparedSince at the latest
+	mismatch
 	segments map[string]segment   // by UUID
 	others   map[string]time.Time // what somebody else did, and when it was seen
 }

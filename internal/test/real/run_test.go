@@ -110,3 +110,24 @@ func TestARunGoesOnWhereOneWasStopped(t *testing.T) {
 		t.Errorf("the table is %+v after:\n%s", l, stopped.Out())
 	}
 }
+
+// The command that a run prints builds what it advises, and neither run writes to standard error, which cron would mail.
+func TestTheFirstRunLeadsToTheIndexes(t *testing.T) {
+	t.Parallel()
+	tb := newTable(t, 20_000, nil)
+	tb.lance("prose")
+	program := programs.Path(t, "lancemaster")
+	first := programs.Run(t, nil, program, "run", filepath.Dir(tb.address), "--python", python, "--index", "body")
+	_, next, _ := strings.Cut(first.Stdout, "next: lancemaster ")
+	next, _, _ = strings.Cut(next, "\n")
+	if !strings.HasSuffix(next, "--index body:inverted --index vec") {
+		t.Fatalf("the first run says %s", first)
+	}
+	second := programs.Run(t, nil, "bash", "-c", `"$0" `+next, program)
+	if l := tb.look("vec_idx"); !l.Used || !strings.Contains(second.Stdout, "body_idx (INVERTED)") || strings.Contains(second.Stdout, "Would gain") {
+		t.Errorf("the table is %+v after %s", l, second)
+	}
+	if said := first.Stderr + second.Stderr; said != "" {
+		t.Errorf("the runs wrote to standard error:\n%s", said)
+	}
+}

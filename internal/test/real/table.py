@@ -1,4 +1,4 @@
-"""What the tests ask of Lance: table.py make|append|health|disturb|others|judge|look|build PATH."""
+"""What the tests ask of Lance: table.py make|prose|append|health|disturb|others|judge|look|build PATH."""
 
 import json
 import random
@@ -36,6 +36,10 @@ def rows(count: int, first: int = 0) -> pa.Table:
 
 def make(path: str, count: str) -> None:
     lance.write_dataset(rows(int(count)), path, max_rows_per_file=int(count) // 4)
+
+
+def prose(path: str) -> None:
+    lance.dataset(path).add_columns({"body": "concat(text, ', and enough others to make it a sentence')"})
 
 
 def append(path: str, times: str) -> None:
@@ -134,5 +138,5 @@ def build(path: str, column: str, kind: str) -> None:
 
 
 if __name__ == "__main__":
-    COMMANDS = [make, append, health, disturb, others, judge, look, build]
+    COMMANDS = [make, prose, append, health, disturb, others, judge, look, build]
     next(c for c in COMMANDS if c.__name__ == sys.argv[1])(*sys.argv[2:])

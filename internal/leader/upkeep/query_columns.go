@@ -1,0 +1,95 @@
+package upkeep
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// Of the columns of a table that lacks one of its rule, keptColumns are remembered. A message lists listedColumns.
+const keptColumns, listedColumns = 100, 20
+
+// mismatch is how the columns of a table differ from those that its rule names.
+type mismatch struct {
+	lacks []string
+	has   []string // only if it lacks any; the nearest names come first
+}
+
+func mismatchOf(rule *rule.Rule, d *lance.Dataset) (m mismatch) {
+	for _, x := range rule.Indexes {
+		if _, err := d.Column(x.Column); lance.CodeOf(err) == lance.ColumnMissing && !slices.Contains(m.lacks, x.Column) {
+			m.lacks = append(m.lacks, x.Column)
+		}
+	}
+	if len(m.lacks) == 0 {
+		return m
+	}
+	paths := columnPaths(d)
+	for _, column := range m.lacks[:min(len(m.lacks), len(paths))] {
+		m.has = append(m.has, safetext.Nearest(column, paths))
+	}
+	m.has = append(m.has, paths[:min(len(paths), keptColumns)]...)
+	return m
+}
+
+// columnPaths returns what a rule can name: the columns, and the fields of structs.
+func columnPaths(d *lance.Dataset) (paths []string) {
+	prefixes := map[int32]string{lance.TopLevel: ""}
+	for _, f := range d.Fields { // a struct comes before its fields
+		prefix, reachable := prefixes[f.ParentID]
+		switch {
+		case !reachable:
+		case f.Type().Kind == lance.StructKind:
+			prefixes[f.ID] = prefix + f.Name + "."
+		default:
+			paths = append(paths, prefix+f.Name)
+		}
+	}
+	return paths
+}
+
+// coverage collects which columns the tables of a rule have.
+type coverage struct {
+	tables  int
+	lacking map[string]int // tables, by the columns that the rule names
+	columns map[string]bool
+}
+
+func (c *coverage) add(m mismatch) {
+	c.tables++
+	for _, column := range m.lacks {
+		put(&c.lacking, column, c.lacking[column]+1)
+	}
+	for _, column := range m.has {
+		put(&c.columns, column, true)
+	}
+}
+
+// unknown returns the columns of a rule that none of its tables has. c may be nil.
+func (c *coverage) unknown(rule *rule.Rule) (list []report.UnknownColumn) {
+	for _, x := range rule.Indexes {
+		if c != nil && c.lacking[x.Column] == c.tables {
+			list = append(list, report.UnknownColumn{Column: x.Column, Rule: rule.Tables, Columns: slices.Sorted(maps.Keys(c.columns))})
+		}
+	}
+	return list
+}
+
+// noColumn says that a rule names a column that is not there, and which are.
+func noColumn(u report.UnknownColumn) string {
+	text := fmt.Sprintf("no table under the rule for %s has a column %q", u.Rule, u.Column)
+	if len(u.Columns) == 0 {
+		return text
+	}
+	listed := strings.Join(u.Columns[:min(len(u.Columns), listedColumns)], ", ")
+	if more := len(u.Columns) - listedColumns; more > 0 {
+		listed += " and more"
+	}
+	return fmt.Sprintf("%s; the nearest name is %q, and the columns are %s", text, safetext.Nearest(u.Column, u.Columns), listed)
+}
