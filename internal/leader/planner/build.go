@@ -61,6 +61,10 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	var short string
 	switch wrong := p.quality(x.Name).Wrong; {
 	case !there:
+	case p.quality(x.Name).WrongScale():
+		short = "its distances have another scale"
+		c.Reason = "a check found: " + wrong
+		p.heldForScale(&c, want.Column)
 	case wrong != "":
 		short, c.Reason = "it gives wrong rows", "a check found: "+wrong
 		if st.Quality.Repaired {
