@@ -10,7 +10,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -19,7 +18,7 @@ const (
 	// GainsPeriod is how far back the totals of all tables reach.
 	GainsPeriod = 30 * 24 * time.Hour
 	// Nobody polls a table under no rule, so it is read to see whether its measurements still hold. These bound that; beyond
-	// them, the journal is believed.
+	// them, and for a table that cannot be read, the journal is believed.
 	mostUnwatched = 20
 	unwatchedTime = 2 * time.Second
 )
@@ -89,16 +88,15 @@ func (s *Service) forgetOutdated(ctx context.Context, t *report.Tally, p places,
 	var reading sync.WaitGroup
 	for _, c := range records {
 		reading.Go(func() {
-			var qualities []planner.IndexQuality
 			target := job.TargetIn(p.catalogs, c.Locator)
 			if target.Store != c.Store { // the master has no way to it
 				return
 			}
-			if d, err := s.cfg.Tables.Examine(ctx, target); err == nil {
-				qualities = planner.Qualities(nil, d, c.Status)
-			} else if lance.CodeOf(err) != lance.DatasetMissing {
+			d, err := s.cfg.Tables.Examine(ctx, target)
+			if err != nil {
 				return
 			}
+			qualities := planner.Qualities(nil, d, c.Status)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, x := range c.Status.Indexes {
