@@ -56,6 +56,11 @@ func rulesPage(v *visit) (string, any, error) {
 
 // indexText says all that a rule says of an index, but for its column.
 func indexText(x rule.Index) string {
+	if conditional := text.ForVectors(x); conditional != "" && x.Name == "" {
+		return conditional
+	} else if conditional != "" {
+		return "named " + x.Name + ", " + conditional
+	}
 	says := slices.Concat([]string{string(x.Type)}, x.Set)
 	if x.Name != "" {
 		says = append(says, "named "+x.Name)

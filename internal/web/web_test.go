@@ -204,7 +204,7 @@ func TestPages(t *testing.T) {
 func TestGoalsInForms(t *testing.T) {
 	b := open(t, job.RoleAdmin)
 	form := url.Values{"tables": {"lake/indexed"}, "recall": {"0.9"}, "max_size": {"2 GiB"}, "back": {"/tables/lake/indexed"}}
-	b.send("/do/keep", form, 200, "index Vec_IvfPq on vec metric=l2 (recall at least 0.9, size at most 2GiB)")
+	b.send("/do/keep", form, 200, "index Vec_IvfPq on vec (for vector columns: metric=l2, recall at least 0.9, size at most 2GiB)")
 	form = url.Values{"table": {"lake/typed"}, "column": {"vec"}, "recall": {"95"}, "metric": {"dot"}}
 	b.send("/do/create", form, 400, "95%")
 	form.Set("recall", "0.9")

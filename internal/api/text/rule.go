@@ -2,9 +2,11 @@ package text
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -32,16 +34,36 @@ func Rule(r rule.Rule) string {
 // RuleExtras says what a rule has beside its times.
 func RuleExtras(r rule.Rule) string {
 	var says []string
-	for _, x := range r.Indexes {
-		says = append(says, strings.Join(strings.Fields(strings.Join(append([]string{"index", x.Name, "on", x.Column, string(x.Type)}, x.Set...), " ")), " "))
-		if goal := bounds(x.Recall, x.MaxSize, x.Filters); goal != nil {
-			says[len(says)-1] += " (" + strings.Join(goal, ", ") + ")"
+	for i, x := range r.Indexes {
+		words := []string{"index", x.Name, "on", x.Column, string(x.Type)}
+		goal := strings.Join(bounds(x.Recall, x.MaxSize, x.Filters), ", ")
+		switch conditional := ForVectors(x); {
+		case conditional == "":
+			words = append(words, x.Set...)
+		case i+1 < len(r.Indexes) && ForVectors(r.Indexes[i+1]) == conditional:
+			goal = "" // it is said once, after the last of them
+		default:
+			goal = conditional
 		}
+		if goal != "" {
+			words = append(words, "("+goal+")")
+		}
+		says = append(says, strings.Join(strings.Fields(strings.Join(words, " ")), " "))
 	}
 	for _, f := range rule.Fields() {
 		says = append(says, f.Describe(&r)...)
 	}
 	return strings.Join(says, ", ")
+}
+
+// ForVectors says what a rule asks of an index only if its column holds vectors, or nothing. A rule does not know the
+// columns, so it has such settings on every index whose type it leaves open.
+func ForVectors(x rule.Index) string {
+	settings := slices.Concat(x.Set, bounds(x.Recall, x.MaxSize, x.Filters))
+	if len(settings) == 0 || !indextype.LeavesChoice(string(x.Type), x.Properties()) {
+		return ""
+	}
+	return "for vector columns: " + strings.Join(settings, ", ")
 }
 
 // Unprotected says which protections a narrower rule keeps from its tables.
