@@ -58,14 +58,19 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 		return err
 	}
 	kept := planner.QualityOf(qualities, old.Name).Goal
-	goal := &p.spec.Goal
 	if p.sub.Filters == nil && len(kept.Filters) > 0 && (p.leavesChoice() || p.sub.Recall != 0) {
-		goal.Filters = kept.Filters
-		goal.InheritedFilters = true
+		p.spec.Goal.Filters = kept.Filters
+		p.spec.Goal.InheritedFilters = true
 	}
-	if p.sub.Recall != 0 {
-		return nil
+	if p.sub.Recall == 0 {
+		p.inheritTarget(kept, old)
 	}
+	return nil
+}
+
+// inheritTarget holds a rebuild that names no recall to the goal of the old index, or says that it is not.
+func (p *plan) inheritTarget(kept indextype.Goal, old lance.Index) {
+	goal := &p.spec.Goal
 	if len(goal.Filters) > 0 && !p.leavesChoice() {
 		goal.Recall = kept.Recall
 	} else if kept.Recall != 0 && !p.leavesChoice() {
@@ -73,17 +78,20 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 			" to insist on it, add --recall %[2]g", old.Name, kept.Recall)
 	}
 	if !kept.Binding() || !p.leavesChoice() {
-		return nil
+		return
 	}
-	goal.Inherited, goal.Recall, goal.MaxSize = true, kept.Recall, cmp.Or(goal.MaxSize, kept.MaxSize)
-	goal.Choose = goal.Choose || kept.Choose && len(goal.Filters) > 0 // the usual number of partitions would miss the target
-	for _, metric := range p.sub.Properties {                         // the only one; what was chosen for another metric may not suit it
+	goal.Inherited = true
+	goal.Recall = kept.Recall
+	goal.MaxSize = cmp.Or(goal.MaxSize, kept.MaxSize)
+	if kept.Choose && len(goal.Filters) > 0 { // the usual number of partitions would miss the target
+		goal.Choose = true
+	}
+	for _, metric := range p.sub.Properties { // the only one; what was chosen for another metric may not suit it
 		goal.Choose = goal.Choose || kept.Choose && !strings.EqualFold(metric, string(old.Metric))
 	}
 	if kept.Recall != 0 && !goal.Choose {
 		p.detail = fmt.Sprintf("%s keeps its type and its recall target; to let the worker choose the type, add --recall %g", old.Name, kept.Recall)
 	}
-	return nil
 }
 
 func (s *Service) qualities(p *plan, d *lance.Dataset) ([]planner.IndexQuality, error) {
