@@ -81,14 +81,15 @@ func metricNote(out *page, metric string) {
 	}
 }
 
-// workWarningsText says what applications will notice of planned work.
-func workWarningsText(out *page, work []report.PlannedJob) {
+// workWarningsText says what applications will notice of planned work, and which filters do not apply.
+func workWarningsText(out *page, plan report.Plan) {
 	var warnings []string
-	for _, w := range work {
+	for _, w := range plan.Work {
 		for _, warning := range w.Warnings {
 			warnings = append(warnings, w.Table+": "+warning)
 		}
 	}
+	warnings = append(warnings, plan.IgnoredFilters...)
 	shown := few(out, warnings)
 	for _, warning := range shown {
 		out.printf("warning: %s\n", warning)

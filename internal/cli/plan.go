@@ -157,6 +157,7 @@ func planText(out *page, p planResult, follows, follow string) {
 	if more := len(p.Work) + p.More - len(shown); more > 0 {
 		fmt.Fprintf(out, "and %d more; see them with -o wide\n", more)
 	}
+	workWarningsText(out, p.Plan)
 	for _, f := range p.Failed[:min(len(p.Failed), worstShown)] {
 		fmt.Fprintf(out, "not read: %s: %s\n", f.Table, f.Error)
 	}

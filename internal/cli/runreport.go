@@ -120,6 +120,7 @@ func (r *runner) take(b api.Backlog) error {
 			} else {
 				fmt.Fprintf(out, "%s: %s (%s)\n", text.TableName(j.Target), text.Happened(j), text.Duration(text.Took(j, out.now)))
 			}
+			caveatsText(out, j)
 		}
 	})
 }

@@ -191,6 +191,7 @@ func (r *runner) applyEdits(ctx context.Context, standing []rule.Rule) error {
 		lostText(out, edited.Plan.Lost)
 		unprotectedText(out, r.result.Unprotected)
 		selfCleaningText(out, edited.Plan.SelfCleaning)
+		workWarningsText(out, edited.Plan)
 		cleanupText(out, edited.Plan)
 		fmt.Fprintln(out)
 	})

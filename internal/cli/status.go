@@ -22,8 +22,9 @@ func (a *cli) statusCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "status",
 		Short: "Show what needs attention, what runs, and what was gained",
-		Long: `Show what needs attention, what runs, and what was gained: space freed, rows indexed, recall, and how much faster
-queries are. The totals are those of the last 30 days. For a monitor's exit status, use lancemaster health.`,
+		Long: `Show what needs attention, what runs, and what was gained: space freed, rows indexed, recall, and the time of a
+query without and with each index. The totals are those of the last 30 days. For a monitor's exit status, use
+lancemaster health.`,
 		Example: `  lancemaster status
   lancemaster status -o json`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {

@@ -125,7 +125,8 @@ class Plan:
     @classmethod
     def of(cls, p: JSON) -> Plan:
         of_work = [f"{w['table']}: {warning}" for w in p["work"] for warning in w.get("warnings", [])]
-        return cls(p["tables"], [(w["table"], w["text"]) for w in p["work"]], p.get("warnings", []) + of_work, p)
+        warnings = p.get("warnings", []) + of_work + p.get("ignored_filters", [])
+        return cls(p["tables"], [(w["table"], w["text"]) for w in p["work"]], warnings, p)
 
     @property
     def unprotected(self) -> list[tuple[str, str]]:

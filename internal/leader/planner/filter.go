@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -84,4 +85,18 @@ func ignoredFilters(d *lance.Dataset, columns []string) string {
 		return ""
 	}
 	return strings.Join(ignored, ", and ") + ", so the index is built and measured without that"
+}
+
+// IgnoredFilters says which filter columns of a rule a table lacks, and which it has; or nothing.
+func IgnoredFilters(d *lance.Dataset, r *rule.Rule) string {
+	var columns []string
+	for _, x := range r.Indexes {
+		if holdsVectors(d, x.Column) {
+			columns = append(columns, x.Filters...)
+		}
+	}
+	if ignored := ignoredFilters(d, columns); ignored != "" {
+		return ignored + "; " + filterChoices(d)
+	}
+	return ""
 }

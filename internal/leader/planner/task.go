@@ -24,7 +24,7 @@ type Chore struct {
 	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
 	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
 	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
-	Warnings []string      `json:"warnings,omitzero" doc:"what a person may not expect of it; only where a table was read for the answer"`
+	Warnings []string      `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
 
 	Rows      int64          `json:"-"` // that wait for it
 	OlderThan times.Duration `json:"-"` // of a cleanup
@@ -51,16 +51,10 @@ func (c *Chore) Builds(column string) bool {
 	return c.build != nil && strings.EqualFold(c.build.Column, column)
 }
 
-// Warn notes what a person may not expect of the task: a change of the metric, or filter columns that the table lacks.
-func (c *Chore) Warn(d *lance.Dataset, r *rule.Rule) {
-	warnings := []string{c.changesMetric(d)}
-	if c.build != nil && holdsVectors(d, c.build.Column) {
-		warnings = append(warnings, ignoredFilters(d, askedFor(r, c.build.Column, c.Index).Filters))
-	}
-	for _, warning := range warnings {
-		if warning != "" {
-			c.Warnings = append(c.Warnings, warning)
-		}
+// Warn notes that the task changes the metric of queries that name none.
+func (c *Chore) Warn(d *lance.Dataset) {
+	if warning := c.changesMetric(d); warning != "" {
+		c.Warnings = append(c.Warnings, warning)
 	}
 }
 

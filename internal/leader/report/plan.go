@@ -22,6 +22,8 @@ type Plan struct {
 	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
 	IndexAdvice
 
+	IgnoredFilters []string `json:"ignored_filters,omitzero" doc:"tables that lack a filter column, and get their index without it; at most 1000"`
+
 	Blocked []UnreadTable    `json:"blocked,omitzero" doc:"tables that a person has to repair before work goes on"`
 	Lost    []LostProtection `json:"lost_protections,omitzero"`
 	// SelfCleaning are known only where the plan has the time to read histories.

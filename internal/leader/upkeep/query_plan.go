@@ -83,6 +83,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		return cmp.Or(cmp.Compare(expense(b.Mutation), expense(a.Mutation)), cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.Table, b.Table))
 	})
 	slices.Sort(out.SelfCleaning)
+	slices.Sort(out.IgnoredFilters)
 	slices.SortFunc(out.Blocked, func(a, b report.UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	if n := len(out.Work); n > mostWork {
 		out.Work = out.Work[:mostWork]
@@ -184,6 +185,9 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	if v.History.AutoCleanup && !v.rule.DefaultRetention() {
 		p.SelfCleaning = append(p.SelfCleaning, name)
 	}
+	if ignored := planner.IgnoredFilters(v.input.Manifest, v.rule); ignored != "" && len(p.IgnoredFilters) < mostWork {
+		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+ignored)
+	}
 	if plan.Blocked != "" {
 		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
 	} else {
@@ -213,7 +217,7 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 	}
 	plan := v.plan()
 	for i, c := range plan.Tasks {
-		plan.Tasks[i].Warn(v.input.Manifest, v.rule)
+		plan.Tasks[i].Warn(v.input.Manifest)
 		if !thorough || v.rule.Tables == "" || !c.Due(v.rule.Opens(v.read)) {
 			continue
 		}
@@ -236,7 +240,7 @@ func (s *Service) drops(v *visit, indexes []string) (list []planner.Chore) {
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, name := range indexes {
 			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
-			c.Warn(v.input.Manifest, v.rule)
+			c.Warn(v.input.Manifest)
 			target.IndexName = name
 			target.IndexKey = job.FenceName(c.Mutation, name)
 			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {

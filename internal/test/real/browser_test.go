@@ -90,7 +90,7 @@ func browseForTrouble(t *testing.T) {
 
 	b.open("/")
 	b.says("is damaged")
-	b.says("faster queries than a scan")
+	b.says("Query without it")
 	b.submit("/do/retry", "", "")
 	b.says("NOT_COMMITTED: the table is as it was")
 	b.open("/jobs")
