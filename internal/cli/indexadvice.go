@@ -135,12 +135,18 @@ func (r *runner) indexAdviceText(out *page) {
 	}
 }
 
-// previewAdviceText gives no whole command. A preview stores no rule, so that would lack the protections in its flags.
-func (r *runner) previewAdviceText(out *page, a report.IndexAdvice) {
-	advisedColumnsText(out, a, nil)
-	for _, one := range r.result.Rules {
-		if flags := advisedFlags(one, a, nil); flags != "" {
-			out.item("next: give the rule for %s: %s", one.Tables, flags)
+// planAdviceText gives no whole command. A preview stores no rule, so that would lack the protections in its flags.
+func planAdviceText(out *page, p report.Plan) {
+	advisedColumnsText(out, p.IndexAdvice, nil)
+	var rules []string
+	for _, c := range advised(p.IndexAdvice) {
+		if !slices.Contains(rules, c.Rule) {
+			rules = append(rules, c.Rule)
+		}
+	}
+	for _, tables := range few(out, rules) {
+		if flags := advisedFlags(rule.Rule{Tables: tables}, p.IndexAdvice, nil); flags != "" {
+			out.item("next: give the rule for %s, beside any other --index that it has: %s", tables, flags)
 		}
 	}
 }

@@ -165,4 +165,5 @@ func planText(out *page, p planResult, follows, follow string) {
 		fmt.Fprintf(out, "needs attention: %s: %s\n", b.Table, clean(b.Error))
 	}
 	cleanupText(out, p.Plan)
+	planAdviceText(out, p.Plan)
 }

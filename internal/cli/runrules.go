@@ -164,9 +164,6 @@ func (r *runner) preview(ctx context.Context, standing []rule.Rule) error {
 		plan.Halted = "" // a real run starts one
 	}
 	err = r.printPlan(planResult{plan, r.result.Unprotected}, true)
-	if err == nil && r.output != "json" {
-		err = r.tell(func(out *page) { r.previewAdviceText(out, plan.IndexAdvice) })
-	}
 	if err == nil && len(plan.Failed) > 0 {
 		return &statusError{status: exitFailed}
 	}
