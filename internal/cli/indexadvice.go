@@ -36,7 +36,7 @@ func advisedFlags(r rule.Rule, a report.IndexAdvice, prose []proseColumn) string
 	changed := false
 	for i, x := range r.Indexes {
 		if slices.ContainsFunc(prose, func(p proseColumn) bool { return p.Rule == r.Tables && p.asked(x) }) {
-			r.Indexes[i].Type = indextype.Inverted
+			r.Indexes[i] = rule.Index{Column: x.Column, Name: x.Name, Type: indextype.Inverted}
 			changed = true
 		}
 	}

@@ -57,7 +57,7 @@ func TestAdviceAfterAMistake(t *testing.T) {
 	prose := []proseColumn{{Column: "text", Rule: "local/**"}}
 	for want, indexes := range map[string][]rule.Index{
 		"--index id --index vector":            {{Column: "vektor"}, {Column: "id"}},
-		"--index Text:inverted --index vector": {{Column: "Text"}},
+		"--index Text:inverted --index vector": {{Column: "Text", Recall: 0.9}},
 		"":                                     {{Column: "vektor", Set: []string{"metric=cosine"}}},
 	} {
 		if got := advisedFlags(rule.Rule{Tables: "local/**", Indexes: indexes}, advice, prose); got != want {
