@@ -14,7 +14,7 @@ import (
 const (
 	// lossPauses is how many intervals pass after a compaction that lost; twice as many after each further one.
 	lossPauses = 6
-	// wastedShare is how much of a table's size the files of lost compactions may have.
+	// wastedShare is how much of a table's size, or of leastBudget, the files of lost compactions may have.
 	wastedShare = 0.5
 	// leftovers is how long Lance keeps such files.
 	leftovers = 7 * 24 * time.Hour
@@ -52,7 +52,8 @@ func (p *planner) compact() []Chore {
 		quiet := times.Later(p.Written.Add(interval), lost.Add(pause))
 		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
 	}
-	if wasted := p.Record.Wasted(times.MillisOf(p.Now.Add(-leftovers))); p.report.LiveBytes > 0 && float64(wasted) > wastedShare*float64(p.report.LiveBytes) {
+	wasted := p.Record.Wasted(times.MillisOf(p.Now.Add(-leftovers)))
+	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
 		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
 	}
 	c.notBefore(p.roomToCompact(), waitsForSpace)

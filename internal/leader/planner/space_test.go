@@ -103,6 +103,20 @@ func TestTheBudgetOfASmallTable(t *testing.T) {
 	}
 }
 
+func TestFilesOfLostCompactionsHaveTheFloorToo(t *testing.T) {
+	for wasted, waits := range map[int64]bool{4e6: false, 60e6: true} {
+		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+		plan := For(Input{
+			Rule: &rule.Rule{Tables: "lake/t"}, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+			Manifest: &lance.Dataset{Version: 1, Rows: 500, Fragments: []lance.Fragment{{Rows: 1000, Deleted: 500, Bytes: 5e6}}},
+			Record:   &job.TableRecord{Days: []job.MaintenanceDay{{Day: times.MillisOf(now), Wasted: wasted}}},
+		})
+		if plan.Tasks[0].Due(now) == waits {
+			t.Errorf("after %d wasted bytes the tasks are %+v", wasted, plan.Tasks)
+		}
+	}
+}
+
 // An old writer notes no sizes, so the budget goes by what a listing has found.
 func TestTheBudgetBindsWithoutNotedSizes(t *testing.T) {
 	for rowBytes, want := range map[float64]bool{20_000: true, 200_000: false, 0: false} {

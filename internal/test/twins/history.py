@@ -204,7 +204,9 @@ class History:
             problems = [text for text in problems if "vectors and no index" not in text]
         if self.version >= MAINTAINED and problems:
             raise Failed(f"nothing is left to do, but the table has problems: {problems}")
-        if (share := self.space()) >= 1 and not self.references:  # each of which keeps a version
+        # Lance keeps the files of a compaction that lost its commit for 7 days, whatever the retention.
+        share = self.space() - self.total("bytes_wasted") / (stored(self.twin) + self.head_start)
+        if share >= 1 and not self.references:  # each of which keeps a version
             raise Failed(f"after retention the table takes {share:.2f} times its twin's space")
         return share
 
@@ -232,8 +234,10 @@ class History:
         return share
 
     def work(self) -> dict[str, int]:
-        days = self.show().get("done", {}).get("days") or []
-        return {key: sum(day[key] for day in days) for key in ("rows_indexed", "fragments_rewritten", "bytes_freed")}
+        return {key: self.total(key) for key in ("rows_indexed", "fragments_rewritten", "bytes_freed")}
+
+    def total(self, key: str) -> int:
+        return sum(day[key] for day in self.show().get("done", {}).get("days") or [])
 
     def check_work(self, before: dict[str, int]) -> None:
         maintained = self.version >= MAINTAINED
