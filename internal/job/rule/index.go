@@ -67,6 +67,11 @@ func splitIndexWord(word string) (column, kind string) {
 	return word, ""
 }
 
+// dropVectorSettings removes what an index got only because its column might have held vectors.
+func (x *Index) dropVectorSettings() {
+	IndexGoal{Recall: new(0.0), MaxSize: new(int64(0)), Metric: new(""), Filters: []string{}}.Set(x)
+}
+
 // AskFor changes which indexes the rule asks for. Each word is COLUMN or COLUMN:TYPE. What the rule says of such an index
 // already, as its name, stays.
 func (r *Rule) AskFor(words []string) {
@@ -83,6 +88,9 @@ func (r *Rule) AskFor(words []string) {
 		}); i >= 0 {
 			x = old[i]
 			old = slices.Delete(slices.Clone(old), i, i+1)
+		}
+		if t, known := indextype.Parse(kind); known && !t.IsVector() && x.Type == "" {
+			x.dropVectorSettings()
 		}
 		if kind != "" {
 			x.Type = indextype.Type(kind)

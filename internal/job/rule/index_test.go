@@ -19,3 +19,15 @@ func TestColumnsWithColons(t *testing.T) {
 		}
 	}
 }
+
+// --metric and --recall are stored on every index whose type is open, and a scalar type would be refused with them.
+func TestAScalarTypeDropsTheSettingsForVectors(t *testing.T) {
+	r := rule.Rule{Tables: "lake/**"}
+	for _, column := range []string{"text", "vec"} {
+		r.Indexes = append(r.Indexes, rule.Index{Column: column, Recall: 0.9, Set: []string{"metric=cosine"}, Filters: []string{"id"}})
+	}
+	r.AskFor([]string{"text:fts", "vec:ivf_pq"})
+	if _, refusal := rule.Check(r); refusal != nil || r.Indexes[1].Recall != 0.9 || len(r.Indexes[1].Set) != 1 {
+		t.Errorf("the indexes are %+v: %v", r.Indexes, refusal)
+	}
+}
