@@ -97,7 +97,7 @@ class Index:
         kind = KINDS.get(self.description.index_type)
         if not kind or not kind.partition or not any(s.rows for s in self.segments):
             return False
-        target = min(kind.partition, (self.description.details or {}).get("target_partition_size") or kind.partition)
+        target = (self.description.details or {}).get("target_partition_size") or kind.partition
         if sum(s.rows for s in self.segments) + self.new_rows <= SPLIT_FACTOR * target:  # spares reading the index
             return False
         sizes = self.partition_sizes()
