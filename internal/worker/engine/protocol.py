@@ -50,6 +50,7 @@ class Request(TypedDict, total=False):
     min_recall: float
     max_index_bytes: int
     no_worse: bool
+    filter_columns: list[str]
     queries: str
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
@@ -64,6 +65,14 @@ class QueryOptions(TypedDict, total=False):
     query_ms: float
 
 
+class FilteredRecall(TypedDict, total=False):
+    filter: str
+    column: str
+    recall: float
+    recall_error: float
+    infinite_distances: bool
+
+
 class Measurement(TypedDict, total=False):
     """What queries of an index have shown. internal/job/measurement.go explains each field."""
 
@@ -76,8 +85,18 @@ class Measurement(TypedDict, total=False):
     queries: int
     recall: float
     recall_error: float
+    recall_at_100: float
+    filtered_recall: float
+    filtered_recall_error: float
+    filters: list[FilteredRecall]
+    filter_options: QueryOptions
+    distance_error: float
+    distance_relative_error: float
+    distance_scale: float
     query_ms: float
     scan_ms: float
+    fetches_rows: bool
+    cold_bytes: int
     build_seconds: float
     verify_seconds: float
     options: list[QueryOptions]

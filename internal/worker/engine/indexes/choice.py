@@ -1,108 +1,132 @@
-"""Chooses a vector index for a recall target, by trying candidates on a sample.
-
-A random sample would flatter them: its neighbours are far apart, and easy to tell from each other. This one holds the
-true neighbourhood of each test query, and is partitioned by the centroids of the whole table. So a candidate makes
-about the same mistakes on it as on the table.
-"""
+"""Chooses a vector index for a recall target, by trying candidates on a sample."""
 
 from __future__ import annotations
 
-import contextlib
 import functools
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
 from lance.indices import IndicesBuilder
 
-from engine import faults
 from engine.indexes import parts
 from engine.indexes.build import Recipe
+from engine.indexes.candidates import NARROW, WHOLE, WIDE, Candidate, ladder
+from engine.indexes.trials import Sample, Trial, unless_refused
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
-from engine.quality import columns, truth
 from engine.quality.space import GOOD_GRAPHS, Space
-from engine.quality.truth import K, Query, Recall
+from engine.quality.workload import Workload
 from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
-RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
-GLANCE = 30  # queries, after which a candidate that is far off is given up
-NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
-ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
-FILE_BYTES = 16_000
 ALL_FOUND, HEADROOM = 0.995, 0.015
-# Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
-CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
+PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
 
 
 @dataclass(frozen=True)
-class Candidate:
-    type: str
-    partition: int
-    bits: float = 0  # for each dimension; 0: the vectors as they are
+class Bar:
+    """What a trial has to show."""
 
+    target: float
+    floor: float  # a second target, which needs no margin
+    binds_filters: bool
 
-def ladder(rows: int) -> Iterator[Candidate]:
-    """List the candidates by the cost of a query, and then by size."""
+    @property
+    def aim(self) -> float:
+        """Real queries may be a little harder than the test's, and the table will change."""
+        return self.target + min(HEADROOM, (1 - self.target) / 3)
 
-    def coded(*partitions: int) -> Iterator[Candidate]:
-        return (Candidate(name, partition, bits) for partition in partitions for name, bits in CODES)
+    def cleared(self, trial: Trial) -> bool:
+        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and trial.filtered >= self.aim
 
-    yield from coded(NARROW, WIDE)
-    yield Candidate("IVF_HNSW_SQ", WHOLE, 8)
-    if rows < WHOLE:
-        yield from coded(WIDER)
-    yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDE))
-    yield from coded(WIDER, WHOLE)
-    yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
-
-
-def too_coarse(candidate: Candidate, tried: dict[Candidate, Recall], target: float) -> bool:
-    """Say whether fewer bits have missed the target by too much. A further bit halves the misses at best."""
-    fewer = [other for other in tried if replace(other, bits=candidate.bits) == candidate]
-    return any(1 - tried[other].value > (1 - target) * 2 ** (candidate.bits - other.bits) for other in fewer)
+    def barely_cleared(self, trial: Trial) -> bool:
+        filtered = trial.filtered >= self.target or not self.binds_filters
+        return trial.plain.value >= max(self.target + trial.plain.error / 2, self.floor) and filtered
 
 
 class Chooser:
-    def __init__(self, job: Job, space: Space, queries: list[Query]) -> None:
-        self.job, self.space, self.queries = job, space, queries
+    def __init__(self, job: Job, space: Space, workload: Workload, target: float, floor: float = 0) -> None:
+        self.job = job
+        self.space = space
+        self.workload = workload
+        self.bar = Bar(target, floor, binds_filters=bool(job.request.get("filter_columns")))
         self.rows = space.ds.count_rows()
         self.readers = readers.Build(job, space.ds)
+        self.recalls: dict[Candidate, float] = {}  # on the sample, or on the table once it was built
+        self.offered: list[Candidate] = []
         self.centroids = functools.cache(self._centroids)
         self.trial = functools.cache(self._trial)
+        self.sample = functools.cache(functools.partial(Sample, space, workload))
 
-    def recipes(self, target: float, floor: float = 0) -> Iterator[Recipe]:
-        """Yield what is worth building, the best first. The floor is a second target, which needs no margin."""
-        exact = Candidate("IVF_FLAT", WHOLE)
-        if (self.rows <= SMALL or target >= 1 or not self.queries) and self.usable(exact) and self.fits(exact):
-            return iter([self.recipe(exact)])
-        return map(self.recipe, self.candidates(target, floor))
+    def recipes(self) -> Iterator[Recipe]:
+        """Yield what is worth building, the best first."""
+        for candidate in self.candidates():
+            if all(self.identity(candidate) != self.identity(other) for other in self.offered):
+                self.offered.append(candidate)
+                yield self.recipe(candidate)
 
-    def candidates(self, target: float, floor: float) -> Iterator[Candidate]:
-        # Stored vectors are a little easier than real queries, and the table will change.
-        aim = target + min(HEADROOM, (1 - target) / 3)
-        tried: dict[Candidate, Recall] = {}
-        built: set[Candidate] = set()
-        for candidate in self.allowed():
-            barely = [other for other, found in tried.items() if found.value >= max(target + found.error / 2, floor)]
-            if barely and not candidate.bits and not built:  # no margin is worth four times the size
-                built.add(best := max(barely, key=lambda other: (other.bits, tried[other].value)))
-                yield best
-            if too_coarse(candidate, tried, target) or not self.promising(candidate, max(aim, floor)):
-                continue
-            if recall := self.trial(candidate, max(aim, floor)):
-                tried[candidate] = recall
-                if recall.value >= max(aim + recall.error, floor):
-                    built.add(candidate)
-                    yield candidate
-        if not tried:
-            why = self.objection(Candidate("IVF_FLAT", WHOLE)) or "name a --type"
+    def missed(self, recall: float) -> None:
+        """Note what the last recipe has reached on the table, so that the next one is not just as coarse."""
+        self.recalls[self.offered[-1]] = recall
+
+    def candidates(self) -> Iterator[Candidate]:
+        exact = Candidate("IVF_FLAT", WHOLE).unpruned(self.rows)
+        needs_no_trial = self.rows <= SMALL or self.bar.target >= 1 or not self.workload.plain
+        if needs_no_trial and self.usable(exact) and self.fits(exact):
+            yield exact
+            return
+        allowed = self.allowed()
+        unpruned = dict.fromkeys(c.unpruned(self.rows) for c in allowed if "HNSW" not in c.type)
+        if self.bar.binds_filters:
+            yield from self.search(unpruned, filters=True)
+        else:
+            yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
+            yield from self.search(filter(self.promising, allowed), filters=False)
+        if not self.recalls:
+            why = self.objection(exact) or "name a --type"
             raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; {why}")
-        if not built:  # the table itself has the last word
-            most = max(recall.value for recall in tried.values())
-            enough = most if most >= target else most - HEADROOM
-            yield next(candidate for candidate, recall in tried.items() if recall.value >= enough)
+        if not self.offered:  # the table itself has the last word
+            most = max(self.recalls.values())
+            enough = most if most >= self.bar.target else most - HEADROOM
+            yield next(candidate for candidate, recall in self.recalls.items() if recall >= enough)
+
+    def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
+        """Yield those that clear the bar. One that barely does comes before an uncompressed one, and before none."""
+        barely: list[Candidate] = []
+        for candidate in candidates:
+            if not candidate.bits:
+                yield from self.finest(barely)
+            if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
+                continue
+            self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.plain.value
+            if self.bar.cleared(trial):
+                barely.clear()
+                yield candidate
+            elif self.bar.barely_cleared(trial):
+                barely.append(candidate)
+        yield from self.finest(barely)
+
+    def finest(self, candidates: list[Candidate]) -> list[Candidate]:
+        return sorted(candidates, key=lambda candidate: (candidate.bits, self.recalls[candidate]))[-1:]
+
+    def too_coarse(self, candidate: Candidate) -> bool:
+        """Say whether fewer bits have missed the target by too much. A further bit halves the misses at best."""
+        misses = {
+            c.bits: 1 - recall for c, recall in self.recalls.items() if replace(c, bits=candidate.bits) == candidate
+        }
+        return any(missed > (1 - self.bar.target) * 2 ** (candidate.bits - bits) for bits, missed in misses.items())
+
+    def affordable(self, candidate: Candidate, fastest: Candidate) -> bool:
+        """Say whether a search of all rows takes little longer than one of the fastest candidate."""
+        cost = candidate.cost(self.space, self.rows)
+        if cost <= PRICE:  # spares the training
+            return True
+        probes = self.trial(Candidate("IVF_FLAT", fastest.partition), False)
+        return probes is not None and cost <= PRICE * fastest.cost(self.space, probes.probed * self.rows)
+
+    def identity(self, candidate: Candidate) -> tuple[str, float, int]:
+        return candidate.type, candidate.bits, self.partitions(candidate)
 
     def allowed(self) -> list[Candidate]:
         """Return the candidates that the readers can use and that fit the size, without those that repeat another."""
@@ -119,7 +143,7 @@ class Chooser:
             )
         distinct: dict[tuple[str, float, int], Candidate] = {}
         for candidate in filter(self.fits, usable):
-            distinct.setdefault((candidate.type, candidate.bits, self.partitions(candidate)), candidate)
+            distinct.setdefault(self.identity(candidate), candidate)
         if self.job.cluster and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {}):
             # What the worker would have to build alone is the last resort.
             return sorted(distinct.values(), key=lambda candidate: candidate.type in parts.WHOLE)
@@ -143,33 +167,32 @@ class Chooser:
         return not most or self.size(candidate) <= most
 
     def size(self, candidate: Candidate) -> float:
-        kind = self.space.type.value_type
-        bits = candidate.bits or getattr(kind, "value_type", kind).bit_width
-        beside = GRAPH_BYTES if "HNSW" in candidate.type else ROW_BYTES if "RQ" in candidate.type else 8
-        models = self.partitions(candidate) + (256 if "PQ" in candidate.type else 0)
-        dimension = self.space.dimension + (-self.space.dimension % 64 if "RQ" in candidate.type else 0)
-        return float(self.rows * (dimension * bits / 8 + beside) + models * dimension * 4 + FILE_BYTES)
+        return candidate.size(self.space, self.rows, self.partitions(candidate))
 
     def partitions(self, candidate: Candidate) -> int:
         return max(1, min(round(self.rows / candidate.partition), self.job.request.get("max_num_partitions", 4096)))
 
-    def promising(self, candidate: Candidate, target: float) -> bool:
+    def promising(self, candidate: Candidate) -> bool:
         """Skip partitions whose probes alone miss the target, and all but narrow ones where those lose nothing."""
         if candidate.type in ("IVF_PQ", "IVF_HNSW_FLAT"):
             return True
-        narrow = self.trial(Candidate("IVF_FLAT", NARROW), target)
-        if candidate.bits and candidate.partition > NARROW and narrow and narrow.value >= max(ALL_FOUND, target):
+        aim = max(self.bar.aim, self.bar.floor)
+        narrow = self.trial(Candidate("IVF_FLAT", NARROW), False)
+        if candidate.bits and candidate.partition > NARROW and narrow and narrow.plain.value >= max(ALL_FOUND, aim):
             return False
-        if "HNSW" in candidate.type:
+        if "HNSW" in candidate.type or self.partitions(candidate) == 1:
             return True
-        probed = self.trial(Candidate("IVF_FLAT", candidate.partition), target)
-        return not probed or self.partitions(candidate) == 1 or probed.value - probed.error >= min(target, ALL_FOUND)
+        probes = self.trial(Candidate("IVF_FLAT", candidate.partition), False)
+        return not probes or probes.plain.value - probes.plain.error >= min(aim, ALL_FOUND)
 
     def recipe(self, candidate: Candidate) -> Recipe:
         partitions = self.partitions(candidate)
         settings = {"metric": self.space.metric, "num_partitions": partitions}
-        if partitions > 1:  # a rebuild then keeps their size as the table grows
+        # As the table grows, Lance splits a partition at four times this size, and a rebuild keeps it.
+        if partitions > 1 or self.bar.binds_filters:
             settings["target_partition_size"] = max(candidate.partition, self.rows // partitions // 2)
+        elif "HNSW" not in candidate.type:
+            settings["target_partition_size"] = max(NARROW, self.rows)
         if candidate.type == "IVF_RQ":
             settings["num_bits"] = candidate.bits
         if candidate.type == "IVF_PQ":
@@ -183,35 +206,6 @@ class Chooser:
             return builder.train_ivf(num_partitions=partitions, distance_type=self.space.metric).centroids
         return None
 
-    @functools.cached_property
-    def sample(self) -> tuple[Space, list[Query]]:
-        drawn = columns.sample(self.space.ds, columns.quoted(self.space.column), RANDOM_ROWS)["id"].to_pylist()
-        near = [row for query in self.queries for row in (query.own, *query.nearest) if row is not None]
-        space, ids = self.space.subset(drawn + near)
-        new: dict[int | None, int] = {row: i for i, row in enumerate(ids)}
-        moved = [replace(q, own=new.get(q.own), nearest=tuple(map(new.__getitem__, q.nearest))) for q in self.queries]
-        return space, moved
-
-    def _trial(self, candidate: Candidate, target: float) -> Recall | None:
-        """Return a candidate's recall on the sample, or None if Lance does not build it on such vectors."""
+    def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
         self.job.supervisor.progress("choosing")
-        (space, queries), recipe = self.sample, self.recipe(candidate)
-        with unless_refused():
-            space.ds.create_index(space.column, replace=True, **recipe.arguments())
-            answers = [space.search(query.vector, K + 1) for query in queries[:GLANCE]]
-            glance = truth.recall(space, queries[:GLANCE], answers)
-            if glance.value + 2 * glance.error < target:
-                return glance
-            answers += [space.search(query.vector, K + 1) for query in queries[GLANCE:]]
-            return truth.recall(space, queries, answers)
-        return None
-
-
-@contextlib.contextmanager
-def unless_refused() -> Iterator[None]:
-    """Go on if Lance does not take these arguments or these vectors."""
-    try:
-        yield
-    except BaseException as error:  # a panic in Lance is no Exception
-        if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or faults.about_storage(error):
-            raise
+        return self.sample(filters).trial(self.recipe(candidate), max(self.bar.target, self.bar.floor))

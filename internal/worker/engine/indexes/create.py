@@ -12,8 +12,9 @@ from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
-from engine.outcome import Failure, Outcome, share, size
+from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
+from engine.quality import vectors
 from engine.safety import autocleanup, memwal, readers
 
 # A finished index can be committed after these. After others it could give wrong answers.
@@ -84,7 +85,7 @@ def summary(found: Measurement) -> str:
     took = (
         f"{seconds:.2g} s" if seconds < SHORT else f"{seconds:.0f} s" if seconds < LONG else f"{seconds / 60:.0f} min"
     )
-    recall = f"recall {share(found['recall'])}, " if "recall" in found else ""
+    recall = f"{vectors.summary(found)}, " if "recall" in found else ""
     return f"built {found['index']} ({found['type']}) in {took}, {recall}{size(found['bytes'])}"
 
 

@@ -11,19 +11,19 @@ from collections.abc import Iterator
 
 from lance import Index, LanceDataset
 
-from engine.indexes import definition, scalars
+from engine.indexes import definition, rescoring, scalars
 from engine.indexes.build import Recipe, build, check_files, requested
 from engine.indexes.choice import Chooser
 from engine.job import Job
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
-from engine.quality import columns, preview, vectors
+from engine.quality import columns, options, preview, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
 from engine.safety import flags
 
-BUILDS = 3  # of the whole table, if the sample has promised too much
+BUILDS = 4  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
 HEADROOM = 0.03  # of recommended query options, which are tried on fewer queries
 
@@ -68,21 +68,32 @@ class Verifier:
             column = columns.spelled(self.ds, request["column_name"])
             space = Space(self.ds, column, metric, vectors.reader_of(request))
             floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
-            yield from Chooser(self.job, space, self.exam.queries(space)).recipes(self.target, floor)
+            chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
+            for recipe in chooser.recipes():
+                yield recipe
+                chooser.missed(self.binding_recall(self.job.measurements[0]))
+
+    def binding_recall(self, found: Measurement) -> float:
+        """Return the recall that has to reach the target: with named filter columns, also that under filters."""
+        filtered = found.get("filtered_recall", 1) if self.job.request.get("filter_columns") else 1
+        return min(found.get("recall", 1), filtered)
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
-        with self.exam.timed(), preview.with_segment(self.job.table, self.ds, segment, recipe.type) as (ds, index):
+        partitions = recipe.settings.get("num_partitions", 0)
+        previewed = preview.with_segment(self.job.table, self.ds, segment, recipe.type, partitions)
+        with self.exam.timed(), previewed as (ds, index):
             flags.check_preview(self.job, self.ds, ds)
             found = self.exam.measure(ds, index)
-            warnings = [*self.job.warnings, *found.get("warnings", [])]
-            aim = self.target or DEFAULT_TARGET
-            if (
-                "wrong" not in found
-                and found.get("recall", 1) + (0 if self.target else found.get("recall_error", 0)) < aim
-            ):
-                found["options"] = self.exam.options(ds, index, min(1, aim + HEADROOM))
-                if not self.target:
-                    warnings.insert(0, low_recall(found))
+            warnings = list(self.job.warnings)
+            if vectors.is_vector(index):
+                warnings = [*rescoring.warnings(self.job, self.exam, recipe), *warnings]
+            if "recall" in found and "wrong" not in found:
+                aim = self.target or DEFAULT_TARGET
+                if found["recall"] + (0 if self.target else found["recall_error"]) < aim:
+                    found["options"] = self.exam.options(ds, index, min(1, aim + HEADROOM))
+                    warnings = warnings if self.target else [low_recall(found), *warnings]
+                self.exam.cure_filters(ds, index, found, aim)
+            warnings += found.get("warnings", [])
         found["set"] = sorted(f"{name}={text(value)}" for name, value in recipe.settings.items())
         found["warnings"] = list(dict.fromkeys(warnings))
         found["verify_seconds"] = round(self.exam.seconds, 2)
@@ -100,7 +111,7 @@ class Verifier:
                 optimized = preview.optimized(self.job.table, self.ds, index)
                 with self.exam.timed(), definition.unless_damaged(self.job, index.name), optimized as whole:
                     found = self.exam.measure(*whole)
-                    self._old[metric] = {} if "wrong" in found else found
+                    self._old[metric] = found if vectors.finds_right_rows(found) else {}
         return self._old[metric]
 
     def too_large(self, found: Measurement) -> bool:
@@ -113,21 +124,37 @@ class Verifier:
         if self.too_large(found):
             most = size(self.job.request["max_index_bytes"])
             return f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed; raise --max-size"
-        if "recall" not in found:
-            return ""
+        return self.shortfall(recipe, found) if "recall" in found else ""
+
+    def shortfall(self, recipe: Recipe, found: Measurement) -> str:
         measured = f"as {recipe.type} it has a recall of {share(found['recall'], 3)} ± {found['recall_error']:.3f}"
         if found["recall"] < self.target:
             return f"{measured}, and the target is {self.target:g}; {self.ways_out(found)}"
+        if self.binding_recall(found) < self.target:
+            return self.misses_under_filters(recipe, found)
         old = self.old(recipe.settings.get("metric", "l2"))
         error = max(LEAST_ERROR, math.hypot(found["recall_error"], old.get("recall_error", 0)))
         if found["recall"] < old.get("recall", 0) - error:
             return f"{measured}, and the old index has {share(old['recall'], 3)}; --replace overrides that"
         return ""
 
+    def misses_under_filters(self, recipe: Recipe, found: Measurement) -> str:
+        worst = vectors.worst_filter(found)
+        line = options.advice([found["filter_options"]], self.target)
+        return (
+            f"as {recipe.type} it has a recall of {share(worst['recall'], 3)} under a filter that keeps "
+            f"{worst['filter']}, and the target is {self.target:g}; {self.way_out()}"
+            + (f", or leave out --filter: {line}" if line else "")
+        )
+
+    def way_out(self) -> str:
+        if not self.chooses:
+            return f"let the worker choose, with --recall {self.target:g} and no type or parameters"
+        return "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
+
     def ways_out(self, found: Measurement) -> str:
-        way = "raise --max-size" if self.job.request.get("max_index_bytes") else "lower --recall"
-        way = way if self.chooses else f"let the worker choose, with --recall {self.target:g} and no type or parameters"
-        line = vectors.advice(found["options"], self.target)
+        way = self.way_out()
+        line = options.advice(found["options"], self.target)
         if line and definition.replaced(self.job, self.ds):  # a lower target might only make it worse
             return f"{way}; with that index, {line}"
         lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
@@ -135,7 +162,7 @@ class Verifier:
 
 
 def low_recall(found: Measurement) -> str:
-    line = vectors.advice(found["options"], DEFAULT_TARGET)
+    line = options.advice(found["options"], DEFAULT_TARGET)
     return (
         f"recall is only {share(found['recall'])}{f'; {line}' if line else ''}; "
         f"for an index that needs no query options, rebuild it with --recall {DEFAULT_TARGET}"

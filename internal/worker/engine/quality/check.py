@@ -9,10 +9,10 @@ from lance import LanceDataset
 
 from engine.indexes import definition
 from engine.job import Job
-from engine.outcome import Failure, Outcome, share
+from engine.outcome import Failure, Outcome
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
-from engine.quality.exam import Exam, partitions
+from engine.quality.exam import Exam
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -24,15 +24,16 @@ TRAINING = ("sample_rate", "max_iters")  # Lance notes them for every index
 
 def check(job: Job) -> Result:
     indexes = chosen(job, job.table.open())
-    cache = max(vectors.cache_size(definition.type_of(index), index.total_size_bytes or 0) for index in indexes)
+    cache = max(vectors.cache_for(index) for index in indexes)
     ds = job.table.open(lance.Session(index_cache_size_bytes=cache))  # a shared session would keep the indexes
     exam = Exam(job, ds)
     measured = chosen(job, ds)[:MOST]
     for index in measured:
         before, exam.done, exam.total = exam.seconds, len(job.measurements), len(measured)
         found = exam.measure(ds, index)
-        if "recall" in found and "wrong" not in found:
+        if vectors.finds_right_rows(found):
             found |= {"set": parameters(ds, index), "options": exam.options(ds, index, NEARLY_ALL, OPTIONS)}
+            exam.cure_filters(ds, index, found, job.request.get("min_recall") or vectors.DEFAULT_TARGET)
         job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
     job.count(bytes_read=ds.io_stats_snapshot().read_bytes)
     left = f"; {len(indexes) - MOST} more must be checked by name" if len(indexes) > MOST else ""
@@ -51,13 +52,13 @@ def chosen(job: Job, ds: LanceDataset) -> list[IndexDescription]:
 def parameters(ds: LanceDataset, index: IndexDescription) -> list[str]:
     details = definition.flattened(index.details or {})
     named = {name: details[key] for key, name in definition.VECTOR_DETAILS.items() if key in details}
-    stated = named | {"num_partitions": partitions(ds, index)}
+    stated = named | {"num_partitions": vectors.partitions(ds, index)}
     return sorted(f"{name}={value}".lower() for name, value in stated.items() if name not in TRAINING)
 
 
 def summary(found: Measurement) -> str:
     if "wrong" in found:
-        return f"{found['index']} (wrong rows)"
+        return f"{found['index']} (wrong {'distances' if 'distance_scale' in found else 'rows'})"
     if "recall" in found:
-        return f"{found['index']} (recall {share(found['recall'])})"
+        return f"{found['index']} ({vectors.summary(found)})"
     return f"{found['index']} ({'agrees with a scan' if found['queries'] else 'not tested'})"

@@ -13,10 +13,11 @@ from lance import LanceDataset
 from engine import figures
 from engine.indexes import definition
 from engine.job import Job
+from engine.outcome import share
 from engine.protocol import Measurement, QueryOptions
-from engine.quality import columns, filters, truth, vectors
+from engine.quality import columns, filters, options, vectors
 from engine.quality.space import GOOD_GRAPHS, Space
-from engine.quality.truth import Query
+from engine.quality.workload import Workload, draw
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -31,7 +32,7 @@ class Exam:
         self.job, self.ds = job, ds
         self.seconds = 0.0
         self.done = self.total = 0  # indexes, where a job measures several
-        self._solved: dict[tuple[str, str], list[Query]] = {}
+        self._workloads: dict[tuple[str, str], Workload] = {}
 
     @contextmanager
     def timed(self) -> Iterator[None]:
@@ -40,13 +41,12 @@ class Exam:
         yield
         self.seconds = before + time.monotonic() - start
 
-    def queries(self, space: Space) -> list[Query]:
-        key, space = (space.column, space.metric), replace(space, ds=self.ds)
-        if key not in self._solved:
+    def workload(self, space: Space) -> Workload:
+        key = (space.column, space.metric)
+        if key not in self._workloads:
             with self.timed():
-                own = self.job.request.get("queries")
-                self._solved[key] = truth.solved(space, truth.given(space, own) if own else truth.stored(space))
-        return self._solved[key]
+                self._workloads[key] = draw(replace(space, ds=self.ds, segments=None), self.job.request)
+        return self._workloads[key]
 
     def measure(self, ds: LanceDataset, index: IndexDescription) -> Measurement:
         """Query an index. `ds` has the rows of the exam's version: it is that version, or a preview of it."""
@@ -67,7 +67,7 @@ class Exam:
             if not vectors.is_vector(index):
                 return found | filters.measure(ds, index)
             space = vectors.space_of(self.job.request, ds, index)
-            found |= vectors.measure(space, index.name, self.queries(space))
+            found |= vectors.measure(self.job.request, space, index, self.workload(space))
             warnings = found.setdefault("warnings", [])
             if space.segments:
                 warnings.append("the column has several vector indexes, and a search uses only one; drop the others")
@@ -80,15 +80,32 @@ class Exam:
 
     def options(self, ds: LanceDataset, index: IndexDescription, enough: float, least: int = 1) -> list[QueryOptions]:
         """Try at least so many query options on a vector index, and more until their recall is enough."""
-        tried: list[QueryOptions] = []
         with self.timed():
-            space, kind = vectors.space_of(self.job.request, ds, index), definition.type_of(index)
-            for options in vectors.with_options(space, self.queries(space), kind, partitions(ds, index)):
-                tried.append(options)
-                if len(tried) >= least and max(option["recall"] for option in tried) >= enough:
-                    break
-        return tried
+            space = vectors.space_of(self.job.request, ds, index)
+            ladder = options.plain_ladder(definition.type_of(index), vectors.partitions(ds, index))
+            tried = options.tried(space, self.workload(space).plain, ladder, vectors.reads(index))
+            return options.until(tried, enough, least)
 
-
-def partitions(ds: LanceDataset, index: IndexDescription) -> int:
-    return max(int(segment.get("num_partitions", 1)) for segment in ds.stats.index_stats(index.name)["indices"])
+    def cure_filters(self, ds: LanceDataset, index: IndexDescription, found: Measurement, target: float) -> None:
+        """Where filters cost an index its target or its distances, add the query options that help, and a warning."""
+        results = found.get("filters", [])
+        infinite = any(result.get("infinite_distances") for result in results)
+        # Where plain queries miss the target too, filters are worth a word only if they make it worse.
+        bar = target if found["recall"] >= target else found["recall"] - found.get("filtered_recall_error", 0)
+        low = found.get("filtered_recall", 1) < bar
+        if not low and not infinite:
+            return
+        worst = vectors.worst_filter(found)
+        with self.timed():
+            space = vectors.space_of(self.job.request, ds, index)
+            queries = next(case.queries for case in self.workload(space).filtered if case.name == worst["filter"])
+            ladder = options.filtered_ladder(definition.type_of(index), vectors.partitions(ds, index))
+            tried = options.until(options.tried(space, queries, ladder, vectors.reads(index)), target)
+        found["filter_options"] = options.best(tried)
+        faults = [f"recall is {share(worst['recall'])} under a filter that keeps {worst['filter']}"] if low else []
+        if infinite:
+            faults.append("hits have an infinite _distance where fewer rows pass a filter than the limit")
+        cures = [options.advice(tried, 0)]
+        if not self.job.request.get("filter_columns"):
+            cures.append("with --filter COLUMN, the worker chooses an index that needs no query options")
+        found.setdefault("warnings", []).append("; ".join([", and ".join(faults), *cures]))

@@ -17,8 +17,9 @@ from engine import faults
 from engine.indexes.definition import type_of
 from engine.outcome import brief
 from engine.protocol import Measurement
-from engine.quality import columns, predicates, text
+from engine.quality import columns, predicates, text, timing
 from engine.quality.columns import untested
+from engine.quality.query import K
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -67,6 +68,20 @@ class Part:
             use_scalar_index=indexed,
             **self.alone,
         )
+
+    def query(self, where: str, indexed: bool = True, **more: Any) -> LanceScanner:
+        """Filter as an application does."""
+        return self.ds.scanner(
+            filter=where, limit=K, fragments=self.fragments, use_scalar_index=indexed, **self.alone, **more
+        )
+
+    def scan_time(self, where: str) -> float:
+        """A scan that has found enough rows ends early, in the whole table too."""
+        scan = partial(self.query, where, indexed=False)
+        took = timing.warm([scan])
+        if scan().to_table().num_rows < K:
+            took *= timing.times_larger(self.ds, self.fragments)
+        return took
 
     def found(self, where: str, indexed: bool = True) -> Rows:
         rows = Rows()
@@ -121,27 +136,34 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
 
 
 def compare(part: Part, filters: list[str]) -> Measurement:
-    times: list[float] = []
+    used: list[str] = []
+    cold = 0
     for where, expected in zip(filters, part.truth(filters), strict=True):
         shown = where if len(where) <= SHOWN else f"{where[:SHOWN]}..."
         try:
             if f"]@{part.index.name}(" not in part.scanner(where).explain_plan():
                 continue
-            rows, took = columns.timed(partial(part.found, where))
+            cold = cold or timing.bytes_read(partial(part.query, where))
+            rows = part.found(where)
         except BaseException as error:  # a panic in Lance is no Exception
             if not columns.blames_index(error):
                 raise
-            return {"queries": len(times) + 1, "wrong": f"the filter {shown} fails: {brief(error)}"}
-        times.append(took)
+            return {"queries": len(used) + 1, "wrong": f"the filter {shown} fails: {brief(error)}"}
+        used.append(where)
         # Lance may type a literal differently in a filter and in a projection, so a real scan has the last word.
         if rows != expected and rows != (expected := part.found(where, indexed=False)):
             other = "other " if rows.count == expected.count else ""
             wrong = f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,} {other}rows"
-            return {"queries": len(times), "wrong": wrong}
-    if not times and not CAN_IGNORE and sum(d.fields == part.index.fields for d in part.ds.describe_indices()) > 1:
+            return {"queries": len(used), "wrong": wrong}
+    if not used and not CAN_IGNORE and sum(d.fields == part.index.fields for d in part.ds.describe_indices()) > 1:
         return untested("filters use another index of the column")
-    if not times:
+    if not used:
         return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
-    _, scan = columns.timed(partial(part.found, filters[0], indexed=False))
-    scale = part.ds.count_rows() / sum(fragment.count_rows() for fragment in part.fragments)
-    return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan * scale}
+    timed = used[: predicates.EACH]  # those for a single value
+    return {
+        "queries": len(used),
+        "query_ms": timing.warm(partial(part.query, where) for where in timed),
+        "scan_ms": round(statistics.median(map(part.scan_time, timed)), 2),
+        "fetches_rows": True,
+        "cold_bytes": cold,
+    }

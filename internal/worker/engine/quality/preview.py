@@ -14,7 +14,7 @@ from engine.commit import stub
 from engine.indexes.definition import type_of
 from engine.maintenance.optimize import spoiled
 from engine.quality.exam import TEXT
-from engine.quality.vectors import cache_size
+from engine.quality.vectors import cache_for, cache_size
 from engine.table import Table
 
 if TYPE_CHECKING:
@@ -24,9 +24,12 @@ if TYPE_CHECKING:
 
 
 @contextlib.contextmanager
-def with_segment(table: Table, ds: LanceDataset, segment: Index, index_type: str) -> Iterator[Preview]:
+def with_segment(
+    table: Table, ds: LanceDataset, segment: Index, index_type: str, partitions: int = 0
+) -> Iterator[Preview]:
     """Preview the commit of a new index."""
-    with cloned(table, ds, cache_size(index_type, sum(file.size_bytes for file in segment.files or []))) as clone:
+    size = sum(file.size_bytes for file in segment.files or [])
+    with cloned(table, ds, cache_size(index_type, size, partitions)) as clone:
         (source,) = clone.base_paths().keys() - ds.base_paths().keys()
         # A full-text query cannot name its index, so the column keeps no other.
         rivals = [
@@ -41,7 +44,7 @@ def with_segment(table: Table, ds: LanceDataset, segment: Index, index_type: str
 @contextlib.contextmanager
 def optimized(table: Table, ds: LanceDataset, index: IndexDescription) -> Iterator[Preview]:
     """Preview an index with all rows. Unindexed ones are searched exactly, which flatters it until an optimize."""
-    with cloned(table, ds, cache_size(type_of(index), index.total_size_bytes or 0)) as clone:
+    with cloned(table, ds, cache_for(index)) as clone:
         if index.num_rows_indexed < ds.count_rows() and index.name not in spoiled(ds):
             clone.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=0)
         yield described(clone, index.name)

@@ -1,55 +1,124 @@
-"""Narrows a column down to the rows near some queries. A matrix product does that several times faster than Lance."""
+"""Finds the rows near many queries in one pass. A matrix product does that several times faster than Lance."""
 
 from __future__ import annotations
 
 import importlib.util
+import math
 import os
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
 from typing import Any
 
 import pyarrow as pa
 
 from engine.quality import columns
-from engine.quality.space import STREAMED, Space, Vector
+from engine.quality.query import Hits, Query, Vector
+from engine.quality.selection import Region, Selection, in_share
+from engine.quality.space import STREAMED, Space
 
 VALUES = 1 << 20  # in a batch
 THREADS = min(os.cpu_count() or 1, 16)
+SAME = 4e-6  # of a vector's squared length: what rounding can add to the distance of its copy
+MOST_COPIES = 20_000  # of a query; one with more is left out
+
+
+@dataclass(frozen=True)
+class Shortlist:
+    """The distances count from that of the query to itself. Rounding may swap rows that are about equally far."""
+
+    hits: Hits
+    copies: frozenset[int]  # the row that the query was taken from, and those with the same vector; they are no hits
 
 
 def possible(space: Space) -> bool:
     """NumPy is optional, since pylance does not bring it along."""
-    floats = not space.multivector and pa.types.is_floating(space.type.value_type)
-    return floats and space.metric in ("l2", "cosine", "dot") and importlib.util.find_spec("numpy") is not None
+    if space.multivector or not importlib.util.find_spec("numpy"):
+        return False
+    return space.metric == "hamming" or pa.types.is_floating(space.type.value_type)
 
 
-def rows_near(space: Space, queries: Sequence[Vector], k: int) -> set[int]:
-    """Return about the k nearest rows of each query, from one pass. Rounding may swap those near the k-th place."""
-    size = max(256, min(VALUES // space.dimension, 4096))
-    read = {"vector": columns.quoted(space.column)}
-    batches = space.ds.scanner(read, with_row_id=True, batch_size=size, **STREAMED).to_batches()
-    best = Best(space, queries, k)
-    with ThreadPoolExecutor(THREADS) as pool:
-        list(pool.map(best.take_from, [batches] * THREADS))
-    return best.rows()
+def find(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
+    """Return the k nearest rows of each query, among those that pass its filter."""
+    if not queries:
+        return []
+    return Pass(space, queries).run() if possible(space) else scanned(space, queries)
 
 
-class Best:
-    """The best rows of each query so far. A lower score is a smaller distance."""
+def scanned(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
+    """Let Lance scan the column for each query. That finds no more copies than the limit."""
+    found = []
+    for query in queries:
+        hits = space.search(replace(query, k=query.k + 1), space.exactly, **STREAMED).hits
+        base = next((distance for row, distance in hits if row == query.own), None)
+        copies = frozenset(row for row, distance in hits if distance == base) | {query.own}
+        others = [(row, distance - (base or 0)) for row, distance in hits if row not in copies]
+        finite = [hit for hit in others if math.isfinite(hit[1])]
+        found.append(Shortlist(finite, frozenset(row for row in copies if row is not None)))
+    return found
 
-    def __init__(self, space: Space, queries: Sequence[Vector], k: int) -> None:
+
+class Pass:
+    """One read of the column. Queries that differ only in their filter share a vector, and so its distances."""
+
+    def __init__(self, space: Space, queries: Sequence[Query]) -> None:
         import numpy as np  # noqa: PLC0415
 
         self.np: Any = np
-        self.metric, self.k = space.metric, k
-        points = self.np.array(queries, "float64" if pa.types.is_float64(space.type.value_type) else "float32")
+        self.space = space
+        self.queries = queries
+        anchors = [anchor for q in queries if isinstance(q.among, Region) for anchor in q.among.anchors]
+        vectors = {id(vector): vector for vector in [*(query.vector for query in queries), *anchors]}
+        self.places = {key: place for place, key in enumerate(vectors)}
+        self.precision = "float64" if pa.types.is_float64(space.type.value_type) else "float32"
+        self.aim(self.as_points(np.array(list(vectors.values()))))
+        stored = {self.place(query.vector) for query in queries if query.own is not None}
+        self.tolerance = np.array([SAME * size if i in stored else -1 for i, size in enumerate(self.sizes)])
+        self.copies: list[list[int]] = [[] for _ in vectors]
+        alike: dict[Selection | None, list[int]] = {}
+        for number, query in enumerate(queries):
+            alike.setdefault(query.among, []).append(number)
+        self.groups = {among: self.group(numbers) for among, numbers in alike.items()}
+        self.reading = threading.Lock()
+
+    def place(self, vector: Vector) -> int:
+        return self.places[id(vector)]
+
+    def group(self, numbers: list[int]) -> Best:
+        queries = [self.queries[number] for number in numbers]
+        places = [self.place(query.vector) for query in queries]
+        return Best(self.np, numbers, places, max(query.k for query in queries), self.precision)
+
+    def as_points(self, values: Any) -> Any:
+        """The Hamming distance is the squared Euclidean distance of the bits."""
+        if self.space.metric == "hamming":
+            values = self.np.unpackbits(values.astype("uint8"), axis=1)
+        return values.astype(self.precision, copy=False)
+
+    def aim(self, points: Any) -> None:
+        np, metric = self.np, self.space.metric
+        self.euclidean = metric not in ("cosine", "dot")
         # Far from the origin, the product would lose the small differences.
-        self.center = np.median(points, axis=0) if space.metric == "l2" else 0
-        self.points = self.center - points
-        self.scores = np.full((len(points), k), np.inf, points.dtype)
-        self.ids = np.zeros(self.scores.shape, np.uint64)
-        self.reading, self.merging = threading.Lock(), threading.Lock()
+        self.center = np.median(points, axis=0) if self.euclidean else 0
+        points = points - self.center
+        if metric == "cosine":
+            points /= np.linalg.norm(points, axis=1, keepdims=True)
+        self.sizes = np.einsum("ij,ij->i", points, points)
+        self.factors = points * (-2 if self.euclidean else -1)
+
+    def run(self) -> list[Shortlist]:
+        size = max(256, min(VALUES // self.space.dimension, 4096))
+        read = {"vector": columns.quoted(self.space.column)}
+        batches = self.space.ds.scanner(read, with_row_id=True, batch_size=size, **STREAMED).to_batches()
+        with ThreadPoolExecutor(THREADS) as pool:
+            list(pool.map(self.take_from, [batches] * THREADS))
+        copies = [frozenset(rows) for rows in self.copies]
+        found = {}
+        for group in self.groups.values():
+            for number, place, hits in zip(group.numbers, group.places, group.hits(), strict=True):
+                found[number] = Shortlist(hits if len(copies[place]) <= MOST_COPIES else [], copies[place])
+        return [found[number] for number in range(len(self.queries))]
 
     def take_from(self, batches: Iterator[pa.RecordBatch]) -> None:
         while True:
@@ -59,28 +128,79 @@ class Best:
                 return
             present = batch.filter(batch["vector"].is_valid()) if batch["vector"].null_count else batch
             with self.np.errstate(all="ignore"):  # a row with NaN is near nothing
-                self.merge(self.score(present["vector"]), present["_rowid"].to_numpy())
+                self.take(self.distances(present["vector"]), present["_rowid"])
 
-    def score(self, column: pa.Array) -> Any:
-        values = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False)
-        vectors = values.astype(self.points.dtype, copy=False).reshape(-1, self.points.shape[1])
-        if self.metric == "l2":
-            vectors = vectors - self.center
-        scores = self.points @ vectors.T
-        if self.metric == "l2":
-            scores += self.np.einsum("ij,ij->i", vectors, vectors) / 2
-        elif self.metric == "cosine":
-            scores /= self.np.sqrt(self.np.einsum("ij,ij->i", vectors, vectors))
-        return scores
-
-    def merge(self, scores: Any, ids: Any) -> None:
+    def distances(self, column: pa.Array) -> Any:
         np = self.np
-        nearer = np.flatnonzero((scores < self.scores.max(axis=1, keepdims=True)).any(axis=0))
-        with self.merging:
-            scores = np.hstack([self.scores, scores[:, nearer]])
-            ids = np.hstack([self.ids, np.broadcast_to(ids[nearer], (len(scores), len(nearer)))])
-            kept = np.argpartition(scores, self.k - 1, axis=1)[:, : self.k]
-            self.scores, self.ids = np.take_along_axis(scores, kept, axis=1), np.take_along_axis(ids, kept, axis=1)
+        values = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False)
+        vectors = self.as_points(values.reshape(-1, self.space.dimension))
+        if self.euclidean:
+            vectors = vectors - self.center
+        distances = self.factors @ vectors.T
+        if self.euclidean:
+            distances += np.einsum("ij,ij->i", vectors, vectors)
+        elif self.space.metric == "cosine":
+            distances /= np.sqrt(np.einsum("ij,ij->i", vectors, vectors))
+        distances += self.sizes[:, None]
+        return distances
 
-    def rows(self) -> set[int]:
-        return set(self.ids[self.np.isfinite(self.scores)].tolist())
+    def take(self, distances: Any, rows: pa.Array) -> None:
+        ids = rows.to_numpy()
+        passing = {among: self.passing(among, distances, rows) for among in self.groups if among}
+        self.set_copies_aside(distances, ids)
+        for among, group in self.groups.items():
+            if among:
+                group.merge(distances[self.np.ix_(group.places, passing[among])], ids[passing[among]])
+            else:
+                group.merge(distances[group.places], ids)
+
+    def passing(self, among: Selection, distances: Any, rows: pa.Array) -> Any:
+        """Return the positions of the rows that pass a filter."""
+        np = self.np
+        if isinstance(among, Region):
+            anchors = [self.place(anchor) for anchor in among.anchors]
+            apart = distances[anchors] if self.euclidean else distances[anchors] - self.sizes[anchors, None]
+            inside = (apart.argmin(axis=0) == among.place) & in_share(rows, among.share).to_numpy(zero_copy_only=False)
+            among.parts.append(rows.filter(inside))
+            return np.flatnonzero(inside)
+        known, ids = among.ids.to_numpy(), rows.to_numpy()
+        return np.flatnonzero(np.searchsorted(known, ids, "right") > np.searchsorted(known, ids))
+
+    def set_copies_aside(self, distances: Any, ids: Any) -> None:
+        """However many copies a query has, they take no place in its list."""
+        np = self.np
+        for place in np.flatnonzero(np.fmin.reduce(distances, axis=1, initial=np.inf) <= self.tolerance):
+            same = np.abs(distances[place]) <= self.tolerance[place]
+            if len(self.copies[place]) <= MOST_COPIES:
+                self.copies[place].extend(ids[same].tolist())
+            distances[place, same] = np.inf
+
+
+class Best:
+    """The nearest rows so far, for queries with the same filter."""
+
+    def __init__(self, np: Any, numbers: list[int], places: list[int], k: int, precision: str) -> None:
+        self.np = np
+        self.numbers = numbers  # of the queries
+        self.places = places  # of their vectors
+        self.k = k
+        self.distances = np.full((len(places), k), np.inf, precision)
+        self.ids = np.zeros(self.distances.shape, np.uint64)
+        self.merging = threading.Lock()
+
+    def merge(self, distances: Any, ids: Any) -> None:
+        np = self.np
+        nearer = np.flatnonzero((distances < self.distances.max(axis=1, keepdims=True)).any(axis=0))
+        if not len(nearer):
+            return
+        with self.merging:
+            distances = np.hstack([self.distances, distances[:, nearer]])
+            ids = np.hstack([self.ids, np.broadcast_to(ids[nearer], (len(distances), len(nearer)))])
+            kept = np.argpartition(distances, self.k - 1, axis=1)[:, : self.k]
+            self.distances = np.take_along_axis(distances, kept, axis=1)
+            self.ids = np.take_along_axis(ids, kept, axis=1)
+
+    def hits(self) -> Iterator[Hits]:
+        for ids, distances in zip(self.ids, self.distances, strict=True):
+            order = [i for i in self.np.lexsort((ids, distances)) if math.isfinite(distances[i])]
+            yield list(zip(ids[order].tolist(), distances[order].tolist(), strict=True))

@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
+import math
 import uuid
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import lance
 import pyarrow as pa
+import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 
 from engine.quality import columns
+from engine.quality.query import Answer, Query, Vector
+from engine.quality.selection import encode
 
-Vector = list[Any]  # of numbers, or of vectors
+Options = dict[str, Any]  # of a vector query
 
 # The releases of Lance from which a plain query probes as many partitions as it needs, and searches a graph widely.
 # Before GOOD_GRAPHS, a search of HNSW finds far fewer neighbours, and no option imitates that.
 CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
 FIXED_PROBES = 20
+PAIRS = 20_000
 
 # Lance would read 2 GB ahead.
 STREAMED: dict[str, Any] = {"io_buffer_size": 64 << 20, "batch_readahead": 2, "fragment_readahead": 2}
@@ -51,30 +56,65 @@ class Space:
         """Say whether one scan can serve many queries."""
         return not self.multivector and "query_index" not in self.ds.schema.names
 
-    def scanner(self, query: Vector, k: int, **options: int) -> LanceScanner:
+    def scanner(self, query: Query, options: Options | None = None, **more: Any) -> LanceScanner:
+        """Search as an application does. Its limit must be the query's, since Lance probes more for a larger one."""
+        nearest: dict[str, Any] = {"column": self.column, "q": query.vector, "k": query.k, **(options or {})}
         if self.reader < ADAPTIVE_PROBES:
-            options.setdefault("nprobes", FIXED_PROBES)
+            nearest.setdefault("nprobes", FIXED_PROBES)
         if self.reader < WIDE_BEAM:
-            options.setdefault("ef", k * options.get("refine_factor", 1) * 3 // 2)
-        nearest = {"column": self.column, "q": query, "k": k, **options}
-        only: dict[str, Any] = {"index_segments": self.segments} if self.segments else {}
-        return self.ds.scanner(["_distance"], nearest=nearest, with_row_id=True, **only)
+            nearest.setdefault("ef", query.k * nearest.get("refine_factor", 1) * 3 // 2)
+        if self.segments and nearest.get("use_index", True):
+            more["index_segments"] = self.segments
+        if query.among:
+            more["row_addr_allowlist"] = query.among.encoded
+        if query.hidden:
+            more["row_addr_blocklist"] = encode(query.hidden)
+        return self.ds.scanner(nearest=nearest, **more)
 
-    def search(self, query: Vector, k: int, **options: int) -> list[int]:
-        """Ask the index, and return row ids, the nearest first."""
-        return list(self.scanner(query, k, **options).to_table()["_rowid"].to_pylist())
+    def search(self, query: Query, options: Options | None = None, **more: Any) -> Answer:
+        seen: list[Any] = []
+        more |= {"columns": ["_distance"], "with_row_id": True, "scan_stats_callback": seen.append}
+        found = self.scanner(query, options, **more).to_table()
+        hits = list(zip(found["_rowid"].to_pylist(), found["_distance"].to_pylist(), strict=True))
+        partitions = sum(stats.all_counts.get("partitions_searched", 0) for stats in seen)
+        return Answer(hits, sum(stats.bytes_read for stats in seen), partitions)
+
+    @property
+    def exactly(self) -> Options:
+        """Return the options of a search without the index."""
+        return {"metric": self.metric, "use_index": False}
 
     def scan(self, queries: Sequence[Vector], k: int) -> pa.Table:
         """Search exactly. The rows have `query_index`, `_distance` and `_rowid`."""
 
         def flat(query: Sequence[Any]) -> pa.Table:
-            nearest = {"column": self.column, "q": query, "k": k, "metric": self.metric, "use_index": False}
+            nearest = {"column": self.column, "q": query, "k": k, **self.exactly}
             return self.ds.scanner(["_distance"], nearest=nearest, with_row_id=True, **STREAMED).to_table()
 
         if self.batches:
             return flat(list(queries))
         found = enumerate(map(flat, queries))
         return pa.concat_tables(rows.append_column("query_index", pa.repeat(i, len(rows))) for i, rows in found)
+
+    def distances(self, vectors: Sequence[Vector], rows: Sequence[Collection[int]]) -> list[dict[int, float]]:
+        """Return the exact distances from each vector to its rows, the nearest first. A row without one is left out."""
+        found: list[dict[int, float]] = [{} for _ in vectors]
+        asked = [i for i, some in enumerate(rows) if some]
+        # Lance compares each vector of a group with the rows of all, so a group has a bounded number of pairs.
+        size = max(1, math.isqrt(PAIRS * len(asked) // max(1, sum(map(len, rows)))))
+        for start in range(0, len(asked), size):
+            group = asked[start : start + size]
+            copy, ids = self.subset(row for i in group for row in rows[i])
+            if not ids:  # they do not exist
+                continue
+            places = {row: place for place, row in enumerate(ids)}
+            keys = [n * len(ids) + places[row] for n, i in enumerate(group) for row in rows[i] if row in places]
+            pairs = copy.scan([vectors[i] for i in group], len(ids))
+            key = pc.add(pc.multiply(pairs["query_index"].cast("int64"), len(ids)), pairs["_rowid"].cast("int64"))
+            wanted = pc.and_(pc.is_in(key, pa.array(keys, pa.int64())), pc.is_finite(pairs["_distance"]))
+            for hit in pairs.filter(wanted).sort_by("_distance").to_pylist():
+                found[group[hit["query_index"]]][ids[hit["_rowid"]]] = hit["_distance"]
+        return found
 
     def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
         """Copy rows into memory. The list has the original id of each row of the copy."""

@@ -5,10 +5,14 @@ from __future__ import annotations
 import json
 import re
 import statistics
+import uuid
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import lance
+import pyarrow as pa
 from lance import LanceDataset, LanceScanner
 from lance.query import DocumentGranularity, FullTextOperator, MatchQuery, MinHashQuery
 
@@ -16,8 +20,9 @@ from engine.indexes import tokenizers
 from engine.indexes.tokenizers import Tokenizer
 from engine.outcome import brief
 from engine.protocol import Measurement
-from engine.quality import columns, predicates
+from engine.quality import columns, predicates, timing
 from engine.quality.columns import untested
+from engine.quality.query import K
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -30,6 +35,7 @@ DRIFT = 0.2  # share of the searches
 SAMPLE, SAMPLE_BYTES = 200, 1 << 20
 QUERIES, TIMED = 24, 5
 SCANNED = 20_000  # rows from which the time of a scan is extrapolated
+COPIED_BYTES = 8 << 20
 DUPLICATES = 1000  # more copies of a text may hide the one that is looked for
 SHOWN = 60  # characters of a query in a message
 
@@ -109,12 +115,18 @@ class Sample:
         wanted, either = set(self.tokenizer(word)), by_element(self.index)
         return {row for row, has in self.tokens.items() if (wanted & has if either else wanted <= has)}
 
-    def scanner(self, word: str, **options: Any) -> LanceScanner:
+    def query(self, word: str) -> MatchQuery:
         # All tokens of a word may be in a row, and yet in different elements of its list.
         operator, documents = BY_ELEMENT if by_element(self.index) else BY_ROW
         text = f"{self.key},str,{word}" if self.key else word
-        query = MatchQuery(text, self.index.field_names[0], operator=operator, document_granularity=documents)
-        return self.ds.scanner(["_score"], full_text_query=query, with_row_id=True, **options)
+        return MatchQuery(text, self.index.field_names[0], operator=operator, document_granularity=documents)
+
+    def scanner(self, word: str, **options: Any) -> LanceScanner:
+        return self.ds.scanner(["_score"], full_text_query=self.query(word), with_row_id=True, **options)
+
+    def search(self, word: str, **options: Any) -> LanceScanner:
+        """Search as an application does."""
+        return self.ds.scanner(full_text_query=self.query(word), limit=K, **options)
 
     def found(self, word: str) -> set[int]:
         among = f"_rowid IN ({', '.join(map(str, self.rows))})"
@@ -134,6 +146,7 @@ def compare(sample: Sample) -> Measurement:
     try:
         if not re.search(r"\bMatchQuery:", sample.scanner(queries[0]).explain_plan()):
             return {"queries": 1, "wrong": f"{what} does not use the index"}
+        cold = timing.bytes_read(partial(sample.search, queries[0]))
         for word in queries:
             what, expected = f"a search for {word[:SHOWN]!r}", sample.expected(word)
             if (found := sample.found(word)) == expected:
@@ -144,13 +157,15 @@ def compare(sample: Sample) -> Measurement:
             )
             if len(differences) > DRIFT * len(queries) or any(map(sample.lost, sorted(expected - found)[:TIMED])):
                 return {"queries": len(queries), "wrong": differences[-1]}
-        times = [columns.timed(sample.scanner(word, limit=10).to_table)[1] for word in queries[:TIMED]]
+        took = timing.warm(partial(sample.search, word) for word in queries[:TIMED])
     except BaseException as error:  # a panic in Lance is no Exception
         return failed(what, error)
     return {
         "queries": len(queries),
-        "query_ms": statistics.median(times),
-        "scan_ms": scan_time(sample.ds, sample.index),
+        "query_ms": took,
+        "scan_ms": search_time(sample.ds, sample.index, queries[0]),
+        "fetches_rows": True,
+        "cold_bytes": cold,
         "warnings": [f"{first}; another Lance may have split it differently" for first in differences[:1]],
     }
 
@@ -176,6 +191,21 @@ def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
     if not times:
         return untested("the sampled texts are too short")
     return {"queries": len(times), "query_ms": statistics.median(times), "scan_ms": scan_time(ds, index)}
+
+
+def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:
+    """Time a search without an index, on a copy of some texts. Lance then tokenizes each of them."""
+    rows = max(1, min(SCANNED, COPIED_BYTES * SAMPLE // max(1, sample_bytes(ds, index))))
+    texts = ds.to_table({"value": columns.quoted(index.field_names[0])}, limit=rows)
+    if not pa.types.is_string(texts["value"].type) and not pa.types.is_large_string(texts["value"].type):
+        return scan_time(ds, index)  # only an index can search such a column
+    copy = lance.write_dataset(texts, f"memory://{uuid.uuid4()}")
+    took = timing.warm([partial(copy.scanner, full_text_query=MatchQuery(word, "value"), limit=K)])
+    return round(took * ds.count_rows() / texts.num_rows, 2)
+
+
+def sample_bytes(ds: LanceDataset, index: IndexDescription) -> int:
+    return int(ds.to_table({"value": columns.quoted(index.field_names[0])}, limit=SAMPLE).nbytes)
 
 
 def scan_time(ds: LanceDataset, index: IndexDescription) -> float:

@@ -1,4 +1,4 @@
-"""Test queries with their exact neighbours, against which the answers of an index are scored."""
+"""Draws test queries, finds their exact neighbours, and scores the answers of an index against those."""
 
 from __future__ import annotations
 
@@ -10,26 +10,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, shortlist
-from engine.quality.space import Space, Vector
+from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
+from engine.quality.space import Options, Space
 
-K = 10  # recall is recall@10
-DEPTH = 32  # neighbours that are kept: those that an index may take for the nearest K
 QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
 TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
-ROUNDING = 1e-5  # distances that differ by less are a tie
 Z = 1.96
-
-
-@dataclass(frozen=True)
-class Query:
-    vector: Vector
-    own: int | None = None  # the row that it was taken from, which is no neighbour
-    nearest: tuple[int, ...] = ()
-    radius: float = 0  # the distance of the K-th
+LEAST_ASKED = 10  # queries, however much they read
 
 
 @dataclass(frozen=True)
@@ -49,19 +39,21 @@ class Recall:
         return max(Z * spread / math.sqrt(len(self.each)), 3 / (K * len(self.each)))
 
 
-def stored(space: Space) -> list[Query]:
-    """Draw queries from the rows. They are spread as the data is, so no query traffic is needed."""
-    count = QUERIES if space.batches or shortlist.possible(space) else FEW_QUERIES
+def stored(space: Space, times: int = 1) -> list[Query]:
+    """Draw different vectors from the rows. They are spread as the data is, so no query traffic is needed."""
+    count = times * (QUERIES if shortlist.possible(space) else FEW_QUERIES)
     rows = columns.sample(space.ds, columns.quoted(space.column), 4 * count)
     drawn = sorted(zip(rows["id"].to_pylist(), range(len(rows)), strict=True), key=lambda row: scrambled(row[0]))
-    queries: list[Query] = []
+    queries: dict[object, Query] = {}
     for row, place in drawn:
         value = rows["value"][place]
         vector = (value.value if isinstance(value, pa.ExtensionScalar) else value).as_py()
         vector = vector[:TOKENS] if space.multivector else vector
-        if len(queries) < count and searchable(space, vector):
-            queries.append(Query(vector, row))
-    return queries
+        if searchable(space, vector):
+            queries.setdefault(repr(vector) if space.multivector else tuple(vector), Query(vector, row))
+        if len(queries) == count:
+            break
+    return list(queries.values())
 
 
 def given(space: Space, encoded: str) -> list[Query]:
@@ -86,48 +78,62 @@ def searchable(space: Space, vector: Vector) -> bool:
     return bool(parts) and finite and (space.metric != "cosine" or all(map(any, parts)))
 
 
-def solved(space: Space, queries: Sequence[Query]) -> list[Query]:
-    """Find the exact neighbours of all queries in one streamed pass. A query without any is left out."""
-    vectors, near, ids = [query.vector for query in queries], space, None
-    if vectors and shortlist.possible(space):
-        rows = shortlist.rows_near(space, vectors, DEPTH + 1)
-        near, ids = space.subset(rows) if rows else (space, None)
-    found: list[list[tuple[float, int]]] = [[] for _ in queries]
-    for hit in near.scan(vectors, DEPTH + 1).to_pylist() if vectors else []:
-        i, row = hit["query_index"], ids[hit["_rowid"]] if ids else hit["_rowid"]
-        if row != queries[i].own and math.isfinite(hit["_distance"]):
-            found[i].append((hit["_distance"], row))
-    return [
-        replace(query, nearest=tuple(row for _, row in hits), radius=hits[:K][-1][0])
-        for query, hits in zip(queries, map(sorted, found), strict=True)
-        if hits
+def contenders(query: Query, hits: Hits, spare: int) -> list[int]:
+    """Pick the rows of a perfect answer, and some that an index may take for them. More than k ties add nothing."""
+    visible = [hit for hit in hits if hit[0] not in query.hidden]
+    distinct = [
+        row
+        for place, (row, distance) in enumerate(visible)
+        if place < query.k or not math.isclose(distance, visible[place - query.k][1], rel_tol=ROUNDING)
     ]
+    return distinct[: query.k + spare]
 
 
-def recall(space: Space, queries: Sequence[Query], answers: Sequence[list[int]]) -> Recall:
-    """Score answers of K + 1 rows. A row as near as the K-th neighbour is a hit, or duplicates would be misses."""
-    given = [set([row for row in rows if row != q.own][:K]) for q, rows in zip(queries, answers, strict=True)]
-    others = [rows - set(q.nearest[:K]) for q, rows in zip(queries, given, strict=True)]
-    ties = within(space, queries, others, [q.radius + ROUNDING * abs(q.radius) for q in queries])
-    return Recall(
-        [
-            min(1, (len(rows) - len(other) + len(tied)) / len(q.nearest[:K]))
-            for q, rows, other, tied in zip(queries, given, others, ties, strict=True)
-        ]
-    )
+def solved(space: Space, queries: Sequence[Query], shortlists: Sequence[Hits], spare: int) -> list[Query]:
+    """Give each query its exact neighbours. One that has none keeps an empty `nearest`."""
+    rows = [contenders(query, hits, spare) for query, hits in zip(queries, shortlists, strict=True)]
+    exact = space.distances([query.vector for query in queries], rows)
+    return [replace(query, nearest=nearest) for query, nearest in zip(queries, exact, strict=True)]
 
 
-def within(space: Space, queries: Sequence[Query], rows: Sequence[set[int]], radii: Sequence[float]) -> list[set[int]]:
-    """Return, for each query, those of its rows whose true distance is at most its radius."""
-    near: list[set[int]] = [set() for _ in queries]
-    asked = [i for i, some in enumerate(rows) if some]
-    if not asked:
-        return near
-    copy, ids = space.subset(row for some in rows for row in some)
-    if not ids:  # they do not exist
-        return near
-    found = copy.scan([queries[i].vector for i in asked], len(ids))
-    limits = pa.array([radii[i] for i in asked], pa.float64()).take(found["query_index"])
-    for hit in found.filter(pc.less_equal(found["_distance"], limits)).to_pylist():
-        near[asked[hit["query_index"]]].add(ids[hit["_rowid"]])
-    return [some & close for some, close in zip(rows, near, strict=True)]
+@dataclass(frozen=True)
+class Graded:
+    """An answer beside the truth."""
+
+    query: Query
+    answer: Answer
+    exact: dict[int, float]  # the distances of its rows
+
+    @property
+    def recall(self) -> float:
+        """A row as near as the k-th neighbour is a hit, or duplicates would be misses."""
+        radius = self.query.radius
+        return min(1, sum(d <= radius + ROUNDING * abs(radius) for d in self.exact.values()) / self.query.wanted)
+
+
+def ask(space: Space, queries: Sequence[Query], options: Options | None = None, most: float = math.inf) -> list[Answer]:
+    """Ask the index, until the queries have read the most bytes: one that probes widely can read all of it."""
+    answers: list[Answer] = []
+    read = 0
+    for query in queries:
+        if read > most and len(answers) >= LEAST_ASKED:
+            break
+        answers.append(space.search(query, options))
+        read += answers[-1].bytes_read
+    return answers
+
+
+def grade(space: Space, queries: Sequence[Query], answers: Sequence[Answer]) -> list[Graded]:
+    """Grade the queries that were answered, which are the first ones."""
+    pairs = list(zip(queries, answers, strict=False))
+    unknown = [set(answer.rows) - query.nearest.keys() - query.hidden for query, answer in pairs]
+    computed = space.distances([query.vector for query, _ in pairs], unknown)
+    graded = []
+    for (query, answer), more in zip(pairs, computed, strict=True):
+        known = query.nearest | more
+        graded.append(Graded(query, answer, {row: known[row] for row in answer.rows if row in known}))
+    return graded
+
+
+def recall(graded: Sequence[Graded]) -> Recall:
+    return Recall([one.recall for one in graded])

@@ -1,42 +1,58 @@
-"""Tests a vector index: its recall, its query time, and what query options would change."""
+"""Tests a vector index: its recall without and with filters, its distances, and its query time."""
 
 from __future__ import annotations
 
 import re
 import statistics
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
+from engine.indexes.definition import is_vector as is_vector_type
 from engine.indexes.definition import type_of
 from engine.outcome import brief, share
-from engine.protocol import Measurement, QueryOptions, Request
-from engine.quality import columns, truth
+from engine.protocol import FilteredRecall, Measurement, Request
+from engine.quality import columns, scores, timing, truth
+from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
-from engine.quality.truth import K, Query
+from engine.quality.truth import Graded, Recall
+from engine.quality.workload import Case, Workload
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 DEFAULT_TARGET = 0.95
-TIMED = 15  # queries
-FEW = 50  # queries for each set of options: refining costs a request for each row
-SCANNED = 64 << 20  # values, from which the time of a scan is extrapolated
+TIMED = 9  # queries
+FEW = 50  # queries that tell a wrong index from a coarse one
+SCANNED = 256 << 20  # values, from which the time of a scan is extrapolated
 CACHE = 1 << 30
 # An index is wrong if it loses the nearest row of so many queries, and so many of its rows are worse than random ones.
 LOST, STRAY, WIDE = 0.25, 0.1, 100
 
 
 def is_vector(index: IndexDescription) -> bool:
-    return index.type_url.endswith("VectorIndexDetails") or type_of(index).startswith("IVF")
+    return index.type_url.endswith("VectorIndexDetails") or is_vector_type(type_of(index))
 
 
-def cache_size(index_type: str, size: int) -> int:
-    """Return the bytes of an index cache that holds what one query reads: a few partitions, or all of a graph."""
-    return max(CACHE, 2 * size if "HNSW" in index_type else 0)
+def cache_size(index_type: str, size: int, partitions: float) -> int:
+    """Return the bytes of an index cache that holds what one query reads: some partitions, or all of a graph."""
+    if not is_vector_type(index_type):
+        return CACHE
+    probed = 1 if "HNSW" in index_type else min(1, FIXED_PROBES / max(1, partitions))
+    return max(CACHE, int(2 * size * probed))
+
+
+def cache_for(index: IndexDescription) -> int:
+    """Size the cache by the manifest alone, since the index may be damaged."""
+    rows = (index.details or {}).get("target_partition_size") or 1
+    return cache_size(type_of(index), index.total_size_bytes or 0, index.num_rows_indexed / rows)
+
+
+def partitions(ds: LanceDataset, index: IndexDescription) -> int:
+    return max(int(segment.get("num_partitions", 1)) for segment in ds.stats.index_stats(index.name)["indices"])
 
 
 def reader_of(request: Request) -> int:
@@ -51,88 +67,120 @@ def space_of(request: Request, ds: LanceDataset, index: IndexDescription) -> Spa
     return space
 
 
-def measure(space: Space, name: str, queries: Sequence[Query]) -> Measurement:
+def measure(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
     """Query the index without options. Errors of the store pass as exceptions."""
-    if not queries:
-        return columns.untested("the column has fewer than two vectors")
+    if not workload.plain:
+        return columns.untested("the column has too few different vectors")
     try:
-        plan = space.scanner(queries[0].vector, K).explain_plan()
-        if not re.search(rf"name={re.escape(name)},|\bWarp:", plan):  # the search of multivectors names no index
-            return {"queries": len(queries), "wrong": "the plan of a vector search does not use the index"}
-        answers = [space.search(query.vector, K + 1) for query in queries]
-        took = query_time(space, queries)
+        return examine(request, space, index, workload)
     except BaseException as error:  # a panic in Lance is no Exception
         if not columns.blames_index(error):
             raise
-        return {"queries": len(queries), "wrong": f"a vector search fails: {brief(error)}"}
-    recall = truth.recall(space, queries, answers)
-    found: Measurement = {"queries": len(queries), "query_ms": took, "scan_ms": scan_time(space, queries[0])}
+        return {"queries": len(workload.plain), "wrong": f"a vector search fails: {brief(error)}"}
+
+
+def examine(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
+    found: Measurement = {"queries": len(workload.plain)}
+    timed = [Query(query.vector) for query in workload.plain[:TIMED]]
+    cold = timing.bytes_read(partial(space.scanner, timed[0]))
+    plan = space.scanner(timed[0]).explain_plan()
+    if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
+        return found | {"wrong": "the plan of a vector search does not use the index"}
+    graded = plain(space, workload)
+    recall = truth.recall(graded)
     found |= {"recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
-    if wrong := flaw(space, queries, answers, recall.value):
-        found["wrong"] = wrong
+    found |= {"query_ms": timing.warm(partial(space.scanner, query) for query in timed), "fetches_rows": True}
+    found |= {"scan_ms": scan_time(space, timed[0]), "cold_bytes": cold}
+    if wrong := flaw(space, graded, recall.value):
+        return found | {"wrong": wrong}
+    found |= scores.error(graded, scores.correction(request, space, index))
+    found |= filtered(space, workload.filtered, reads(index))
+    long = truth.grade(space, workload.long, truth.ask(space, workload.long, most=reads(index)))
+    found["recall_at_100"] = round(truth.recall(long).value, 4)
+    if factor := scores.other_scale(request, space, index, workload.plain):
+        found |= {"wrong": f"its distances are {factor:.1f} times the exact ones", "distance_scale": factor}
     return found
 
 
-def flaw(space: Space, queries: Sequence[Query], answers: Sequence[list[int]], recall: float) -> str:
+def finds_right_rows(found: Measurement) -> bool:
+    """Say whether a measurement has a valid recall. Distances of another scale leave the rows as they are."""
+    return "recall" in found and ("wrong" not in found or "distance_scale" in found)
+
+
+def summary(found: Measurement) -> str:
+    filtered_too = f", {share(found['filtered_recall'])} with filters" if "filtered_recall" in found else ""
+    return f"recall {share(found['recall'])}{filtered_too}"
+
+
+def reads(index: IndexDescription) -> int:
+    """Return the bytes that the queries of one case may read."""
+    return max(CACHE, index.total_size_bytes or 0)
+
+
+def plain(space: Space, workload: Workload) -> list[Graded]:
+    """Return the answers to the harder list of plain queries."""
+    lists = (workload.plain, workload.with_near_copies)
+    queries = list(dict.fromkeys(query for some in lists for query in some))
+    graded = dict(zip(queries, truth.grade(space, queries, truth.ask(space, queries)), strict=True))
+    return min(([graded[query] for query in some] for some in lists if some), key=lambda some: truth.recall(some).value)
+
+
+def filtered(space: Space, cases: Sequence[Case], most: int) -> Measurement:
+    results: list[FilteredRecall] = []
+    for case in cases:
+        graded = truth.grade(space, case.queries, truth.ask(space, case.queries, most=most))
+        results.append(described(case, truth.recall(graded), scores.infinite(graded)))
+    if not results:
+        return {}
+    worst = worst_filter({"filters": results})
+    return {"filters": results, "filtered_recall": worst["recall"], "filtered_recall_error": worst["recall_error"]}
+
+
+def worst_filter(found: Measurement) -> FilteredRecall:
+    return min(found["filters"], key=lambda result: result["recall"])
+
+
+def described(case: Case, recall: Recall, infinite: bool) -> FilteredRecall:
+    result: FilteredRecall = {"filter": case.name}
+    result |= {"recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
+    if case.column:
+        result["column"] = case.column
+    if infinite:
+        result["infinite_distances"] = True
+    return result
+
+
+def flaw(space: Space, graded: Sequence[Graded], recall: float) -> str:
     """Tell an index of other data from a coarse one, whose rows are at least in the right region."""
+    answers = [one.answer.rows for one in graded]
     if any(len(set(rows)) < len(rows) for rows in answers):
         return "a vector search returns a row twice"
     if not any(answers):
         return "vector searches find nothing"
-    if recall >= 1 - STRAY or len(queries) < 2:  # noqa: PLR2004
+    if recall >= 1 - STRAY or len(graded) < 2:  # noqa: PLR2004
         return ""
-    some, given = queries[:FEW], [set(rows) for rows in answers[:FEW]]
+    some = graded[:FEW]
     random_rows, _ = space.subset(columns.sample(space.ds, columns.quoted(space.column), WIDE)["id"].to_pylist())
-    distances = random_rows.scan([query.vector for query in some], WIDE).group_by("query_index")
+    distances = random_rows.scan([one.query.vector for one in some], WIDE).group_by("query_index")
     typical = dict(zip(*distances.aggregate([("_distance", "approximate_median")]).to_pydict().values(), strict=True))
-    near = truth.within(space, some, given, [typical.get(i, 0) for i in range(len(some))])
-    stray = 1 - sum(map(len, near)) / max(1, sum(map(len, given)))
+    near = sum(distance <= typical.get(i, 0) for i, one in enumerate(some) for distance in one.exact.values())
+    stray = 1 - near / max(1, sum(len(one.answer.hits) for one in some))
     if stray <= STRAY:
         return ""
     wide = max(K + 1, min(WIDE, space.ds.count_rows() // K))
-    best = [query.nearest[0] if query.own is None or space.metric == "dot" else query.own for query in some]
-    lost = statistics.fmean(row not in space.search(q.vector, wide) for q, row in zip(some, best, strict=True))
-    if lost <= LOST:
+    if statistics.fmean(loses_nearest(space, one.query, wide) for one in some) <= LOST:
         return ""
     return f"{stray:.0%} of the rows that vector searches return are farther away than a random row"
 
 
-def query_time(space: Space, queries: Sequence[Query], **options: int) -> float:
-    """Return the median milliseconds of a query whose partitions are cached, as they are in a running application."""
-    runs = [partial(space.search, query.vector, K, **options) for query in queries[:TIMED]]
-    return round(statistics.median(min(columns.timed(run)[1] for _ in range(2)) for run in runs), 2)
+def loses_nearest(space: Space, query: Query, limit: int) -> bool:
+    """Even a coarse index finds a stored vector itself, or a copy of it."""
+    nearest = query.hidden if query.hidden and space.metric != "dot" else list(query.nearest)[:1]
+    return set(space.search(Query(query.vector, k=limit)).rows).isdisjoint(nearest)
 
 
 def scan_time(space: Space, query: Query) -> float:
-    """Return the milliseconds of a query without an index. On a large table, reading the column is nearly all of it."""
-    rows, part = space.ds.count_rows(), SCANNED // space.dimension
-    if rows <= part:
-        nearest = {"column": space.column, "q": query.vector, "k": K, "metric": space.metric, "use_index": False}
-        return round(columns.timed(space.ds.scanner(["_distance"], nearest=nearest).to_table)[1], 2)
-    scanner = space.ds.scanner({"vector": columns.quoted(space.column)}, limit=part)
-    return round(columns.timed(lambda: sum(map(len, scanner.to_batches())))[1] * rows / part, 2)
-
-
-def with_options(space: Space, queries: Sequence[Query], index_type: str, partitions: int) -> Iterator[QueryOptions]:
-    """Try query options, from cheap to thorough."""
-    ladder: list[dict[str, int]] = [{"refine_factor": factor} for factor in (2, 5, 10, 30)]
-    if partitions > FIXED_PROBES:
-        more, many = min(partitions, 50), min(partitions, 200)
-        ladder[2:] = [{"nprobes": more}, {"nprobes": more, "refine_factor": 5}]
-        ladder += [{"nprobes": many, "refine_factor": factor} for factor in (10, 30)]
-    if "HNSW" in index_type:
-        ladder += [ladder[-1] | {"ef": 2000}]
-    some = queries[:FEW]
-    for options in ladder:
-        recall = truth.recall(space, some, [space.search(query.vector, K + 1, **options) for query in some])
-        took = query_time(space, some[: TIMED // 3], **options)
-        yield cast(QueryOptions, {**options, "recall": round(recall.value, 4), "query_ms": took})
-
-
-def advice(options: Sequence[QueryOptions], target: float) -> str:
-    """Say which options reach a recall, as they are written in a LanceDB query."""
-    best = max(options, key=lambda found: found["recall"])
-    line = "".join(f".{name}({value})" for name, value in best.items() if name not in ("recall", "query_ms"))
-    if best["recall"] < target:
-        return ""
-    return f"queries with {line} reach {share(best['recall'])} in {best['query_ms']:.1f} ms"
+    """Return the milliseconds of a query without an index."""
+    part = columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
+    took = timing.warm([partial(space.scanner, query, space.exactly, fragments=part, prefilter=True)])
+    return round(took * timing.times_larger(space.ds, part), 2)

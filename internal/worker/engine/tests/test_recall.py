@@ -15,9 +15,9 @@ import pyarrow as pa
 import pytest
 
 from engine import clone
-from engine.indexes import choice, verified
+from engine.indexes import candidates, choice, verified
 from engine.outcome import Outcome
-from engine.quality import shortlist, truth
+from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
 from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request, run
@@ -114,6 +114,7 @@ def test_partitions_grow_until_a_plain_query_probes_enough(tmp_path, monkeypatch
     ladder = [choice.Candidate("IVF_SQ", rows, 8) for rows in (50, 100, 400)]
     monkeypatch.setattr(choice, "ladder", lambda _: ladder)
     monkeypatch.setattr(choice, "NARROW", 50)
+    monkeypatch.setattr(choice, "PRICE", 0)
     found = measured(chosen(uri, oldest_reader="8.0.0"))
     assert "num_partitions=15" in found["set"]
     assert true_recall(uri, queries=dice.normal(size=(100, 64)), nprobes=20) >= 0.95
@@ -138,8 +139,10 @@ def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatc
     narrow, old = (measured(checked(uri, oldest_reader=reader)) for reader in ("12.0.0", "3.0.0"))
     assert narrow["recall"] < now["recall"] - 0.1 or PYLANCE < 15
     assert (narrow["warnings"], "lower recall from HNSW" in old["warnings"][0]) == ([], True)
-    monkeypatch.setattr(choice, "CODES", ())
-    monkeypatch.setattr(choice, "NARROW", 30)
+    monkeypatch.setattr(candidates, "CODES", ())
+    monkeypatch.setattr(choice, "PRICE", 0)
+    for module in (candidates, choice):
+        monkeypatch.setattr(module, "NARROW", 30)
     assert measured(chosen(uri, "REPLACE", oldest_reader="3.0.0"))["type"] == "IVF_FLAT"
 
 
@@ -244,18 +247,29 @@ def awkward(dimension=DIMENSION):
     return pa.array([None if i % 50 == 5 else row for i, row in enumerate(vectors)], pa.list_(pa.float32(), dimension))
 
 
-@pytest.mark.parametrize("metric", ["l2", "cosine", "dot"])
+@pytest.mark.parametrize("metric", ["l2", "cosine", "dot", "hamming"])
 def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
-    vectors = awkward() if metric == "l2" else embeddings(ROWS)
+    bits = column(np.packbits(embeddings(ROWS, dimension=128) > 0, axis=1))
+    vectors = {"l2": awkward(), "hamming": bits}.get(metric, embeddings(ROWS))
     uri = table(tmp_path / "t", vectors, max_rows_per_file=700, enable_stable_row_ids=metric == "dot")
     lance.dataset(uri).delete("id % 7 = 0")
     space = Space(lance.dataset(uri), "vector", metric)
     assert shortlist.possible(space)
-    queries = truth.stored(space)
-    fast = truth.solved(space, queries)
+    monkeypatch.setattr(truth, "QUERIES", 16)
+    drawn = workload.draw(space, {})
+    assert (len(drawn.plain) >= 16, len(drawn.filtered)) == (True, 4)
+    for query in drawn:
+        exact = [distance for _, distance in space.search(query, space.exactly).hits]
+        assert list(query.nearest.values())[: query.k] == pytest.approx(exact, rel=1e-4, abs=1e-5)
+
+
+def test_recall_is_the_same_without_numpy(uri, monkeypatch):
+    monkeypatch.setattr(truth, "QUERIES", truth.FEW_QUERIES)
+    fast = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 20}))
     monkeypatch.setattr(shortlist, "possible", lambda _: False)
-    assert len(fast) == truth.QUERIES
-    assert [q.radius for q in fast] == pytest.approx([q.radius for q in truth.solved(space, queries)])
+    slow = measured(checked(uri))
+    assert (slow["recall"], slow["recall_at_100"]) == (fast["recall"], fast["recall_at_100"])
+    assert slow["filters"] == fast["filters"][:-1]
 
 
 @pytest.mark.parametrize("metric", ["l2", "cosine"])

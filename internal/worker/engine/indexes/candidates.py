@@ -1,0 +1,56 @@
+"""The vector indexes among which the worker chooses, with their size and the cost of a query."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from engine.quality.space import Space
+
+NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
+ALWAYS_PROBED = 4  # partitions: Lance searches at least so many, so a filter cannot lead it astray
+ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
+FILE_BYTES = 16_000
+# Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
+CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
+# Rows times dimensions that a search compares in the time that the rest of a query in LanceDB takes. A choice by the
+# clock would depend on the machine's load; `make bench-recall` shows what the choice costs.
+SPEED = {"IVF_RQ": 400e6, "IVF_PQ": 100e6, "IVF_SQ": 60e6, "IVF_FLAT": 15e6}
+
+
+@dataclass(frozen=True)
+class Candidate:
+    type: str
+    partition: int
+    bits: float = 0  # for each dimension; 0: the vectors as they are
+
+    def unpruned(self, rows: int) -> Candidate:
+        """Return the same code in so few partitions that each query searches all of them."""
+        return replace(self, partition=max(WHOLE, rows // ALWAYS_PROBED))
+
+    def cost(self, space: Space, rows: float) -> float:
+        """Estimate the time of a query that searches so many rows, as a multiple of the time of any query."""
+        return 1 + rows * space.dimension / SPEED[self.type] if self.type in SPEED else 1
+
+    def size(self, space: Space, rows: int, partitions: int) -> float:
+        kind = space.type.value_type
+        bits = self.bits or getattr(kind, "value_type", kind).bit_width
+        beside = GRAPH_BYTES if "HNSW" in self.type else ROW_BYTES if "RQ" in self.type else 8
+        models = partitions + (256 if "PQ" in self.type else 0)
+        dimension = space.dimension + (-space.dimension % 64 if "RQ" in self.type else 0)
+        return float(rows * (dimension * bits / 8 + beside) + models * dimension * 4 + FILE_BYTES)
+
+
+def ladder(rows: int) -> Iterator[Candidate]:
+    """List the candidates by the cost of a query, and then by size."""
+
+    def coded(*partitions: int) -> Iterator[Candidate]:
+        return (Candidate(name, partition, bits) for partition in partitions for name, bits in CODES)
+
+    yield from coded(NARROW, WIDE)
+    yield Candidate("IVF_HNSW_SQ", WHOLE, 8)
+    if rows < WHOLE:
+        yield from coded(WIDER)
+    yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDE))
+    yield from coded(WIDER, WHOLE)
+    yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))

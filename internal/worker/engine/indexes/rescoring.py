@@ -1,0 +1,55 @@
+"""Warns where a new vector index changes the scores that an application gets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+
+from engine.indexes import definition
+from engine.indexes.build import Recipe
+from engine.job import Job
+from engine.quality import columns, scores, vectors
+from engine.quality.exam import Exam
+from engine.quality.space import Space
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+
+def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
+    """A query that names no metric adopts the index's, and without an index Lance's default for the column."""
+    ds, metric = exam.ds, recipe.settings.get("metric", "l2").lower()
+    column = columns.spelled(ds, job.request["column_name"])
+    old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
+    space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
+    if space.metric != metric:
+        yield (
+            f"queries that name no metric now get {metric} distances in place of {space.metric}, so their scores "
+            f"change, and perhaps their rows; if your application sends none, rebuild with --metric {space.metric}"
+        )
+    elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
+        yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
+    was_doubled = old and scores.doubled(definition.type_of(old), space.metric)
+    if scores.doubled(recipe.type, metric) and not was_doubled and not space.multivector:
+        yield "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
+
+
+def old_scale(job: Job, exam: Exam, space: Space, old: IndexDescription) -> float | None:
+    """An old index that does not work must not keep its repair from being committed."""
+    with definition.unless_damaged(job, old.name):
+        try:
+            return scores.other_scale(job.request, space, old, exam.workload(space).plain)
+        except BaseException as error:  # a panic in Lance is no Exception
+            if not columns.blames_index(error):
+                raise
+    return None
+
+
+def unindexed(space: Space) -> Space:
+    """Bits and multivectors have only one metric."""
+    if space.multivector:
+        return replace(space, metric="cosine")
+    return replace(space, metric="hamming") if space.type.value_type == pa.uint8() else space

@@ -1,0 +1,89 @@
+"""Tries vector indexes on a sample of the table.
+
+A random sample would flatter them: its neighbours are far apart, and easy to tell from each other. This one holds the
+true neighbourhood of each test query, and is partitioned by the centroids of the whole table. So a candidate makes
+about the same mistakes on it as on the table.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import statistics
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from engine import faults
+from engine.indexes.build import Recipe
+from engine.quality import columns, truth, vectors
+from engine.quality.query import Query
+from engine.quality.selection import Selection
+from engine.quality.space import Space
+from engine.quality.truth import Graded, Recall
+from engine.quality.workload import Workload
+
+RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
+GLANCE = 30  # queries, after which a candidate that is far off is given up
+
+
+@dataclass(frozen=True)
+class Trial:
+    plain: Recall
+    probed: float  # the share of the partitions that a query searches
+    filtered: float = 1  # under the worst filter, if they were tried
+
+    @property
+    def worst(self) -> float:
+        return min(self.plain.value, self.filtered)
+
+
+class Sample:
+    def __init__(self, space: Space, workload: Workload, filters: bool) -> None:
+        """Copy the rows. With filters, it has their neighbourhoods too, and suits only candidates that probe all."""
+        plain, with_near_copies = workload.plain[: truth.QUERIES], workload.with_near_copies[: truth.QUERIES]
+        cases = workload.filtered if filters else []
+        queries = list(dict.fromkeys([*plain, *with_near_copies, *(query for c in cases for query in c.queries)]))
+        drawn = columns.sample(space.ds, columns.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
+        self.space, ids = space.subset([*drawn, *(row for query in queries for row in query.nearest)])
+        places = {row: place for place, row in enumerate(ids)}
+        here = {query: moved(query, places) for query in queries}
+        self.workload = Workload(
+            plain=[here[query] for query in plain],
+            with_near_copies=[here[query] for query in with_near_copies],
+            filtered=[replace(case, queries=[here[query] for query in case.queries]) for case in cases],
+        )
+
+    def trial(self, recipe: Recipe, least: float) -> Trial | None:
+        """Return how an index does here, or None if Lance does not build it on such vectors."""
+        with unless_refused():
+            self.space.ds.create_index(self.space.column, replace=True, **recipe.arguments())
+            graded = self.graded(self.workload.plain[:GLANCE])
+            glance = truth.recall(graded)
+            probed = statistics.fmean(one.answer.partitions for one in graded) / recipe.settings["num_partitions"]
+            if glance.value + 2 * glance.error < least:
+                return Trial(glance, probed)
+            plain = truth.recall(vectors.plain(self.space, self.workload))
+            if plain.value < least:
+                return Trial(plain, probed)
+            filtered = [truth.recall(self.graded(case.queries)).value for case in self.workload.filtered]
+            return Trial(plain, probed, min(filtered, default=1))
+        return None
+
+    def graded(self, queries: list[Query]) -> list[Graded]:
+        return truth.grade(self.space, queries, truth.ask(self.space, queries))
+
+
+def moved(query: Query, places: dict[int, int]) -> Query:
+    """Give a query the sample's row ids. Of the rows that pass its filter, only the nearest can change its recall."""
+    nearest = {places[row]: distance for row, distance in query.nearest.items()}
+    hidden = frozenset(places[row] for row in query.hidden if row in places)
+    return replace(query, own=None, nearest=nearest, hidden=hidden, among=query.among and Selection.of(nearest))
+
+
+@contextlib.contextmanager
+def unless_refused() -> Iterator[None]:
+    """Go on if Lance does not take these arguments or these vectors."""
+    try:
+        yield
+    except BaseException as error:  # a panic in Lance is no Exception
+        if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or faults.about_storage(error):
+            raise

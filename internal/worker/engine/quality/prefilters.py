@@ -1,0 +1,117 @@
+"""Makes the filters under which a vector index is tested.
+
+Lance probes the partitions near a query, and further ones only until enough rows have passed the filter. So recall
+falls where a filter keeps few rows, and most where it keeps those of another part of the space.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import pyarrow as pa
+import pyarrow.compute as pc
+from lance import LanceDataset
+
+from engine import faults
+from engine.indexes.definition import type_of
+from engine.outcome import Failure, Outcome
+from engine.quality import columns, predicates, shortlist
+from engine.quality.query import K, Vector
+from engine.quality.selection import Region, Selection, in_share
+from engine.quality.space import Space
+
+SHARES = (0.1, 0.01, 0.001)
+HANDFUL = 6  # rows: fewer than a query asks for
+REGIONS = 12  # stand in for the categories of a column that is not known
+COLUMNS, VALUES, SAMPLE = 4, 8, 256
+MOST_ROWS = 2_000_000  # of a larger table, the filters choose from a random share
+FILTERING = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER", "LABEL_LIST")
+BATCH = 65_536
+
+
+@dataclass(frozen=True)
+class Prefilter:
+    """A kind of filter. Where it has several selections, each query gets one without its nearest row."""
+
+    name: str
+    selections: list[Selection]
+    column: str = ""
+
+
+def choose(space: Space, named: Sequence[str], anchors: Sequence[Vector]) -> list[Prefilter]:
+    """Return random filters, those of the named or else the indexed columns, and without named ones, regions."""
+    share = min(1, MOST_ROWS / space.ds.count_rows())
+    found = random_filters(space.ds, share)
+    if not named and len(anchors) >= REGIONS and shortlist.possible(space):
+        regions: list[Selection] = [Region(anchors[-REGIONS:], place, share) for place in range(REGIONS)]
+        found.append(Prefilter("a category unlike the query's", regions))
+    for column in [spelled(space.ds, name) for name in named] or indexed_columns(space.ds):
+        if selections := by_value(space.ds, column, share):
+            found.append(Prefilter(f"a value of {column} unlike the query's", selections, column))
+    return found
+
+
+def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
+    batches = ds.scanner([], with_row_id=True, batch_size=BATCH).to_batches()
+    kept = Selection(batch["_rowid"].filter(in_share(batch["_rowid"], most)) for batch in batches).ids
+    found = []
+    for share in SHARES:
+        ids = kept.filter(in_share(kept, share))
+        if share <= most and len(ids) > K:
+            found.append(Prefilter(f"a random {100 * share:g} % of the rows", [Selection([ids])]))
+    if len(kept) > HANDFUL:
+        handful = predicates.spaced(list(range(len(kept))), HANDFUL)
+        found.append(Prefilter(f"only {HANDFUL} rows", [Selection([kept.take(handful)])]))
+    return found
+
+
+def spelled(ds: LanceDataset, name: str) -> str:
+    if ds.lance_schema.field_case_insensitive(name) is None:
+        raise Failure(Outcome.STALE, f"the table has no column {name!r} to filter on; give another --filter")
+    return columns.spelled(ds, name)
+
+
+def indexed_columns(ds: LanceDataset) -> list[str]:
+    """An application filters on the columns that have a scalar index."""
+    names = [index.field_names[0] for index in ds.describe_indices() if index.fields and type_of(index) in FILTERING]
+    return sorted(set(names))[:COLUMNS]
+
+
+def by_value(ds: LanceDataset, column: str, share: float) -> list[Selection]:
+    """Select rows by sampled values of a column. One that SQL cannot compare gives no selection."""
+    try:
+        values = columns.sample(ds, columns.quoted(column), SAMPLE)["value"].combine_chunks()
+        tests = {f"test{i}": where for i, where in enumerate(conditions(columns.quoted(column), values))}
+        selections = {name: Selection() for name in tests}
+        for batch in ds.scanner(tests, with_row_id=True, batch_size=BATCH).to_batches() if tests else []:
+            kept = in_share(batch["_rowid"], share)
+            for name, selection in selections.items():
+                selection.parts.append(batch["_rowid"].filter(pc.and_(batch[name], kept)))
+    except (ValueError, NotImplementedError) as error:
+        if faults.about_storage(error):
+            raise
+        return []
+    return [selection for selection in selections.values() if len(selection.ids)]
+
+
+def conditions(column: str, values: pa.Array) -> list[str]:
+    """Write filters for common and rare values, or for ranges where hardly a value repeats, as of times."""
+    if pa.types.is_list(values.type) or pa.types.is_large_list(values.type):
+        labels = by_frequency(pc.list_flatten(values))
+        return [f"array_has_any({column}, [{label}])" for label in predicates.spaced(labels, VALUES)]
+    ranked = by_frequency(values)
+    ordered = pa.types.is_temporal(values.type) or pa.types.is_integer(values.type) or pa.types.is_floating(values.type)
+    if ordered and len(ranked) > max(VALUES, len(values) // 2):
+        bounds = predicates.spaced(predicates.literals(values), VALUES + 1)
+        return [f"{column} >= {low} AND {column} < {high}" for low, high in itertools.pairwise(bounds)]
+    return [f"{column} = {value}" for value in predicates.spaced(ranked, VALUES)]
+
+
+def by_frequency(values: pa.Array) -> list[str]:
+    counts = Counter(
+        literal for i in range(min(len(values), SAMPLE)) for literal in predicates.literals(values[i : i + 1])
+    )
+    return [literal for literal, _ in counts.most_common()]

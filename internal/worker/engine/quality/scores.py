@@ -1,0 +1,80 @@
+"""Compares the `_distance` of an index with the exact one. Applications put thresholds on it."""
+
+from __future__ import annotations
+
+import math
+import statistics
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from engine.indexes.definition import type_of
+from engine.protocol import Measurement, Request
+from engine.quality import columns, truth
+from engine.quality.query import ROUNDING, Query
+from engine.quality.selection import Selection
+from engine.quality.space import Space
+from engine.quality.truth import Graded
+from engine.safety import compatibility
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+MOST_HITS = 0.95  # have at most the error that is reported
+QUERIES, RANDOM_ROWS = 5, 500  # for the scale
+OTHER_SCALE = 1.5
+EXPLAINED = 0.5  # of the error is left at most once the scale is corrected; otherwise the index is merely coarse
+
+
+def doubled(index_type: str, metric: str) -> bool:
+    """Say whether pylance returns twice the distance. Its quantized indexes compare unit vectors by L2."""
+    return metric.lower() == "cosine" and not index_type.endswith("FLAT")
+
+
+def correction(request: Request, space: Space, index: IndexDescription) -> float:
+    """Return the factor from pylance's distances to the application's. LanceDB halves the doubled ones, unless old."""
+    index_type = type_of(index)
+    # Beside unindexed rows, Lance computes all distances exactly.
+    estimates = len(columns.covered(space.ds, index)) == len(space.ds.get_fragments())
+    findings = compatibility.findings(request, "build", index_type)
+    uncorrected = any("metric=cosine" in found.features and "_distance" in found.symptoms for found in findings)
+    return 0.5 if estimates and doubled(index_type, space.metric) and not space.multivector and not uncorrected else 1
+
+
+def pairs(graded: Sequence[Graded], factor: float) -> list[tuple[float, float]]:
+    """Return the estimated and the exact distance of each hit."""
+    hits = [(factor * distance, one.exact.get(row)) for one in graded for row, distance in one.answer.hits]
+    return [(estimate, exact) for estimate, exact in hits if exact is not None and math.isfinite(estimate)]
+
+
+def error(graded: Sequence[Graded], factor: float) -> Measurement:
+    if not (found := pairs(graded, factor)):
+        return {}
+    errors = sorted(abs(estimate - exact) for estimate, exact in found)
+    bound = errors[math.ceil(MOST_HITS * len(errors)) - 1]
+    typical = statistics.fmean(abs(exact) for _, exact in found)
+    if bound <= ROUNDING * typical or not typical:
+        return {"distance_error": 0}
+    return {"distance_error": float(f"{bound:.3g}"), "distance_relative_error": float(f"{bound / typical:.3g}")}
+
+
+def infinite(graded: Sequence[Graded]) -> bool:
+    """Lance adds the rows of a narrow filter that it has not come across, without computing their distances."""
+    return any(math.isinf(distance) and row in one.exact for one in graded for row, distance in one.answer.hits)
+
+
+def other_scale(request: Request, space: Space, index: IndexDescription, queries: Sequence[Query]) -> float | None:
+    """Return the factor by which all distances are off, if any. Far rows show it, where noise matters little."""
+    among = Selection([columns.sample(space.ds, "_rowid", RANDOM_ROWS)["id"].combine_chunks()])
+    far = [replace(query, among=among, nearest={}) for query in queries[:QUERIES]]
+    found = pairs(truth.grade(space, far, truth.ask(space, far)), correction(request, space, index))
+    size = math.fsum(exact * exact for _, exact in found)
+    if not size:
+        return None
+    factor = math.fsum(estimate * exact for estimate, exact in found) / size
+    left = math.hypot(*(estimate - factor * exact for estimate, exact in found))
+    if left > EXPLAINED * math.hypot(*(estimate - exact for estimate, exact in found)):
+        return None
+    # The distance to a coarse PQ code lacks all that the code leaves out.
+    least = -math.inf if type_of(index).endswith("PQ") else 1 / OTHER_SCALE
+    return None if least <= factor <= OTHER_SCALE else round(factor, 2)

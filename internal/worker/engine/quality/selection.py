@@ -1,0 +1,54 @@
+"""Sets of rows, to which a vector search can be limited."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+# The stubs lack it, and its public name is in another module in each release.
+from lance.lance import _serialize_row_addrs  # type: ignore[attr-defined]
+
+MIXER = pa.scalar(0x9E3779B97F4A7C15, pa.uint64())
+
+
+class Selection:
+    """The rows that pass a filter. They are given to Lance by their ids, so no scalar index has a part in the test."""
+
+    def __init__(self, ids: Iterable[pa.Array] = ()) -> None:
+        self.parts = list(ids)
+
+    @classmethod
+    def of(cls, rows: Iterable[int]) -> Selection:
+        return cls([pa.array(list(rows), pa.uint64())])
+
+    @functools.cached_property
+    def ids(self) -> pa.Array:
+        return pa.chunked_array(self.parts, pa.uint64()).combine_chunks().sort()
+
+    @functools.cached_property
+    def encoded(self) -> bytes:
+        return encode(self.ids.to_pylist())
+
+
+class Region(Selection):
+    """The rows that are nearer to one anchor than to the others. The pass over the column collects them."""
+
+    def __init__(self, anchors: Sequence[list[Any]], place: int, share: float) -> None:
+        super().__init__()
+        self.anchors = anchors
+        self.place = place
+        self.share = share
+
+
+def encode(rows: Iterable[int]) -> bytes:
+    return bytes(_serialize_row_addrs(list(rows)))
+
+
+def in_share(ids: pa.Array, share: float) -> pa.Array:
+    """Say for each row whether it is in a random share of the table. A smaller share is part of a larger one."""
+    limit = min(int(share * 2**64), 2**64 - 1)
+    return pc.less_equal(pc.multiply(pc.add(ids, MIXER), MIXER), pa.scalar(limit, pa.uint64()))

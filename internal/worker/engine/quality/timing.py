@@ -1,0 +1,40 @@
+"""Times queries as an application sends them: with a limit of ten, and fetching all columns of their rows."""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from lance import LanceDataset, LanceScanner
+from lance.fragment import LanceFragment
+
+from engine.quality import columns
+
+Scan = Callable[..., LanceScanner]  # takes further arguments of a scanner
+
+SLOW = 1000  # milliseconds; a query that takes so long is not repeated
+
+
+def warm(scans: Iterable[Scan]) -> float:
+    """Return the median milliseconds of queries whose files are cached, as they are in a running application."""
+    return round(statistics.median(map(best_time, scans)), 2)
+
+
+def best_time(scan: Scan) -> float:
+    times: list[float] = []
+    while len(times) < 3 and sum(times) < 2 * SLOW:  # noqa: PLR2004
+        times.append(columns.timed(lambda: scan().to_table())[1])
+    return min(times)
+
+
+def bytes_read(scan: Scan) -> int:
+    """Return what a query reads. Only the first one of an index shows what it costs a freshly opened table."""
+    seen: list[Any] = []
+    scan(scan_stats_callback=seen.append).to_table()
+    return sum(stats.bytes_read for stats in seen)
+
+
+def times_larger(ds: LanceDataset, fragments: Sequence[LanceFragment]) -> float:
+    """Return the factor from the time of a scan of some fragments to that of the table."""
+    return sum(f.physical_rows for f in ds.get_fragments()) / max(1, sum(f.physical_rows for f in fragments))

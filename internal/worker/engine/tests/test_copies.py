@@ -1,0 +1,94 @@
+"""A table full of copies must not flatter its index: new queries have none."""
+
+from __future__ import annotations
+
+import lance
+import numpy as np
+import pytest
+
+from engine.indexes import choice
+from engine.quality import copies, shortlist, truth
+from engine.quality.query import Query
+from engine.tests.test_recall import checked, chosen, embeddings, measured, named, table
+
+DIMENSION = 64
+
+
+def held_out_recall(ds, rows, queries, where=lambda _: (None, slice(None)), **options):
+    """Measure without the engine's code. `where` gives a query's filter, and the rows that pass it."""
+    recalls = []
+    for number, query in enumerate(queries):
+        sql, passing = where(number)
+        distances = ((rows.astype(np.float64) - query) ** 2).sum(axis=1)
+        perfect = np.sort(distances[passing])[:10]
+        nearest = {"column": "vector", "q": query, "k": 10, **options}
+        found = ds.to_table(["id", "_distance"], sql, nearest=nearest, prefilter=True)["id"].to_numpy()
+        recalls.append((distances[found] <= perfect[-1] * (1 + 1e-6)).sum() / len(perfect))
+    return np.mean(recalls)
+
+
+def copied(texts, times, noise):
+    dice = np.random.default_rng(3)
+    rows = np.tile(embeddings(texts, dimension=DIMENSION), (times, 1))
+    return (rows + dice.uniform(0, noise, (len(rows), 1)) * dice.normal(size=rows.shape)).astype(np.float32)
+
+
+TABLES = [
+    pytest.param(400, 12, 0, id="duplicates"),
+    pytest.param(400, 11, 0.3, id="near copies"),
+    pytest.param(160, 250, 0, id="more duplicates than a shortlist has rows", marks=pytest.mark.long),
+]
+
+
+@pytest.fixture(autouse=True)
+def enough_queries(monkeypatch, few_queries):
+    monkeypatch.setattr(choice, "SMALL", 1000)
+    monkeypatch.setattr(truth, "QUERIES", 50)
+
+
+@pytest.mark.parametrize(("texts", "times", "noise"), TABLES)
+def test_copies_do_not_flatter_a_coarse_index(tmp_path, texts, times, noise):
+    rows = copied(texts, times, noise)
+    uri = table(tmp_path / "t", rows)
+    found = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 1}))
+    real = held_out_recall(lance.dataset(uri), rows, embeddings(200, 1, DIMENSION))
+    assert found["recall"] <= real + 2 * found["recall_error"] < 0.95
+    assert measured(checked(uri))["recall"] == found["recall"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("texts", "times", "noise"), TABLES)
+def test_the_choice_serves_new_queries(tmp_path, monkeypatch, texts, times, noise):
+    monkeypatch.setattr(truth, "QUERIES", 200)
+    rows = copied(texts, times, noise)
+    uri = table(tmp_path / "t", rows)
+    measured(chosen(uri))
+    assert held_out_recall(lance.dataset(uri), rows, embeddings(400, 1, DIMENSION)) >= 0.92
+
+
+def test_a_column_of_one_vector_gets_an_exact_index(tmp_path, monkeypatch):
+    monkeypatch.setattr(shortlist, "MOST_COPIES", 100)
+    found = measured(chosen(table(tmp_path / "t", copied(1, 2000, 0))))
+    assert (found["type"], found["queries"], "recall" in found) == ("IVF_FLAT", 0, False)
+
+
+SMOOTH = [0.5 * rank**0.05 for rank in range(1, 175)]
+
+
+@pytest.mark.parametrize(
+    ("distances", "hidden"),
+    [
+        (SMOOTH, 0),
+        ([distance for distance in SMOOTH[:15] for _ in range(12)], 0),
+        ([0.01, *SMOOTH], 1),
+        ([0.01] * 11 + SMOOTH, 11),
+        ([0.9 * distance for distance in SMOOTH[:3]] + SMOOTH[11:], 3),
+        ([0.01] * 130 + SMOOTH[:44], 0),
+        ([-1, *SMOOTH], 0),
+    ],
+    ids=["none", "duplicates of neighbours", "one", "equal ones", "far ones", "a cluster", "dot"],
+)
+def test_near_copies_end_at_a_gap(distances, hidden):
+    hits = list(enumerate(distances))
+    assert copies.near(Query([], own=-1), hits) == set(range(hidden))
+    assert not copies.near(Query([]), hits), "a user's own query is taken as it is"

@@ -1,0 +1,127 @@
+"""Recall under filters: what is reported is what an application gets, and the choice holds it where it can."""
+
+from __future__ import annotations
+
+import lance
+import numpy as np
+import pyarrow as pa
+import pytest
+
+from engine.indexes import candidates, choice
+from engine.outcome import Outcome
+from engine.quality import prefilters, truth
+from engine.quality.space import Space
+from engine.tests.test_copies import held_out_recall
+from engine.tests.test_engine import request, run
+from engine.tests.test_recall import checked, chosen, column, contents, embeddings, measured, named
+
+ROWS, PARTITIONS, CATEGORIES = 4000, 40, 8
+VECTORS, QUERIES = embeddings(ROWS), embeddings(100, 1)
+PARTITIONED = {"num_partitions": PARTITIONS}
+
+
+def category(vectors):
+    return (vectors @ embeddings(CATEGORIES, 5).T).argmax(axis=1)
+
+
+@pytest.fixture(autouse=True)
+def small_partitions(monkeypatch, few_queries):
+    monkeypatch.setattr(truth, "QUERIES", 100)
+    monkeypatch.setattr(choice, "SMALL", 1000)
+    for module in (candidates, choice):
+        monkeypatch.setattr(module, "NARROW", ROWS // PARTITIONS)
+
+
+@pytest.fixture
+def uri(tmp_path):
+    rows = pa.table({"id": range(ROWS), "Kind": category(VECTORS), "vector": column(VECTORS)})
+    return lance.write_dataset(rows, tmp_path / "t", max_rows_per_file=1500).uri
+
+
+def in_another_category(uri, **options):
+    def where(number):
+        other = (category(QUERIES)[number] + 1 + number % (CATEGORIES - 1)) % CATEGORIES
+        return f"`Kind` = {other}", category(VECTORS) == other
+
+    return held_out_recall(lance.dataset(uri), VECTORS, QUERIES, where, **options)
+
+
+def distances_of_a_tenant(uri, **options):
+    nearest = {"column": "vector", "q": QUERIES[0], "k": 10, **options}
+    return lance.dataset(uri).to_table(["_distance"], "id < 6", nearest=nearest, prefilter=True)["_distance"].to_numpy()
+
+
+def test_what_filters_cost_is_reported_with_its_cure(uri):
+    found = measured(named(uri, "IVF_SQ", properties=PARTITIONED))
+    real = in_another_category(uri)
+    assert found["filtered_recall"] <= real + found["filtered_recall_error"] < 0.95 <= found["recall"]
+    assert np.isinf(distances_of_a_tenant(uri)).any()
+    assert any(result.get("infinite_distances") for result in found["filters"])
+    (warning,) = found["warnings"]
+    assert ("infinite _distance" in warning, f".nprobes({PARTITIONS})" in warning) == (True, True)
+    cure = {name: value for name, value in found["filter_options"].items() if name in ("nprobes", "refine_factor")}
+    assert in_another_category(uri, **cure) >= 0.95
+    assert np.isfinite(distances_of_a_tenant(uri, **cure)).all()
+
+
+def test_a_check_filters_on_the_indexed_columns(uri):
+    measured(named(uri, "IVF_SQ", properties=PARTITIONED))
+    lance.dataset(uri).create_scalar_index("Kind", "BITMAP")
+    found = measured(checked(uri, index_name="idx"))
+    (real,) = [result for result in found["filters"] if result.get("column") == "Kind"]
+    assert real["recall"] == pytest.approx(in_another_category(uri), abs=2 * real["recall_error"])
+    assert found["filter_options"]["nprobes"] == PARTITIONS
+
+
+@pytest.mark.parametrize(("cheap", "columns", "holds"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
+def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, holds):
+    if not cheap:
+        monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
+    found = measured(chosen(uri, filter_columns=columns))
+    assert (in_another_category(uri) >= 0.94, np.isfinite(distances_of_a_tenant(uri)).all()) == (holds, holds)
+    assert (found["filtered_recall"] >= 0.95, not found["warnings"]) == (holds, holds)
+
+
+def test_a_named_filter_is_binding(uri):
+    before = contents(uri)
+    ended = named(uri, "IVF_SQ", properties=PARTITIONED, min_recall=0.9, filter_columns=["Kind"])
+    assert measured(ended, Outcome.REJECTED)["recall"] >= 0.9
+    assert ("under a filter" in ended["message"], contents(uri)) == (True, before)
+    ended = chosen(uri, filter_columns=["gone"])
+    assert (ended["outcome"], "'gone'" in ended["message"]) == (Outcome.STALE, True)
+
+
+def test_an_optimize_does_not_rewrite_a_large_single_partition(tmp_path):
+    """Such a partition is not overgrown, so new rows go into small segments, which merge with each other."""
+    uri = str(tmp_path / "t")
+    ds = lance.write_dataset(pa.table({"vector": column(embeddings(20_000, dimension=8))}), uri)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=1, target_partition_size=20_000)
+    (built,) = ds.describe_indices()[0].segments
+    for seed in range(3):
+        lance.write_dataset(pa.table({"vector": column(embeddings(1, seed, 8))}), uri, mode="append")
+        assert run(request(uri, "OPTIMIZE", "", ""))["outcome"] == Outcome.DONE
+    segments = [segment.uuid for segment in lance.dataset(uri).describe_indices()[0].segments]
+    assert (len(segments), built.uuid in segments) == (2, True)
+
+
+NUMBERS = range(600)
+
+
+@pytest.mark.parametrize(
+    ("values", "sizes"),
+    [
+        (pa.array([f"it's {i % 3}" for i in NUMBERS]), {200}),
+        (pa.array([str(i % 3) for i in NUMBERS]).dictionary_encode(), {200}),
+        (pa.array([None if i % 3 else i % 2 == 0 for i in NUMBERS]), {100}),
+        (pa.array([[f"t{i % 5}", "all"] for i in NUMBERS]), {120, 600}),
+        (pa.array(NUMBERS, pa.timestamp("s")), set(range(40, 120))),
+        (pa.array([{"a": i} for i in NUMBERS]), set()),
+        (pa.nulls(600, pa.string()), set()),
+    ],
+    ids=["strings", "dictionary", "booleans", "labels", "times", "structs", "nulls"],
+)
+def test_filters_on_any_column(tmp_path, values, sizes):
+    ds = lance.write_dataset(pa.table({"a b": values, "vector": column(VECTORS[:600])}), tmp_path / "t")
+    found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"], []) if kind.column]
+    seen = {len(selection.ids) for kind in found for selection in kind.selections}
+    assert (seen <= sizes, bool(seen)) == (True, bool(sizes))
