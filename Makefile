@@ -384,7 +384,7 @@ bench: build pylance $(BIN)/tools/versitygw $(BIN)/twins/lancedb-$(LANCEDB_PYTHO
 		LANCEMASTER_BENCH_SCALE='$(or $(SCALE),1)' bash internal/test/bench/run.sh '$(ONLY)'
 
 .PHONY: bench-recall
-bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Recall, query time and build time against LanceDB's default; ONLY=regexp (apt, Hugging Face)
+bench-recall: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## Recall, filters, scores and times through LanceDB, beside its default index; ONLY=regexp (apt, Hugging Face)
 	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/recall/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall' --only '$(ONLY)'
 $(BIN)/recall/$(LANCEDB_PYTHON):
 	python3 -m venv --clear '$(@D)/env'

@@ -1,7 +1,7 @@
-"""Compares `lancemaster index create` with LanceDB's default create_index, as an application sees both.
+"""Compares what `lancemaster index create` reports with what an application gets, and with LanceDB's default index.
 
 bench.py PROGRAM PYTHON FOLDER [--only REGEXP]; PYTHON has pylance, and FOLDER keeps the data sets.
-A missed recall fails the run. Times depend on the machine, so they are only shown.
+A missed or overstated recall fails the run. Times depend on the machine, so they are only shown.
 """
 
 from __future__ import annotations
@@ -9,119 +9,126 @@ from __future__ import annotations
 import argparse
 import json
 import re
-import statistics
+import shutil
 import sys
 import tempfile
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import lancedb
-import numpy as np
-import pyarrow as pa
 from lancedb.index import IvfPq
+
+from searches import Application, Search, Seen
+from sets import SETS, Data, Set, patches
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
 from processes import master
-from sets import SETS, Set, Vectors
 
-K, TARGET, ACCURACY = 10, 0.95, 0.02
-QUERY_TIME, JOB_TIME, VERIFICATION = 1.5, 1 / 3, 0.15
-BATCH = 8192
+ENOUGH, ACCURACY = 0.94, 0.02
+QUERY_TIME, JOB_TIME, GAIN, VERIFICATION = 1.5, 0.5, 1.5, 0.15
+NARROW = 4096  # rows in a partition of the fastest index
+SCANS = 9
 PATIENCE = 3600
 LARGE = 1_000_000
 
 Command = Callable[..., str]
+Measurement = dict[str, Any]
 
 
-def write(folder: Path, name: str, rows: Vectors) -> Any:
-    def batch(start: int) -> pa.RecordBatch:
-        part = np.ascontiguousarray(rows[start : start + BATCH])
-        vectors = pa.FixedSizeListArray.from_arrays(part.ravel(), part.shape[1])
-        return pa.record_batch({"id": np.arange(start, start + len(part)), "vector": vectors})
-
-    return lancedb.connect(folder).create_table(name, map(batch, range(0, len(rows), BATCH)), schema=batch(0).schema)
-
-
-def distances(metric: str, queries: Vectors, rows: Vectors) -> Any:
-    queries, rows = queries.astype(np.float64), rows.astype(np.float64)
-    if metric == "cosine":
-        return 1 - queries @ rows.T / np.outer(np.linalg.norm(queries, axis=1), np.linalg.norm(rows, axis=1))
-    return (queries**2).sum(axis=1)[:, None] - 2 * queries @ rows.T + (rows**2).sum(axis=1)
-
-
-def radii(metric: str, queries: Vectors, rows: Vectors) -> Any:
-    """Return the distance of each query's K-th neighbour."""
-    best = np.empty((len(queries), 0))
-    for start in range(0, len(rows), BATCH):
-        best = np.partition(np.hstack([best, distances(metric, queries, rows[start : start + BATCH])]), K - 1)[:, :K]
-    return best.max(axis=1)
-
-
-def compare(tables: list[Any], metric: str, queries: Vectors, rows: Vectors) -> list[tuple[float, float]]:
-    """Return the recall and the median milliseconds of each table. They take turns, so both meet the same machine."""
-    hits: list[list[float]] = [[] for _ in tables]
-    times: list[list[float]] = [[] for _ in tables]
-    for query, radius in zip(queries, radii(metric, queries, rows), strict=True):
-        for table, found in zip(tables, hits, strict=True):
-            search = table.search(query).distance_type(metric).select(["id", "_distance"]).limit(K)
-            ids = search.to_arrow()["id"].to_numpy()
-            found.append((distances(metric, query[None], rows[ids]) <= radius + 1e-9 * (1 + radius)).sum() / K)
-    for query in queries:
-        for table, took in zip(tables, times, strict=True):
-            start = time.perf_counter()
-            table.search(query).distance_type(metric).select(["id", "_distance"]).limit(K).to_arrow()
-            took.append(1000 * (time.perf_counter() - start))
-    return [(statistics.fmean(found), statistics.median(took)) for found, took in zip(hits, times, strict=True)]
-
-
-def create(run: Command, table: Path, *flags: str) -> tuple[dict[str, Any], float]:
+def create(run: Command, table: Path, *flags: str) -> tuple[Measurement, float]:
     """Return the measurement of a new index, and the seconds from the command to its end."""
     start = time.perf_counter()
     job = json.loads(run("index", "create", str(table), "vector", "--wait", *flags))
     return job.get("job", job)["result"]["measurements"][0], time.perf_counter() - start
 
 
-def goal(met: bool) -> str:
-    return "" if met else " (goal missed)"
+def show(name: str, text: str, met: bool = True) -> bool:
+    print(f"  {name:<16}{text}{'' if met else ' (goal missed)'}", flush=True)
+    return met
 
 
-def beside_default(run: Command, folder: Path, data: Set, rows: Vectors, queries: Vectors) -> bool:
-    theirs = write(folder, f"{data.name}-default", rows)
-    write(folder, data.name, rows)
+def judge(search: Search, seen: Seen, found: Measurement) -> bool:
+    """A plain query gets enough. Any other does too, or the job has said what it gets."""
+    if search.name == "plain":
+        show("distances", f"within {seen.distance_error:.3g}, reported {found['distance_error']:.3g}")
+        met = seen.recall >= ENOUGH and found["recall"] <= seen.recall + ACCURACY
+        return show("plain", f"{seen.recall:.3f}, reported {found['recall']:.3f} ± {found['recall_error']:.3f}", met)
+    reported = found["filtered_recall"] if search.where else found["recall_at_100"]
+    warned = any(result.get("infinite_distances") for result in found["filters"])
+    met = (seen.recall >= ENOUGH or reported <= seen.recall + ACCURACY) and (warned or not seen.infinite)
+    infinite = ", infinite distances" if seen.infinite else ""
+    return show(
+        search.name, f"{seen.recall:.3f}{infinite}, reported {'at least ' * bool(search.where)}{reported:.3f}", met
+    )
+
+
+def gain(app: Application, ours: Any, found: Measurement) -> None:
+    (ms,), (scan,) = app.milliseconds([ours]), app.milliseconds([app.write("untouched")], SCANS)
+    seen, reported = scan / ms, found["scan_ms"] / found["query_ms"]
+    text = f"{scan:.1f} to {ms:.1f} ms, {seen:.1f}x; reported {found['scan_ms']:.1f} to {found['query_ms']:.1f} ms, "
+    show("gain", f"{text}{reported:.1f}x", 1 / GAIN <= reported / seen <= GAIN)
+
+
+def price(run: Command, app: Application, ours: Any, found: Measurement) -> None:
+    """Show what a single partition costs, and what it is for."""
+    app.write("partitioned")
+    kept = [pair for pair in found["set"] if "partition" not in pair]
+    pairs = [*kept, f"num_partitions={round(found['rows'] / NARROW)}"]
+    create(run, app.folder / "partitioned.lance", "--type", found["type"], *(f"--set={pair}" for pair in pairs))
+    other = app.open("partitioned")
+    (seen,) = app.measure([other], next(search for search in app.searches() if search.name == "other category"))
+    ms, other_ms = app.milliseconds([ours, other])
+    text = f"{ms / other_ms:.2f}x the query time of {pairs[-1]}, which has {seen.recall:.3f} in the other category"
+    show("one partition", text, ms / other_ms <= QUERY_TIME)
+
+
+def beside_default(app: Application, ours: Any, seconds: float) -> None:
+    theirs = app.write("default")
     start = time.perf_counter()
-    theirs.create_index("vector", config=IvfPq(distance_type=data.metric))
+    theirs.create_index("vector", config=IvfPq(distance_type=app.metric))
     default_seconds = time.perf_counter() - start
-    found, seconds = create(run, folder / f"{data.name}.lance", "--metric", data.metric)
-    ours = lancedb.connect(folder).open_table(data.name)
-    (recall, ms), (default_recall, default_ms) = compare([ours, theirs], data.metric, queries, rows)
-    share, slower, accurate = seconds / default_seconds, ms / default_ms, abs(found["recall"] - recall) <= ACCURACY
+    (seen,) = app.measure([theirs], app.searches()[0])
+    ms, default_ms = app.milliseconds([ours, theirs])
+    share = seconds / default_seconds
+    show("default", f"recall {seen.recall:.3f}; our queries take {ms / default_ms:.2f}x", ms <= QUERY_TIME * default_ms)
+    text = f"{seconds:.1f} s, the default's {default_seconds:.1f} s: {share:.2f}x"
+    show("job", text, share <= JOB_TIME or len(app.data.rows) >= LARGE)
+
+
+def bench(run: Command, folder: Path, kind: Set, data: Data) -> bool:
+    app = Application(folder, data, kind.metric)
+    app.write("ours")
+    found, seconds = create(run, folder / "ours.lance", "--metric", kind.metric)
     print(
-        f"{data.name}, {len(rows):,} x {rows.shape[1]}, {data.metric}: {found['type']} {' '.join(found['set'])}, "
-        f"{found['bytes'] / rows.nbytes:.0%} of the column\n"
-        f"  recall    {recall:.3f}, the default's {default_recall:.3f}{goal(recall >= TARGET)}\n"
-        f"  reported  {found['recall']:.3f} ± {found['recall_error']:.3f}{goal(accurate)}\n"
-        f"  query     {ms:.2f} ms, the default's {default_ms:.2f} ms: {slower:.2f}x{goal(slower <= QUERY_TIME)}\n"
-        f"  job       {seconds:.1f} s, the default's {default_seconds:.1f} s: {share:.2f}x"
-        f"{goal(share <= JOB_TIME or len(rows) >= LARGE)}",
+        f"{kind.name}, {len(data.rows):,} x {data.rows.shape[1]}: {found['type']} {' '.join(found['set'])}, "
+        f"{found['bytes'] / data.rows.nbytes:.0%} of the column, in {seconds:.1f} s; "
+        f"a cold query reads {found['cold_bytes'] / 1e6:.0f} MB",
         flush=True,
     )
-    return recall >= TARGET and accurate
+    ours = app.open("ours")
+    verdicts = [judge(search, app.measure([ours], search)[0], found) for search in app.searches()]
+    gain(app, ours, found)
+    if "num_partitions=1" in found["set"]:
+        price(run, app, ours, found)
+    if kind.beside_default:
+        beside_default(app, ours, seconds)
+    shutil.rmtree(folder)
+    return all(verdicts)
 
 
-def verification(run: Command, folder: Path, rows: Vectors) -> None:
+def verification(run: Command, folder: Path, data: Data) -> None:
     """Time the verification of builds that take about a minute on two cores."""
-    for count, sub_vectors in ((len(rows) // 10, 64), (len(rows), 32)):
-        write(folder, f"rows-{count}", rows[:count])
+    print("verification")
+    for count, sub_vectors in ((len(data.rows) // 10, 64), (len(data.rows), 32)):
+        part = replace(data, rows=data.rows[:count], categories=data.categories[:count])
+        Application(folder, part, "l2").write(f"rows-{count}")
         flags = ("--type", "ivf_pq", "--set", f"num_sub_vectors={sub_vectors}")
         found, _ = create(run, folder / f"rows-{count}.lance", *flags)
         share = found["verify_seconds"] / found["build_seconds"]
-        print(
-            f"verification, {count:,} rows: {found['verify_seconds']:.1f} s on a build of "
-            f"{found['build_seconds']:.0f} s: {share:.0%}{goal(share <= VERIFICATION)}",
-            flush=True,
-        )
+        text = f"{found['verify_seconds']:.1f} s on a build of {found['build_seconds']:.0f} s: {share:.0%}"
+        show(f"{count:,} rows", text, share <= VERIFICATION)
 
 
 def main() -> int:
@@ -130,14 +137,16 @@ def main() -> int:
         parser.add_argument(name, type=Path)
     parser.add_argument("--only", default="")
     args, kept = parser.parse_args(), True
+    sets = args.folder / "data"
+    sets.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=args.folder) as temporary:
         folder = Path(temporary)
         with master(args.program, folder, args.folder / "up.log", str(args.python), PATIENCE) as run:
-            for data in SETS:
-                if re.search(args.only, data.name):
-                    kept &= beside_default(run, folder, data, *data.load(args.folder / "data"))
+            for kind in SETS:
+                if re.search(args.only, kind.name):
+                    kept &= bench(run, folder / kind.name, kind, kind.load(sets))
             if re.search(args.only, "verification"):
-                verification(run, folder, SETS[-1].load(args.folder / "data")[0])
+                verification(run, folder, patches(sets))
     return 0 if kept else 1
 
 

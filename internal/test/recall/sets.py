@@ -10,7 +10,7 @@ from __future__ import annotations
 import gzip
 import subprocess
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
@@ -21,7 +21,35 @@ from safetensors import safe_open
 from tokenizers import Tokenizer
 
 Vectors = NDArray[np.float32]
-QUERIES = 1000  # the last vectors of each set; they are not in the table
+Labels = NDArray[np.int64]
+QUERIES = 1000  # held out: none of them is in its table
+TEXTS, COPIES = 40_000, 12
+
+
+@dataclass(frozen=True)
+class Data:
+    """Rows and queries, each with its category."""
+
+    rows: Vectors
+    categories: Labels
+    queries: Vectors
+    query_categories: Labels
+
+    @classmethod
+    def held_out(cls, vectors: Vectors, categories: Labels) -> Data:
+        return cls(vectors[:-QUERIES], categories[:-QUERIES], vectors[-QUERIES:], categories[-QUERIES:])
+
+
+def cached(folder: Path, name: str, make: Callable[[], Vectors]) -> Vectors:
+    file = folder / f"{name}.npy"
+    if not file.exists():
+        np.save(folder / "unfinished.npy", make())
+        (folder / "unfinished.npy").rename(file)
+    return np.asarray(np.load(file, mmap_mode="r"))
+
+
+def unit(vectors: NDArray[np.floating]) -> Vectors:
+    return np.asarray(vectors / np.linalg.norm(vectors, axis=1, keepdims=True), np.float32)
 
 
 def debian(folder: Path, package: str) -> Path:
@@ -38,28 +66,43 @@ def images(folder: Path, part: str) -> Vectors:
     return np.frombuffer(gzip.decompress(file.read_bytes()), np.uint8, offset=16).reshape(-1, 28, 28).astype(np.float32)
 
 
-def fashion(folder: Path) -> Vectors:
-    return np.concatenate([images(folder, "train"), images(folder, "t10k")[:QUERIES]]).reshape(-1, 28 * 28)
+def garments(folder: Path, part: str) -> Labels:
+    file = debian(folder, "dataset-fashion-mnist") / f"usr/share/datasets/fashion-mnist/{part}-labels-idx1-ubyte.gz"
+    return np.frombuffer(gzip.decompress(file.read_bytes()), np.uint8, offset=8).astype(np.int64)
 
 
-def patches(folder: Path) -> Vectors:
+def fashion(folder: Path) -> Data:
+    train, test = (images(folder, part).reshape(-1, 28 * 28) for part in ("train", "t10k"))
+    return Data(train, garments(folder, "train"), test[:QUERIES], garments(folder, "t10k")[:QUERIES])
+
+
+def patches(folder: Path) -> Data:
     """Cut 18 patches of 16 x 16 pixels from each image. The queries are cut from other images."""
-    rng = np.random.default_rng(1)
+    rng, count = np.random.default_rng(1), 18
 
     def cut(source: Vectors) -> Vectors:
         windows = np.lib.stride_tricks.sliding_window_view(source, (16, 16), axis=(1, 2))
         top, left = rng.integers(0, 13, (2, len(source)))
         return np.asarray(windows[np.arange(len(source)), top, left].reshape(-1, 256))
 
-    train = images(folder, "train")
-    return np.concatenate([*(cut(train) for _ in range(18)), cut(images(folder, "t10k")[:QUERIES])])
+    def make() -> Vectors:
+        train = images(folder, "train")
+        return np.concatenate([*(cut(train) for _ in range(count)), cut(images(folder, "t10k")[:QUERIES])])
+
+    categories = np.concatenate([np.tile(garments(folder, "train"), count), garments(folder, "t10k")[:QUERIES]])
+    return Data.held_out(cached(folder, "patches", make), categories)
 
 
-def glosses(folder: Path) -> Vectors:
-    """Embed definitions of WordNet."""
+def definitions(folder: Path) -> list[tuple[str, int, str]]:
+    """Return definitions of WordNet's nouns in a random order, each with its lexical category and its word."""
     lines = (debian(folder, "wordnet-base") / "usr/share/wordnet/data.noun").read_text().splitlines()
-    texts = sorted({line.partition("| ")[2].partition(";")[0].strip() for line in lines if "| " in line})
-    texts = [texts[i] for i in np.random.default_rng(1).permutation(len(texts))[: 40_000 + QUERIES]]
+    fields = {line.partition("| ")[2].partition(";")[0].strip(): line.split() for line in lines if "| " in line}
+    texts = sorted(fields)
+    drawn = [texts[i] for i in np.random.default_rng(1).permutation(len(texts))[: TEXTS + QUERIES]]
+    return [(text, int(fields[text][1]), fields[text][4].replace("_", " ")) for text in drawn]
+
+
+def embedded(texts: list[str]) -> Vectors:
     tokenizer = Tokenizer.from_file(hf_hub_download("Xenova/all-MiniLM-L6-v2", "tokenizer.json"))
     model = onnxruntime.InferenceSession(hf_hub_download("Xenova/all-MiniLM-L6-v2", "onnx/model.onnx"))
     encoded = [[token for token in tokenizer.encode(text).ids if token] for text in texts]  # 0 is padding
@@ -70,35 +113,72 @@ def glosses(folder: Path) -> Vectors:
             ids = np.array([encoded[i] for i in batch])
             inputs = {"input_ids": ids, "attention_mask": np.ones_like(ids), "token_type_ids": np.zeros_like(ids)}
             vectors[batch] = model.run(None, inputs)[0].mean(axis=1)
-    return np.asarray(vectors / np.linalg.norm(vectors, axis=1, keepdims=True))
+    return unit(vectors)
 
 
-def tokens(_: Path) -> Vectors:
-    """Take the token embeddings of GPT-2, which have hardly any clusters."""
-    with safe_open(hf_hub_download("openai-community/gpt2", "model.safetensors"), "numpy") as weights:
-        return np.random.default_rng(1).permutation(weights.get_tensor("wte.weight"))
+def glosses(folder: Path) -> Data:
+    texts, categories, _ = zip(*definitions(folder), strict=True)
+    return Data.held_out(cached(folder, "glosses", lambda: embedded(list(texts))), np.array(categories))
+
+
+def questions(folder: Path) -> Data:
+    """Ask for the words of the table's first definitions."""
+    data = glosses(folder)
+    asked = [f"what is {word}?" for _, _, word in definitions(folder)[:QUERIES]]
+    queries = cached(folder, "questions", lambda: embedded(asked))
+    return replace(data, queries=queries, query_categories=data.categories[:QUERIES])
+
+
+def duplicates(folder: Path) -> Data:
+    """Store a quarter of the definitions twelve times each, as repeated imports do."""
+    data, count = glosses(folder), TEXTS // 4
+    return replace(
+        data, rows=np.tile(data.rows[:count], (COPIES, 1)), categories=np.tile(data.categories[:count], COPIES)
+    )
+
+
+def near_copies(folder: Path) -> Data:
+    """Mix a little of another definition into each duplicate, as an edit does."""
+    data, rng = duplicates(folder), np.random.default_rng(1)
+    edits = glosses(folder).rows[rng.integers(0, TEXTS, len(data.rows))]
+    return replace(data, rows=unit(data.rows + rng.uniform(0.05, 0.5, (len(edits), 1)) * edits))
+
+
+def pairs(folder: Path) -> Data:
+    """Join two definitions to a vector of 768 dimensions, so that each row shares its halves with a dozen others."""
+    data, rng = glosses(folder), np.random.default_rng(1)
+    first, second = rng.integers(0, TEXTS, (2, 250_000))
+    rows, queries = np.hstack([data.rows[first], data.rows[second]]), np.hstack([data.queries, data.queries[::-1]])
+    return replace(data, rows=unit(rows), categories=data.categories[first], queries=unit(queries))
+
+
+def tokens(folder: Path) -> Data:
+    """Take the token embeddings of GPT-2, which have hardly any clusters. A category is a range of their frequency."""
+
+    def make() -> Vectors:
+        with safe_open(hf_hub_download("openai-community/gpt2", "model.safetensors"), "numpy") as weights:
+            return np.asarray(weights.get_tensor("wte.weight"))
+
+    vectors = cached(folder, "vocabulary", make)
+    order = np.random.default_rng(1).permutation(len(vectors))
+    return Data.held_out(vectors[order], order * 10 // len(order))
 
 
 @dataclass(frozen=True)
 class Set:
     name: str
     metric: str
-    make: Callable[[Path], Vectors]
-
-    def load(self, folder: Path) -> tuple[Vectors, Vectors]:
-        """Return the rows and the queries."""
-        file = folder / f"{self.name}.npy"
-        if not file.exists():
-            folder.mkdir(parents=True, exist_ok=True)
-            np.save(folder / "unfinished.npy", self.make(folder))
-            (folder / "unfinished.npy").rename(file)
-        vectors = np.load(file, mmap_mode="r")
-        return vectors[:-QUERIES], vectors[-QUERIES:]
+    load: Callable[[Path], Data]
+    beside_default: bool = False  # LanceDB's default index is built too, which takes long
 
 
 SETS = (
-    Set("glosses", "cosine", glosses),
-    Set("fashion", "l2", fashion),
-    Set("tokens", "cosine", tokens),
-    Set("patches", "l2", patches),
+    Set("glosses", "cosine", glosses, beside_default=True),
+    Set("fashion", "l2", fashion, beside_default=True),
+    Set("tokens", "cosine", tokens, beside_default=True),
+    Set("questions", "cosine", questions),
+    Set("duplicates", "cosine", duplicates),
+    Set("near-copies", "cosine", near_copies),
+    Set("pairs", "cosine", pairs),
+    Set("patches", "l2", patches, beside_default=True),
 )
