@@ -100,6 +100,7 @@ class Measurement(TypedDict, total=False):
     build_seconds: float
     verify_seconds: float
     options: list[QueryOptions]
+    long_texts: bool
     wrong: str
     warnings: list[str]
 

@@ -32,8 +32,8 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
         )
     elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
         yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
-    was_doubled = old and scores.doubled(definition.type_of(old), space.metric)
-    if scores.doubled(recipe.type, metric) and not was_doubled and not space.multivector:
+    was_doubled = old and scores.doubled(definition.type_of(old), space)
+    if scores.doubled(recipe.type, replace(space, metric=metric)) and not was_doubled:
         yield "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
 
 

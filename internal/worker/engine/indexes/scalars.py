@@ -21,7 +21,7 @@ PROSE_WORDS = 8
 
 
 def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
-    """Return the type of index, and hints for the user."""
+    """Return the type of index, and a hint for the user if the column holds long texts."""
     field, name = column_of(job, ds).to_arrow(), job.request["column_name"]
     kind = field.type
     if job.request["index_type"] not in ("BTREE", "BITMAP"):

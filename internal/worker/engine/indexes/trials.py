@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from engine import faults
 from engine.indexes.build import Recipe
-from engine.quality import columns, truth, vectors
+from engine.quality import columns, truth
 from engine.quality.query import Query
 from engine.quality.selection import Selection
 from engine.quality.space import Space
@@ -61,7 +61,7 @@ class Sample:
             probed = statistics.fmean(one.answer.partitions for one in graded) / recipe.settings["num_partitions"]
             if glance.value + 2 * glance.error < least:
                 return Trial(glance, probed)
-            plain = truth.recall(vectors.plain(self.space, self.workload))
+            plain = truth.recall(truth.hardest(truth.graded_lists(self.space, self.workload.plain_lists)))
             if plain.value < least:
                 return Trial(plain, probed)
             filtered = [truth.recall(self.graded(case.queries)).value for case in self.workload.filtered]

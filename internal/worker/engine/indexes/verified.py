@@ -34,6 +34,7 @@ class Verifier:
         self.chooses = job.request.get("choose", False)
         self.target = job.request.get("min_recall") or (DEFAULT_TARGET if self.chooses else 0)
         self.started = time.monotonic()
+        self.long_texts = False  # under an index for whole values
         self._old: dict[str, Measurement] = {}
 
     def build(self) -> Index:
@@ -60,6 +61,7 @@ class Verifier:
         elif not definition.is_vector(request["index_type"].upper()):
             name, hints = scalars.choose(self.job, self.ds)
             self.job.warnings += hints
+            self.long_texts = bool(hints)
             yield requested(self.job, self.ds, name)
         else:
             old = definition.replaced(self.job, self.ds)
@@ -94,6 +96,8 @@ class Verifier:
                     warnings = warnings if self.target else [low_recall(found), *warnings]
                 self.exam.cure_filters(ds, index, found, aim)
             warnings += found.get("warnings", [])
+        if self.long_texts:
+            found["long_texts"] = True
         found["set"] = sorted(f"{name}={text(value)}" for name, value in recipe.settings.items())
         found["warnings"] = list(dict.fromkeys(warnings))
         found["verify_seconds"] = round(self.exam.seconds, 2)

@@ -23,8 +23,9 @@ TRAINING = ("sample_rate", "max_iters")  # Lance notes them for every index
 
 
 def check(job: Job) -> Result:
-    indexes = chosen(job, job.table.open())
-    cache = max(vectors.cache_for(index) for index in indexes)
+    listed = job.table.open()
+    indexes = chosen(job, listed)
+    cache = max(vectors.cache_for(listed, index) for index in indexes)
     ds = job.table.open(lance.Session(index_cache_size_bytes=cache))  # a shared session would keep the indexes
     exam = Exam(job, ds)
     measured = chosen(job, ds)[:MOST]

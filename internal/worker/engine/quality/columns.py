@@ -104,6 +104,12 @@ def untested(why: str) -> Measurement:
     return {"queries": 0, "warnings": [f"the index was not tested: {why}"]}
 
 
+def may_pass(error: BaseException) -> bool:
+    """Say whether an error is one of the store or the process, and not one of the table."""
+    stopped = isinstance(error, KeyboardInterrupt | SystemExit | MemoryError)
+    return stopped or re.search(f"{DENIED}|{UNREACHABLE}", str(error)) is not None
+
+
 def blames_index(error: BaseException) -> bool:
     """Say whether the error of a query is its index's fault, given that the data could be read."""
     text = str(error)

@@ -32,6 +32,7 @@ class Exam:
         self.job, self.ds = job, ds
         self.seconds = 0.0
         self.done = self.total = 0  # indexes, where a job measures several
+        self._fetches = True  # whole rows can be read
         self._workloads: dict[tuple[str, str], Workload] = {}
 
     @contextmanager
@@ -68,7 +69,12 @@ class Exam:
                 return found | filters.measure(ds, index)
             space = vectors.space_of(self.job.request, ds, index)
             found |= vectors.measure(self.job.request, space, index, self.workload(space))
+            self._fetches = found.get("fetches_rows", False)
             warnings = found.setdefault("warnings", [])
+            tested = {result.get("column", "").lower() for result in found.get("filters", [])}
+            for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
+                if columns.spelled(ds, name).lower() not in tested:
+                    warnings.append(f"no filter on {name} could be tested, so a synthetic category stands in for it")
             if space.segments:
                 warnings.append("the column has several vector indexes, and a search uses only one; drop the others")
             if "HNSW" in found["type"] and space.reader < GOOD_GRAPHS:
@@ -83,7 +89,7 @@ class Exam:
         with self.timed():
             space = vectors.space_of(self.job.request, ds, index)
             ladder = options.plain_ladder(definition.type_of(index), vectors.partitions(ds, index))
-            tried = options.tried(space, self.workload(space).plain, ladder, vectors.reads(index))
+            tried = options.tried(space, self.workload(space).plain_lists, ladder, vectors.reads(index), self._fetches)
             return options.until(tried, enough, least)
 
     def cure_filters(self, ds: LanceDataset, index: IndexDescription, found: Measurement, target: float) -> None:
@@ -98,9 +104,12 @@ class Exam:
         worst = vectors.worst_filter(found)
         with self.timed():
             space = vectors.space_of(self.job.request, ds, index)
-            queries = next(case.queries for case in self.workload(space).filtered if case.name == worst["filter"])
+            recalls = {result["filter"]: result["recall"] for result in results}
+            case = min(self.workload(space).filtered, key=lambda case: recalls[case.name])
             ladder = options.filtered_ladder(definition.type_of(index), vectors.partitions(ds, index))
-            tried = options.until(options.tried(space, queries, ladder, vectors.reads(index)), target)
+            tried = options.until(
+                options.tried(space, [case.queries], ladder, vectors.reads(index), self._fetches), target
+            )
         found["filter_options"] = options.best(tried)
         faults = [f"recall is {share(worst['recall'])} under a filter that keeps {worst['filter']}"] if low else []
         if infinite:

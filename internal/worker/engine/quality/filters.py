@@ -143,7 +143,7 @@ def compare(part: Part, filters: list[str]) -> Measurement:
         try:
             if f"]@{part.index.name}(" not in part.scanner(where).explain_plan():
                 continue
-            cold = cold or timing.bytes_read(partial(part.query, where))
+            cold = cold or timing.bytes_read(partial(part.query, where, columns=[], with_row_id=True))
             rows = part.found(where)
         except BaseException as error:  # a panic in Lance is no Exception
             if not columns.blames_index(error):
@@ -160,10 +160,8 @@ def compare(part: Part, filters: list[str]) -> Measurement:
     if not used:
         return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
     timed = used[: predicates.EACH]  # those for a single value
-    return {
-        "queries": len(used),
-        "query_ms": timing.warm(partial(part.query, where) for where in timed),
-        "scan_ms": round(statistics.median(map(part.scan_time, timed)), 2),
-        "fetches_rows": True,
-        "cold_bytes": cold,
-    }
+    return timing.add_times(
+        {"queries": len(used), "cold_bytes": cold},
+        lambda: timing.warm(partial(part.query, where) for where in timed),
+        lambda: statistics.median(map(part.scan_time, timed)),
+    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import cast
 
@@ -37,12 +38,15 @@ def filtered_ladder(index_type: str, partitions: int) -> list[Options]:
     return ladder + [ladder[-1] | {"ef": WIDEST_BEAM}] * ("HNSW" in index_type)
 
 
-def tried(space: Space, queries: Sequence[Query], ladder: Sequence[Options], most: int) -> Iterator[QueryOptions]:
-    """Measure each set of options, with queries that read about the most bytes."""
+def tried(
+    space: Space, lists: Sequence[list[Query]], ladder: Sequence[Options], most: int, fetches: bool
+) -> Iterator[QueryOptions]:
+    """Measure each set of options on the hardest list, with queries that read about the most bytes."""
     for options in ladder:
-        answers = truth.ask(space, queries[:FEW], options, most)
-        recall = truth.recall(truth.grade(space, queries, answers))
-        took = timing.warm(partial(space.scanner, query, options) for query in queries[:TIMED])
+        graded = truth.hardest(truth.graded_lists(space, [queries[:FEW] for queries in lists], options, most))
+        recall = truth.recall(graded)
+        scans = [partial(space.scanner, replace(one.query, hidden=frozenset()), options) for one in graded[:TIMED]]
+        took = timing.warm(scans if fetches else [partial(scan, columns=["_distance"]) for scan in scans])
         yield cast(QueryOptions, {**options, "recall": round(recall.value, 4), "query_ms": took})
 
 

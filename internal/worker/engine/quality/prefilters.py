@@ -15,13 +15,12 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset
 
-from engine import faults
 from engine.indexes.definition import type_of
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, predicates, shortlist
 from engine.quality.query import K, Vector
 from engine.quality.selection import Region, Selection, in_share
-from engine.quality.space import Space
+from engine.quality.space import STREAMED, Space
 
 SHARES = (0.1, 0.01, 0.001)
 HANDFUL = 6  # rows: fewer than a query asks for
@@ -42,20 +41,22 @@ class Prefilter:
 
 
 def choose(space: Space, named: Sequence[str], anchors: Sequence[Vector]) -> list[Prefilter]:
-    """Return random filters, those of the named or else the indexed columns, and without named ones, regions."""
+    """Return random filters, and those of the named or else the indexed columns. Regions stand in for unknown ones."""
     share = min(1, MOST_ROWS / space.ds.count_rows())
-    found = random_filters(space.ds, share)
-    if not named and len(anchors) >= REGIONS and shortlist.possible(space):
+    real = [
+        Prefilter(f"a value of {column} unlike the query's", selections, column)
+        for column in [spelled(space.ds, name) for name in named] or indexed_columns(space.ds)
+        if (selections := by_value(space.ds, column, share))
+    ]
+    found = [*random_filters(space.ds, share), *real]
+    if (not named or len(real) < len(named)) and len(anchors) >= REGIONS and shortlist.possible(space):
         regions: list[Selection] = [Region(anchors[-REGIONS:], place, share) for place in range(REGIONS)]
         found.append(Prefilter("a category unlike the query's", regions))
-    for column in [spelled(space.ds, name) for name in named] or indexed_columns(space.ds):
-        if selections := by_value(space.ds, column, share):
-            found.append(Prefilter(f"a value of {column} unlike the query's", selections, column))
     return found
 
 
 def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
-    batches = ds.scanner([], with_row_id=True, batch_size=BATCH).to_batches()
+    batches = ds.scanner([], with_row_id=True, batch_size=BATCH, **STREAMED).to_batches()
     kept = Selection(batch["_rowid"].filter(in_share(batch["_rowid"], most)) for batch in batches).ids
     found = []
     for share in SHARES:
@@ -81,17 +82,17 @@ def indexed_columns(ds: LanceDataset) -> list[str]:
 
 
 def by_value(ds: LanceDataset, column: str, share: float) -> list[Selection]:
-    """Select rows by sampled values of a column. One that SQL cannot compare gives no selection."""
+    """Select rows by sampled values of a column. One that cannot be read or compared gives no selection."""
     try:
         values = columns.sample(ds, columns.quoted(column), SAMPLE)["value"].combine_chunks()
         tests = {f"test{i}": where for i, where in enumerate(conditions(columns.quoted(column), values))}
         selections = {name: Selection() for name in tests}
-        for batch in ds.scanner(tests, with_row_id=True, batch_size=BATCH).to_batches() if tests else []:
+        for batch in ds.scanner(tests, with_row_id=True, batch_size=BATCH, **STREAMED).to_batches() if tests else []:
             kept = in_share(batch["_rowid"], share)
             for name, selection in selections.items():
-                selection.parts.append(batch["_rowid"].filter(pc.and_(batch[name], kept)))
-    except (ValueError, NotImplementedError) as error:
-        if faults.about_storage(error):
+                selection.add(batch["_rowid"].filter(pc.and_(batch[name], kept)))
+    except BaseException as error:  # a panic in Lance is no Exception
+        if columns.may_pass(error):
             raise
         return []
     return [selection for selection in selections.values() if len(selection.ids)]

@@ -44,7 +44,7 @@ def with_segment(
 @contextlib.contextmanager
 def optimized(table: Table, ds: LanceDataset, index: IndexDescription) -> Iterator[Preview]:
     """Preview an index with all rows. Unindexed ones are searched exactly, which flatters it until an optimize."""
-    with cloned(table, ds, cache_for(index)) as clone:
+    with cloned(table, ds, cache_for(ds, index)) as clone:
         if index.num_rows_indexed < ds.count_rows() and index.name not in spoiled(ds):
             clone.optimize.optimize_indices(index_names=[index.name], num_indices_to_merge=0)
         yield described(clone, index.name)

@@ -13,7 +13,7 @@ from engine.protocol import Measurement, Request
 from engine.quality import columns, truth
 from engine.quality.query import ROUNDING, Query
 from engine.quality.selection import Selection
-from engine.quality.space import Space
+from engine.quality.space import FIXED_PROBES, Space
 from engine.quality.truth import Graded
 from engine.safety import compatibility
 
@@ -21,14 +21,17 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 MOST_HITS = 0.95  # have at most the error that is reported
-QUERIES, RANDOM_ROWS = 5, 500  # for the scale
+# For the scale: queries, the bounds of the random rows that they rank, and the hits that it takes to tell.
+QUERIES, LEAST_ROWS, MOST_ROWS, ENOUGH = 5, 100, 2000, 20
 OTHER_SCALE = 1.5
 EXPLAINED = 0.5  # of the error is left at most once the scale is corrected; otherwise the index is merely coarse
 
 
-def doubled(index_type: str, metric: str) -> bool:
+def doubled(index_type: str, space: Space) -> bool:
     """Say whether pylance returns twice the distance. Its quantized indexes compare unit vectors by L2."""
-    return metric.lower() == "cosine" and not index_type.endswith("FLAT")
+    return (
+        space.metric == "cosine" and not index_type.endswith("FLAT") and ("HNSW" in index_type or not space.multivector)
+    )
 
 
 def correction(request: Request, space: Space, index: IndexDescription) -> float:
@@ -38,7 +41,7 @@ def correction(request: Request, space: Space, index: IndexDescription) -> float
     estimates = len(columns.covered(space.ds, index)) == len(space.ds.get_fragments())
     findings = compatibility.findings(request, "build", index_type)
     uncorrected = any("metric=cosine" in found.features and "_distance" in found.symptoms for found in findings)
-    return 0.5 if estimates and doubled(index_type, space.metric) and not space.multivector and not uncorrected else 1
+    return 0.5 if estimates and doubled(index_type, space) and not uncorrected else 1
 
 
 def pairs(graded: Sequence[Graded], factor: float) -> list[tuple[float, float]]:
@@ -47,15 +50,22 @@ def pairs(graded: Sequence[Graded], factor: float) -> list[tuple[float, float]]:
     return [(estimate, exact) for estimate, exact in hits if exact is not None and math.isfinite(estimate)]
 
 
-def error(graded: Sequence[Graded], factor: float) -> Measurement:
-    if not (found := pairs(graded, factor)):
+def error(lists: Sequence[Sequence[Graded]], factor: float) -> Measurement:
+    """Report the largest error of any list of queries. The relative one is largest for the nearest hits."""
+    bounds = [error_bounds(found) for graded in lists if (found := pairs(graded, factor))]
+    if not bounds:
         return {}
+    absolute, relative = (float(f"{max(values):.3g}") for values in zip(*bounds, strict=True))
+    if relative <= ROUNDING or absolute <= lists[0][0].resolution:
+        return {"distance_error": 0}
+    return {"distance_error": absolute, "distance_relative_error": relative}
+
+
+def error_bounds(found: Sequence[tuple[float, float]]) -> tuple[float, float]:
     errors = sorted(abs(estimate - exact) for estimate, exact in found)
     bound = errors[math.ceil(MOST_HITS * len(errors)) - 1]
     typical = statistics.fmean(abs(exact) for _, exact in found)
-    if bound <= ROUNDING * typical or not typical:
-        return {"distance_error": 0}
-    return {"distance_error": float(f"{bound:.3g}"), "distance_relative_error": float(f"{bound / typical:.3g}")}
+    return bound, bound / typical if typical else float(bound > 0)
 
 
 def infinite(graded: Sequence[Graded]) -> bool:
@@ -65,11 +75,14 @@ def infinite(graded: Sequence[Graded]) -> bool:
 
 def other_scale(request: Request, space: Space, index: IndexDescription, queries: Sequence[Query]) -> float | None:
     """Return the factor by which all distances are off, if any. Far rows show it, where noise matters little."""
-    among = Selection([columns.sample(space.ds, "_rowid", RANDOM_ROWS)["id"].combine_chunks()])
-    far = [replace(query, among=among, nearest={}) for query in queries[:QUERIES]]
-    found = pairs(truth.grade(space, far, truth.ask(space, far)), correction(request, space, index))
+    count = min(max(LEAST_ROWS, space.ds.count_rows() // 1000), MOST_ROWS)
+    among = Selection([columns.sample(space.ds, "_rowid", count)["id"].combine_chunks()])
+    # With a lower limit, the hits would be those whose estimates happen to be too small.
+    far = [replace(query, k=count, among=among, nearest={}) for query in queries[:QUERIES]]
+    answers = truth.ask(space, far, {"nprobes": FIXED_PROBES})
+    found = pairs(truth.grade(space, far, answers), correction(request, space, index))
     size = math.fsum(exact * exact for _, exact in found)
-    if not size:
+    if len(found) < ENOUGH or not size:
         return None
     factor = math.fsum(estimate * exact for estimate, exact in found) / size
     left = math.hypot(*(estimate - factor * exact for estimate, exact in found))

@@ -19,7 +19,12 @@ class Selection:
     """The rows that pass a filter. They are given to Lance by their ids, so no scalar index has a part in the test."""
 
     def __init__(self, ids: Iterable[pa.Array] = ()) -> None:
-        self.parts = list(ids)
+        self._parts = list(ids)
+
+    def add(self, ids: pa.Array) -> None:
+        """Add rows, before `ids` is first read."""
+        if len(ids):
+            self._parts.append(ids)
 
     @classmethod
     def of(cls, rows: Iterable[int]) -> Selection:
@@ -27,7 +32,7 @@ class Selection:
 
     @functools.cached_property
     def ids(self) -> pa.Array:
-        return pa.chunked_array(self.parts, pa.uint64()).combine_chunks().sort()
+        return pa.chunked_array(self._parts, pa.uint64()).combine_chunks().sort()
 
     @functools.cached_property
     def encoded(self) -> bytes:

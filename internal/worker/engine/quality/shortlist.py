@@ -8,7 +8,7 @@ import os
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 import pyarrow as pa
@@ -20,7 +20,8 @@ from engine.quality.space import STREAMED, Space
 
 VALUES = 1 << 20  # in a batch
 THREADS = min(os.cpu_count() or 1, 16)
-SAME = 4e-6  # of a vector's squared length: what rounding can add to the distance of its copy
+# Squared distances, as shares of the query's squared length. A product rounds too much for close rows.
+CLOSE, SAME = 1e-3, 1e-12
 MOST_COPIES = 20_000  # of a query; one with more is left out
 
 
@@ -47,16 +48,29 @@ def find(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
 
 
 def scanned(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
-    """Let Lance scan the column for each query. That finds no more copies than the limit."""
-    found = []
-    for query in queries:
-        hits = space.search(replace(query, k=query.k + 1), space.exactly, **STREAMED).hits
-        base = next((distance for row, distance in hits if row == query.own), None)
-        copies = frozenset(row for row, distance in hits if distance == base) | {query.own}
-        others = [(row, distance - (base or 0)) for row, distance in hits if row not in copies]
-        finite = [hit for hit in others if math.isfinite(hit[1])]
-        found.append(Shortlist(finite, frozenset(row for row in copies if row is not None)))
-    return found
+    """Let Lance scan the rows of each filter. That finds no more copies than the limit."""
+    hits: list[Hits] = [[] for _ in queries]
+    for among, numbers in by_filter(queries).items():
+        k = 1 + max(queries[number].k for number in numbers)
+        for hit in space.scan([queries[number].vector for number in numbers], k, among).to_pylist():
+            if math.isfinite(hit["_distance"]):
+                hits[numbers[hit["query_index"]]].append((hit["_rowid"], hit["_distance"]))
+    return [without_copies(query, found) for query, found in zip(queries, hits, strict=True)]
+
+
+def without_copies(query: Query, hits: Hits) -> Shortlist:
+    base = next((distance for row, distance in hits if row == query.own), None)
+    copies = {row for row, distance in hits if distance == base}
+    others = sorted((distance - (base or 0), row) for row, distance in hits if row not in copies)
+    own = [] if query.own is None else [query.own]
+    return Shortlist([(row, distance) for distance, row in others], frozenset([*copies, *own]))
+
+
+def by_filter(queries: Sequence[Query]) -> dict[Selection | None, list[int]]:
+    numbers: dict[Selection | None, list[int]] = {}
+    for number, query in enumerate(queries):
+        numbers.setdefault(query.among, []).append(number)
+    return numbers
 
 
 class Pass:
@@ -74,12 +88,9 @@ class Pass:
         self.precision = "float64" if pa.types.is_float64(space.type.value_type) else "float32"
         self.aim(self.as_points(np.array(list(vectors.values()))))
         stored = {self.place(query.vector) for query in queries if query.own is not None}
-        self.tolerance = np.array([SAME * size if i in stored else -1 for i, size in enumerate(self.sizes)])
+        self.close = np.array([CLOSE * size if i in stored else -1 for i, size in enumerate(self.sizes)])
         self.copies: list[list[int]] = [[] for _ in vectors]
-        alike: dict[Selection | None, list[int]] = {}
-        for number, query in enumerate(queries):
-            alike.setdefault(query.among, []).append(number)
-        self.groups = {among: self.group(numbers) for among, numbers in alike.items()}
+        self.groups = {among: self.group(numbers) for among, numbers in by_filter(queries).items()}
         self.reading = threading.Lock()
 
     def place(self, vector: Vector) -> int:
@@ -105,6 +116,7 @@ class Pass:
         if metric == "cosine":
             points /= np.linalg.norm(points, axis=1, keepdims=True)
         self.sizes = np.einsum("ij,ij->i", points, points)
+        self.points = points
         self.factors = points * (-2 if self.euclidean else -1)
 
     def run(self) -> list[Shortlist]:
@@ -128,14 +140,15 @@ class Pass:
                 return
             present = batch.filter(batch["vector"].is_valid()) if batch["vector"].null_count else batch
             with self.np.errstate(all="ignore"):  # a row with NaN is near nothing
-                self.take(self.distances(present["vector"]), present["_rowid"])
+                self.take(self.vectors(present["vector"]), present["_rowid"])
 
-    def distances(self, column: pa.Array) -> Any:
-        np = self.np
+    def vectors(self, column: pa.Array) -> Any:
         values = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False)
         vectors = self.as_points(values.reshape(-1, self.space.dimension))
-        if self.euclidean:
-            vectors = vectors - self.center
+        return vectors - self.center if self.euclidean else vectors
+
+    def distances(self, vectors: Any) -> Any:
+        np = self.np
         distances = self.factors @ vectors.T
         if self.euclidean:
             distances += np.einsum("ij,ij->i", vectors, vectors)
@@ -144,10 +157,10 @@ class Pass:
         distances += self.sizes[:, None]
         return distances
 
-    def take(self, distances: Any, rows: pa.Array) -> None:
-        ids = rows.to_numpy()
+    def take(self, vectors: Any, rows: pa.Array) -> None:
+        distances, ids = self.distances(vectors), rows.to_numpy()
         passing = {among: self.passing(among, distances, rows) for among in self.groups if among}
-        self.set_copies_aside(distances, ids)
+        self.set_copies_aside(vectors, distances, ids)
         for among, group in self.groups.items():
             if among:
                 group.merge(distances[self.np.ix_(group.places, passing[among])], ids[passing[among]])
@@ -161,16 +174,23 @@ class Pass:
             anchors = [self.place(anchor) for anchor in among.anchors]
             apart = distances[anchors] if self.euclidean else distances[anchors] - self.sizes[anchors, None]
             inside = (apart.argmin(axis=0) == among.place) & in_share(rows, among.share).to_numpy(zero_copy_only=False)
-            among.parts.append(rows.filter(inside))
+            among.add(rows.filter(inside))
             return np.flatnonzero(inside)
         known, ids = among.ids.to_numpy(), rows.to_numpy()
         return np.flatnonzero(np.searchsorted(known, ids, "right") > np.searchsorted(known, ids))
 
-    def set_copies_aside(self, distances: Any, ids: Any) -> None:
-        """However many copies a query has, they take no place in its list."""
-        np = self.np
-        for place in np.flatnonzero(np.fmin.reduce(distances, axis=1, initial=np.inf) <= self.tolerance):
-            same = np.abs(distances[place]) <= self.tolerance[place]
+    def set_copies_aside(self, vectors: Any, distances: Any, ids: Any) -> None:
+        """Measure close rows by their difference. However many are copies, they take no place in a query's list."""
+        np, metric = self.np, self.space.metric
+        for place in np.flatnonzero(np.fmin.reduce(distances, axis=1, initial=np.inf) <= self.close):
+            close = np.flatnonzero(np.abs(distances[place]) <= self.close[place])
+            rows = vectors[close]
+            if metric == "cosine":
+                rows /= np.linalg.norm(rows, axis=1, keepdims=True)
+            apart = np.square(rows - self.points[place]).sum(axis=1)
+            if metric != "dot":
+                distances[place, close] = apart / 2 if metric == "cosine" else apart
+            same = close[apart <= max(SAME, 2 * self.space.resolution) * self.sizes[place]]
             if len(self.copies[place]) <= MOST_COPIES:
                 self.copies[place].extend(ids[same].tolist())
             distances[place, same] = np.inf

@@ -15,7 +15,7 @@ from lance import LanceDataset, LanceScanner
 
 from engine.quality import columns
 from engine.quality.query import Answer, Query, Vector
-from engine.quality.selection import encode
+from engine.quality.selection import Selection, encode
 
 Options = dict[str, Any]  # of a vector query
 
@@ -52,6 +52,11 @@ class Space:
         return int((self.type.value_type if self.multivector else self.type).list_size)
 
     @property
+    def resolution(self) -> float:
+        """Return the least distance that Lance can tell from none. Some are subtracted from one, in float32."""
+        return 1e-6 if self.metric in ("cosine", "dot") else 0
+
+    @property
     def batches(self) -> bool:
         """Say whether one scan can serve many queries."""
         return not self.multivector and "query_index" not in self.ds.schema.names
@@ -84,12 +89,13 @@ class Space:
         """Return the options of a search without the index."""
         return {"metric": self.metric, "use_index": False}
 
-    def scan(self, queries: Sequence[Vector], k: int) -> pa.Table:
+    def scan(self, queries: Sequence[Vector], k: int, among: Selection | None = None) -> pa.Table:
         """Search exactly. The rows have `query_index`, `_distance` and `_rowid`."""
+        only: dict[str, Any] = {"row_addr_allowlist": among.encoded} if among else {}
 
         def flat(query: Sequence[Any]) -> pa.Table:
             nearest = {"column": self.column, "q": query, "k": k, **self.exactly}
-            return self.ds.scanner(["_distance"], nearest=nearest, with_row_id=True, **STREAMED).to_table()
+            return self.ds.scanner(["_distance"], nearest=nearest, with_row_id=True, **STREAMED, **only).to_table()
 
         if self.batches:
             return flat(list(queries))

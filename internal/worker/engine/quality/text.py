@@ -124,9 +124,9 @@ class Sample:
     def scanner(self, word: str, **options: Any) -> LanceScanner:
         return self.ds.scanner(["_score"], full_text_query=self.query(word), with_row_id=True, **options)
 
-    def search(self, word: str, **options: Any) -> LanceScanner:
+    def search(self, word: str) -> LanceScanner:
         """Search as an application does."""
-        return self.ds.scanner(full_text_query=self.query(word), limit=K, **options)
+        return self.ds.scanner(full_text_query=self.query(word), limit=K)
 
     def found(self, word: str) -> set[int]:
         among = f"_rowid IN ({', '.join(map(str, self.rows))})"
@@ -146,7 +146,7 @@ def compare(sample: Sample) -> Measurement:
     try:
         if not re.search(r"\bMatchQuery:", sample.scanner(queries[0]).explain_plan()):
             return {"queries": 1, "wrong": f"{what} does not use the index"}
-        cold = timing.bytes_read(partial(sample.search, queries[0]))
+        cold = timing.bytes_read(partial(sample.scanner, queries[0], limit=K))
         for word in queries:
             what, expected = f"a search for {word[:SHOWN]!r}", sample.expected(word)
             if (found := sample.found(word)) == expected:
@@ -157,17 +157,14 @@ def compare(sample: Sample) -> Measurement:
             )
             if len(differences) > DRIFT * len(queries) or any(map(sample.lost, sorted(expected - found)[:TIMED])):
                 return {"queries": len(queries), "wrong": differences[-1]}
-        took = timing.warm(partial(sample.search, word) for word in queries[:TIMED])
     except BaseException as error:  # a panic in Lance is no Exception
         return failed(what, error)
-    return {
-        "queries": len(queries),
-        "query_ms": took,
-        "scan_ms": search_time(sample.ds, sample.index, queries[0]),
-        "fetches_rows": True,
-        "cold_bytes": cold,
-        "warnings": [f"{first}; another Lance may have split it differently" for first in differences[:1]],
-    }
+    warnings = [f"{first}; another Lance may have split it differently" for first in differences[:1]]
+    return timing.add_times(
+        {"queries": len(queries), "cold_bytes": cold, "warnings": warnings},
+        lambda: timing.warm(partial(sample.search, word) for word in queries[:TIMED]),
+        lambda: search_time(sample.ds, sample.index, queries[0]),
+    )
 
 
 def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
@@ -201,7 +198,7 @@ def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:
         return scan_time(ds, index)  # only an index can search such a column
     copy = lance.write_dataset(texts, f"memory://{uuid.uuid4()}")
     took = timing.warm([partial(copy.scanner, full_text_query=MatchQuery(word, "value"), limit=K)])
-    return round(took * ds.count_rows() / texts.num_rows, 2)
+    return float(took * ds.count_rows() / texts.num_rows)
 
 
 def sample_bytes(ds: LanceDataset, index: IndexDescription) -> int:

@@ -9,11 +9,24 @@ from typing import Any
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
+from engine.outcome import brief
+from engine.protocol import Measurement
 from engine.quality import columns
 
 Scan = Callable[..., LanceScanner]  # takes further arguments of a scanner
 
 SLOW = 1000  # milliseconds; a query that takes so long is not repeated
+
+
+def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[], float]) -> Measurement:
+    """Time an index that has passed. These queries read all columns, so their failure says nothing against it."""
+    try:
+        return found | {"query_ms": query(), "scan_ms": round(scan(), 2), "fetches_rows": True}
+    except BaseException as error:  # a panic in Lance is no Exception
+        if columns.may_pass(error):
+            raise
+        warning = f"queries were not timed, since their rows cannot be read: {brief(error)}"
+        return found | {"warnings": [*found.get("warnings", []), warning]}
 
 
 def warm(scans: Iterable[Scan]) -> float:
@@ -29,7 +42,7 @@ def best_time(scan: Scan) -> float:
 
 
 def bytes_read(scan: Scan) -> int:
-    """Return what a query reads. Only the first one of an index shows what it costs a freshly opened table."""
+    """Return what a search reads. Only the first one of an index shows what it costs a freshly opened table."""
     seen: list[Any] = []
     scan(scan_stats_callback=seen.append).to_table()
     return sum(stats.bytes_read for stats in seen)

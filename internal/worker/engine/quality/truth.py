@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import itertools
 import math
 import statistics
 import struct
@@ -41,7 +42,7 @@ class Recall:
 
 def stored(space: Space, times: int = 1) -> list[Query]:
     """Draw different vectors from the rows. They are spread as the data is, so no query traffic is needed."""
-    count = times * (QUERIES if shortlist.possible(space) else FEW_QUERIES)
+    count = times * (QUERIES if space.batches or shortlist.possible(space) else FEW_QUERIES)
     rows = columns.sample(space.ds, columns.quoted(space.column), 4 * count)
     drawn = sorted(zip(rows["id"].to_pylist(), range(len(rows)), strict=True), key=lambda row: scrambled(row[0]))
     queries: dict[object, Query] = {}
@@ -103,12 +104,13 @@ class Graded:
     query: Query
     answer: Answer
     exact: dict[int, float]  # the distances of its rows
+    resolution: float  # distances that differ by less cannot be told apart
 
     @property
     def recall(self) -> float:
         """A row as near as the k-th neighbour is a hit, or duplicates would be misses."""
-        radius = self.query.radius
-        return min(1, sum(d <= radius + ROUNDING * abs(radius) for d in self.exact.values()) / self.query.wanted)
+        limit = self.query.radius + max(ROUNDING * abs(self.query.radius), self.resolution)
+        return min(1, sum(distance <= limit for distance in self.exact.values()) / self.query.wanted)
 
 
 def ask(space: Space, queries: Sequence[Query], options: Options | None = None, most: float = math.inf) -> list[Answer]:
@@ -131,9 +133,24 @@ def grade(space: Space, queries: Sequence[Query], answers: Sequence[Answer]) -> 
     graded = []
     for (query, answer), more in zip(pairs, computed, strict=True):
         known = query.nearest | more
-        graded.append(Graded(query, answer, {row: known[row] for row in answer.rows if row in known}))
+        exact = {row: known[row] for row in answer.rows if row in known}
+        graded.append(Graded(query, answer, exact, space.resolution))
     return graded
 
 
 def recall(graded: Sequence[Graded]) -> Recall:
     return Recall([one.recall for one in graded])
+
+
+def graded_lists(
+    space: Space, lists: Sequence[Sequence[Query]], options: Options | None = None, most: float = math.inf
+) -> list[list[Graded]]:
+    """Ask and grade lists of queries. A query that is in several is asked once."""
+    queries = list(dict.fromkeys(query for alike in itertools.zip_longest(*lists) for query in alike if query))
+    graded = {one.query: one for one in grade(space, queries, ask(space, queries, options, most))}
+    answered = [[graded[query] for query in some if query in graded] for some in lists]
+    return list(filter(None, answered))
+
+
+def hardest(lists: Sequence[list[Graded]]) -> list[Graded]:
+    return min(lists, key=lambda graded: recall(graded).value)

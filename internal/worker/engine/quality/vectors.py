@@ -37,7 +37,7 @@ def is_vector(index: IndexDescription) -> bool:
     return index.type_url.endswith("VectorIndexDetails") or is_vector_type(type_of(index))
 
 
-def cache_size(index_type: str, size: int, partitions: float) -> int:
+def cache_size(index_type: str, size: int, partitions: int) -> int:
     """Return the bytes of an index cache that holds what one query reads: some partitions, or all of a graph."""
     if not is_vector_type(index_type):
         return CACHE
@@ -45,10 +45,16 @@ def cache_size(index_type: str, size: int, partitions: float) -> int:
     return max(CACHE, int(2 * size * probed))
 
 
-def cache_for(index: IndexDescription) -> int:
-    """Size the cache by the manifest alone, since the index may be damaged."""
-    rows = (index.details or {}).get("target_partition_size") or 1
-    return cache_size(type_of(index), index.total_size_bytes or 0, index.num_rows_indexed / rows)
+def cache_for(ds: LanceDataset, index: IndexDescription) -> int:
+    size = index.total_size_bytes or 0
+    if 2 * size <= CACHE or not is_vector(index):
+        return CACHE
+    try:
+        return cache_size(type_of(index), size, partitions(ds, index))
+    except BaseException as error:  # the test of a damaged index will say so
+        if columns.may_pass(error):
+            raise
+        return CACHE
 
 
 def partitions(ds: LanceDataset, index: IndexDescription) -> int:
@@ -72,29 +78,32 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
     if not workload.plain:
         return columns.untested("the column has too few different vectors")
     try:
-        return examine(request, space, index, workload)
+        found = examine(request, space, index, workload)
     except BaseException as error:  # a panic in Lance is no Exception
         if not columns.blames_index(error):
             raise
         return {"queries": len(workload.plain), "wrong": f"a vector search fails: {brief(error)}"}
+    if not finds_right_rows(found):
+        return found
+    timed = [Query(query.vector) for query in workload.plain[:TIMED]]
+    scans = [partial(space.scanner, query) for query in timed]
+    return timing.add_times(found, partial(timing.warm, scans), partial(scan_time, space, timed[0]))
 
 
 def examine(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
-    found: Measurement = {"queries": len(workload.plain)}
-    timed = [Query(query.vector) for query in workload.plain[:TIMED]]
-    cold = timing.bytes_read(partial(space.scanner, timed[0]))
-    plan = space.scanner(timed[0]).explain_plan()
+    first = Query(workload.plain[0].vector)
+    found: Measurement = {"queries": len(workload.plain), "cold_bytes": space.search(first).bytes_read}
+    plan = space.scanner(first, columns=["_distance"]).explain_plan()
     if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
         return found | {"wrong": "the plan of a vector search does not use the index"}
-    graded = plain(space, workload)
+    lists = truth.graded_lists(space, workload.plain_lists)
+    graded = truth.hardest(lists)
     recall = truth.recall(graded)
     found |= {"recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
-    found |= {"query_ms": timing.warm(partial(space.scanner, query) for query in timed), "fetches_rows": True}
-    found |= {"scan_ms": scan_time(space, timed[0]), "cold_bytes": cold}
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}
-    found |= scores.error(graded, scores.correction(request, space, index))
-    found |= filtered(space, workload.filtered, reads(index))
+    found |= scores.error(lists, scores.correction(request, space, index))
+    found |= filtered(space, workload.filtered, recall, reads(index))
     long = truth.grade(space, workload.long, truth.ask(space, workload.long, most=reads(index)))
     found["recall_at_100"] = round(truth.recall(long).value, 4)
     if factor := scores.other_scale(request, space, index, workload.plain):
@@ -117,21 +126,15 @@ def reads(index: IndexDescription) -> int:
     return max(CACHE, index.total_size_bytes or 0)
 
 
-def plain(space: Space, workload: Workload) -> list[Graded]:
-    """Return the answers to the harder list of plain queries."""
-    lists = (workload.plain, workload.with_near_copies)
-    queries = list(dict.fromkeys(query for some in lists for query in some))
-    graded = dict(zip(queries, truth.grade(space, queries, truth.ask(space, queries)), strict=True))
-    return min(([graded[query] for query in some] for some in lists if some), key=lambda some: truth.recall(some).value)
-
-
-def filtered(space: Space, cases: Sequence[Case], most: int) -> Measurement:
+def filtered(space: Space, cases: Sequence[Case], plain: Recall, most: int) -> Measurement:
     results: list[FilteredRecall] = []
     for case in cases:
         graded = truth.grade(space, case.queries, truth.ask(space, case.queries, most=most))
         results.append(described(case, truth.recall(graded), scores.infinite(graded)))
     if not results:
         return {}
+    if plain.value < min(result["recall"] for result in results):
+        results.append(described(Case("nearly all rows", "", []), plain, infinite=False))
     worst = worst_filter({"filters": results})
     return {"filters": results, "filtered_recall": worst["recall"], "filtered_recall_error": worst["recall_error"]}
 
@@ -183,4 +186,4 @@ def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index."""
     part = columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
     took = timing.warm([partial(space.scanner, query, space.exactly, fragments=part, prefilter=True)])
-    return round(took * timing.times_larger(space.ds, part), 2)
+    return took * timing.times_larger(space.ds, part)

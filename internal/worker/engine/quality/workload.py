@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from engine.protocol import Request
@@ -16,7 +16,8 @@ LONG = 100  # the limit of a query for many rows
 SPARE, FEW_SPARE = 22, 10  # neighbours that are kept beyond the limit; the second for all but plain queries
 DEPTH = copies.MOST + LONG + FEW_SPARE
 FILTERED_DEPTH = copies.MOST + K + FEW_SPARE
-MORE = 4  # times as many queries for a table of duplicates, where each gets all of its rows or none
+REPEATED = 0.25  # of the queries have many copies in a table of duplicates
+MORE = 4  # times as many queries there, since each gets all of its rows or none
 
 
 @dataclass(frozen=True)
@@ -41,9 +42,9 @@ class Workload:
     long: list[Query] = field(default_factory=list)
     filtered: list[Case] = field(default_factory=list)
 
-    def __iter__(self) -> Iterator[Query]:
-        filtered = [query for case in self.filtered for query in case.queries]
-        return iter(dict.fromkeys([*self.plain, *self.with_near_copies, *self.long, *filtered]))
+    @property
+    def plain_lists(self) -> list[list[Query]]:
+        return [self.plain, self.with_near_copies]
 
 
 def draw(space: Space, request: Request) -> Workload:
@@ -58,7 +59,8 @@ def draw(space: Space, request: Request) -> Workload:
     asked = [*probes.values(), *(option for kind in tries for options in kind.values() for option in options)]
     found = dict(zip(asked, shortlist.find(space, asked), strict=True))
     lists = {query: found[probe] for query, probe in probes.items()}
-    if 4 * sum(len(hiding(query, lists[query]).hidden) > K // 2 for query in drawn) > len(drawn):
+    repeated = sum(len(found.copies) > K // 2 for found in lists.values())
+    if repeated > REPEATED * len(drawn) and shortlist.possible(space):
         rows = {query.own for query in drawn}
         more = [query for query in truth.stored(space, MORE) if query.own not in rows]
         lists |= zip(more, shortlist.find(space, [replace(query, k=DEPTH) for query in more]), strict=True)

@@ -92,3 +92,28 @@ def test_near_copies_end_at_a_gap(distances, hidden):
     hits = list(enumerate(distances))
     assert copies.near(Query([], own=-1), hits) == set(range(hidden))
     assert not copies.near(Query([]), hits), "a user's own query is taken as it is"
+
+
+@pytest.mark.parametrize("noise", [1e-3, 1e-2])
+def test_queries_may_be_near_copies_themselves(tmp_path, noise):
+    """Then the hard part is to rank the rows of one group, under filters and with query options too."""
+
+    def drawn(count, seed):
+        dice = np.random.default_rng(seed)
+        templates = embeddings(40, dimension=DIMENSION)[dice.integers(0, 40, count)]
+        return (templates + noise * dice.normal(size=templates.shape)).astype(np.float32)
+
+    rows, queries = drawn(1600, 0), drawn(100, 1)
+    uri = table(tmp_path / "t", rows)
+    found = measured(named(uri, "IVF_SQ", properties={"num_partitions": 1}))
+    real = held_out_recall(lance.dataset(uri), rows, queries)
+    assert found["filtered_recall"] <= found["recall"] <= real + 2 * found["recall_error"] < 0.9
+    options = found["options"][0]
+    refined = held_out_recall(lance.dataset(uri), rows, queries, refine_factor=options["refine_factor"])
+    assert options["recall"] == pytest.approx(refined, abs=0.08)
+
+
+@pytest.mark.parametrize("metric", ["l2", "cosine"])
+def test_copies_that_differ_by_rounding_do_not_fail_an_exact_index(tmp_path, metric):
+    uri = table(tmp_path / "t", copied(30, 30, 1e-3))
+    assert measured(chosen(uri, metric=metric))["recall"] >= 0.99

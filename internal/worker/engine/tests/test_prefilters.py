@@ -125,3 +125,11 @@ def test_filters_on_any_column(tmp_path, values, sizes):
     found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"], []) if kind.column]
     seen = {len(selection.ids) for kind in found for selection in kind.selections}
     assert (seen <= sizes, bool(seen)) == (True, bool(sizes))
+
+
+@pytest.mark.parametrize("name", ["items", "items.item.a"])
+def test_a_filter_that_cannot_be_tested_is_named_and_replaced(tmp_path, name):
+    rows = pa.table({"items": [[{"a": i}] for i in NUMBERS], "vector": column(VECTORS[:600])})
+    found = measured(chosen(lance.write_dataset(rows, tmp_path / "t").uri, filter_columns=[name]))
+    assert f"no filter on {name} could be tested" in found["warnings"][0]
+    assert any("category" in result["filter"] for result in found["filters"])

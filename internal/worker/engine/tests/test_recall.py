@@ -258,18 +258,17 @@ def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
     monkeypatch.setattr(truth, "QUERIES", 16)
     drawn = workload.draw(space, {})
     assert (len(drawn.plain) >= 16, len(drawn.filtered)) == (True, 4)
-    for query in drawn:
+    for query in [*drawn.plain, *drawn.with_near_copies, *drawn.long, *(q for c in drawn.filtered for q in c.queries)]:
         exact = [distance for _, distance in space.search(query, space.exactly).hits]
         assert list(query.nearest.values())[: query.k] == pytest.approx(exact, rel=1e-4, abs=1e-5)
 
 
 def test_recall_is_the_same_without_numpy(uri, monkeypatch):
-    monkeypatch.setattr(truth, "QUERIES", truth.FEW_QUERIES)
     fast = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 20}))
     monkeypatch.setattr(shortlist, "possible", lambda _: False)
     slow = measured(checked(uri))
     assert (slow["recall"], slow["recall_at_100"]) == (fast["recall"], fast["recall_at_100"])
-    assert slow["filters"] == fast["filters"][:-1]
+    assert slow["filters"][:3] == fast["filters"][:3]
 
 
 @pytest.mark.parametrize("metric", ["l2", "cosine"])
@@ -368,3 +367,18 @@ def test_a_check_with_the_users_own_queries(uri):
     queries = 3 * np.random.default_rng(0).normal(size=(60, DIMENSION)).astype("<f4")
     found = measured(checked(uri, queries=base64.b64encode(queries.tobytes()).decode()))
     assert (found["queries"], found["recall"]) == (60, pytest.approx(true_recall(uri, queries=queries), abs=0.005))
+
+
+@pytest.mark.parametrize("damage", [lambda file: file.write_bytes(bytes(file.stat().st_size)), Path.unlink])
+def test_damage_in_another_column_is_not_blamed_on_an_index(tmp_path, damage):
+    words = [f"word{i} of lance" for i in range(500)]
+    ds = lance.write_dataset(pa.table({"id": range(500), "text": words, "vector": column(embeddings(500))}), tmp_path)
+    ds.create_index("vector", "IVF_RQ", num_bits=1, num_partitions=10)
+    ds.create_scalar_index("id", "BTREE")
+    ds.create_scalar_index("text", "INVERTED")
+    ds.add_columns({"extra": "id + 1"})
+    damage(tmp_path / "data" / ds.get_fragments()[0].data_files()[1].path)
+    found = checked(ds.uri)["measurements"]
+    assert [("wrong" in m, "query_ms" in m, "not timed" in m["warnings"][0]) for m in found] == [
+        (False, False, True)
+    ] * 3
