@@ -43,7 +43,7 @@ type index struct {
 }
 
 // SetsMetric reports whether queries that name no metric get another one from the index than they would without any.
-func (x index) SetsMetric() bool {
+func (x *index) SetsMetric() bool {
 	return x.Metric != "" && x.Metric != lance.L2 && x.Metric != "hamming"
 }
 

@@ -68,7 +68,7 @@ func splitIndexWord(word string) (column, kind string) {
 }
 
 // dropVectorSettings removes what an index got only because its column might have held vectors.
-func (x *Index) dropVectorSettings() {
+func dropVectorSettings(x *Index) {
 	IndexGoal{Recall: new(0.0), MaxSize: new(int64(0)), Metric: new(""), Filters: []string{}}.Set(x)
 }
 
@@ -90,7 +90,7 @@ func (r *Rule) AskFor(words []string) {
 			old = slices.Delete(slices.Clone(old), i, i+1)
 		}
 		if t, known := indextype.Parse(kind); known && !t.IsVector() && x.Type == "" {
-			x.dropVectorSettings()
+			dropVectorSettings(&x)
 		}
 		if kind != "" {
 			x.Type = indextype.Type(kind)
