@@ -52,6 +52,8 @@ type Measurement struct {
 	FetchesRows bool  `cbor:"25,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query with limit 10 that fetches all columns; otherwise of the search alone"`
 
 	DistanceScale float64 `cbor:"26,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"with wrong: the rows are right, but distances are so many times the exact ones"`
+
+	LongTexts bool `cbor:"27,keyasint,omitzero" json:"long_texts,omitzero" level:"3" doc:"the column holds long texts, and the index finds only whole values; the first warning says so"`
 }
 
 // FilterTrial is the recall of vector queries under one kind of filter.

@@ -11,7 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-// Bounds of an index's quality. With MaxIndexStatuses of them, a table's status must fit a record.
+// Bounds of an index's quality. With MaxIndexStatuses of them, a table's status must fit a record, and once trimmed, a command.
 const (
 	MaxSamples    = 8
 	maxSampleWord = 32
@@ -68,6 +68,15 @@ func (s *Sample) MeasuredUnder(filters []string) bool {
 	return s.FilterKey == indextype.FilterKey(filters)
 }
 
+// superseded returns a sample without what is read only of the newest one.
+func superseded(s Sample) Sample {
+	s.FilteredRecallError = 0
+	s.FilterKey = 0
+	s.ColdBytes = 0
+	s.DistanceScale = 0
+	return s
+}
+
 // OtherKind reports whether an index is known to have another type or metric than was measured. The sample may be nil.
 func (s *Sample) OtherKind(kind, metric string) bool {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
@@ -102,12 +111,18 @@ func (q Quality) Voided() Quality {
 }
 
 func (q Quality) with(s Sample) Quality {
-	q.History = append(slices.Clone(q.History[max(len(q.History)-MaxSamples+1, 0):]), s)
+	q.History = slices.Clone(q.History[max(len(q.History)-MaxSamples+1, 0):])
+	if last := q.Newest(); last != nil {
+		*last = superseded(*last)
+	}
+	q.History = append(q.History, s)
+	baseline := superseded(s)
+	baseline.FilterKey = s.FilterKey
 	if q.Baseline == nil || q.Baseline.Recall == nil || q.Baseline.OtherKind(s.Type, s.Metric) {
-		q.Baseline = &s
+		q.Baseline = &baseline
 	}
 	if s.FetchesRows && !q.Baseline.FetchesRows { // earlier releases tested with easier queries, and timed only the search
-		q.Baseline = &s
+		q.Baseline = &baseline
 		q.BuiltFor = 0
 	}
 	return q
@@ -123,7 +138,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next := q.Voided()
 	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
 	next.BuiltFor = goal.Recall
-	next.Repaired = r.Creator == ActorSystem && (q.Wrong != "" || q.Repaired)
+	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
 	if goal.Choose {
 		next.BuiltFor = cmp.Or(goal.Recall, indextype.DefaultRecall)
 	}
@@ -139,6 +154,9 @@ func (q Quality) afterBuild(r *Record) Quality {
 	default:
 		next.Goal = indextype.Goal{Choose: goal.Choose, Recall: goal.Recall, MaxSize: goal.MaxSize, Filters: q.filtersAfter(goal)}
 	}
+	if goal.NoFilters {
+		next.Goal.Filters = nil
+	}
 	if len(r.Result.Measurements) == 0 { // an older worker, or another backend
 		next.Goal.Choose = false
 		next.BuiltFor = 0
@@ -149,6 +167,11 @@ func (q Quality) afterBuild(r *Record) Quality {
 	s.Version = cmp.Or(r.Result.Commit.Version, r.Snapshot.DatasetVersion+1)
 	s.Transaction = r.Result.Commit.Transaction
 	return next.with(s)
+}
+
+// wrongRows reports whether the newest sample found more than distances of another scale.
+func (q Quality) wrongRows() bool {
+	return q.Wrong != "" && cmp.Or(q.Newest(), &Sample{}).DistanceScale == 0
 }
 
 // filtersAfter returns the filter columns that a person has set, once a person's build has ended. Inherited ones may be a rule's.

@@ -16,6 +16,8 @@ const (
 	MaxIndexStatuses = 128
 	maxBackoffs      = 64
 	maxCharges       = 32
+	// maxTableSamples bounds the histories of all indexes together. It leaves each the two that confirm a slowdown.
+	maxTableSamples = 2 * MaxIndexStatuses
 	// LongestBackoff bounds the wait after failures.
 	LongestBackoff = 24 * time.Hour
 	// CheckBudget is how many bytes the checks of one table may read in a day, on average.
@@ -138,6 +140,28 @@ func (s *PlannerStatus) Clone() *PlannerStatus {
 	c.Backoffs = slices.Clone(s.Backoffs)
 	c.Charges = slices.Clone(s.Charges)
 	return &c
+}
+
+// Trimmed returns the status with the longest histories shortened, so that it fits a command however many indexes it has.
+func (s *PlannerStatus) Trimmed() *PlannerStatus {
+	if s == nil {
+		return nil
+	}
+	s = s.Clone()
+	for most := MaxSamples - 1; s.samples() > maxTableSamples; most-- {
+		for i := range s.Indexes {
+			q := &s.Indexes[i].Quality
+			q.History = q.History[max(len(q.History)-most, 0):]
+		}
+	}
+	return s
+}
+
+func (s *PlannerStatus) samples() (n int) {
+	for _, x := range s.Indexes {
+		n += len(x.Quality.History)
+	}
+	return n
 }
 
 // Rev returns the revision, which is 0 for nil.

@@ -26,11 +26,13 @@ type Goal struct {
 	Filters []string `cbor:"6,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"columns by which queries filter; the recall must hold under such filters, too"`
 	// InheritedFilters is Inherited for the filters.
 	InheritedFilters bool `cbor:"7,keyasint,omitzero" json:"inherited_filters,omitzero" level:"3" doc:"the request names no filters, so the job has those of the index"`
+	// NoFilters tells an empty list from a missing one, which leaves the index its filter columns.
+	NoFilters bool `cbor:"8,keyasint,omitzero" json:"no_filters,omitzero" level:"3" doc:"the request has an empty list of filters, so those of the index do not apply"`
 }
 
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
-	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters
+	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
@@ -44,7 +46,7 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 		return nil
 	case len(g.Filters) > 0 && !m.Builds() && m != mutation.Check:
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no filter columns", m), "leave them out")
-	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) == 0):
+	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) == 0 && !g.NoFilters):
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")

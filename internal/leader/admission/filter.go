@@ -10,7 +10,7 @@ import (
 )
 
 // takeFilters holds the filter columns of a job against the table, and gives them their stored spelling. A CHECK that
-// names none gets those of the indexes that it measures.
+// names none may inherit those of the indexes that it measures.
 func (s *Service) takeFilters(p *plan, d *lance.Dataset) error {
 	goal := &p.spec.Goal
 	if p.sub.Mutation == mutation.Check && p.sub.Filters == nil {
@@ -36,18 +36,20 @@ func (s *Service) takeFilters(p *plan, d *lance.Dataset) error {
 	return nil
 }
 
+// inheritCheckFilters gives a check the filter columns of its vector indexes if all have the same, since a job has one list.
 func (s *Service) inheritCheckFilters(p *plan, d *lance.Dataset) error {
 	qualities, err := s.qualities(p, d)
-	var filters []string
-	for _, q := range qualities {
-		for _, column := range q.Filters {
-			if p.checks(q.Index) && !slices.Contains(filters, column) && len(filters) < indextype.MaxFilters {
-				filters = append(filters, column)
-			}
+	var lists [][]string
+	for _, x := range d.Indexes {
+		if filters := planner.QualityOf(qualities, x.Name).Filters; p.checks(x.Name) && (x.Vector() || len(filters) > 0) {
+			lists = append(lists, filters)
 		}
 	}
-	p.spec.Goal.Filters = filters
-	p.spec.Goal.InheritedFilters = len(filters) > 0
+	lists = slices.CompactFunc(lists, func(a, b []string) bool { return indextype.FilterKey(a) == indextype.FilterKey(b) })
+	p.spec.Goal = indextype.Goal{}
+	if len(lists) == 1 && len(lists[0]) > 0 {
+		p.spec.Goal = indextype.Goal{Filters: lists[0], InheritedFilters: true}
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -55,4 +56,34 @@ func TestFiltersThatAreRefused(t *testing.T) {
 			t.Errorf("got %v, want %q", err, says)
 		}
 	}
+}
+
+func TestARetryKeepsAnEmptyListOfFilters(t *testing.T) {
+	for _, s := range []job.Submission{{Mutation: mutation.Check}, {Mutation: mutation.Replace, Column: "vec"}} {
+		c := newCluster(t)
+		s.Table = "indexed"
+		s.Filters = []string{}
+		old := c.cancelled(s)
+		c.must(job.NoteTable{
+			Header: job.Header{At: 6000, Actor: job.ActorSystem}, Store: old.Target.TableKey().Store, Locator: old.Target.Locator,
+			Status: c.statusWith(old.Target, job.IndexStatus{
+				Name: "Vec_IvfPq", Column: "vec", Quality: job.Quality{Goal: indextype.Goal{Choose: true, Recall: 0.9, Filters: []string{"id"}}},
+			}),
+		})
+		out, err := c.service.Retry(t.Context(), "bob", "", old)
+		if err != nil || !reflect.DeepEqual(out.Job.Spec.Goal, indextype.Goal{NoFilters: true}) {
+			t.Errorf("the retry of %s is %+v, %v", s.Mutation, out.Job, err)
+		}
+	}
+}
+
+// statusWith returns the next status of a table, with one index.
+func (c *cluster) statusWith(table job.Target, x job.IndexStatus) *job.PlannerStatus {
+	stored, err := state{c.State}.TableRecord(table.TableKey())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	status := stored.PlannerStatus().Clone()
+	status.Indexes = []job.IndexStatus{x}
+	return status.Next()
 }

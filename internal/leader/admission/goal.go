@@ -26,6 +26,7 @@ func checkGoal(p *plan) error {
 	}
 	if p.level >= 2 {
 		goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
+		goal.NoFilters = p.declinesFilters()
 		p.spec.Goal = goal
 	}
 	return nil
@@ -38,6 +39,12 @@ func (p *plan) asked() indextype.Goal {
 		goal.Filters = p.sub.Filters
 	}
 	return goal
+}
+
+// declinesFilters reports whether a person's request has an empty list of filter columns, where it would inherit some.
+func (p *plan) declinesFilters() bool {
+	inherits := p.sub.Mutation == mutation.Replace || p.sub.Mutation == mutation.Check
+	return inherits && p.level >= indextype.FilterLevel && p.sub.Actor != job.ActorSystem && p.sub.Filters != nil && len(p.sub.Filters) == 0
 }
 
 // leavesChoice reports whether the worker may choose the index, as far as the request and the cluster say.

@@ -41,7 +41,9 @@ func requestOf(old *job.Record) job.Submission {
 	if spec.Goal.Choose || !spec.Goal.Inherited {
 		sub.Recall, sub.MaxSize = spec.Goal.Recall, spec.Goal.MaxSize
 	}
-	if !spec.Goal.InheritedFilters {
+	if spec.Goal.NoFilters {
+		sub.Filters = []string{}
+	} else if !spec.Goal.InheritedFilters {
 		sub.Filters = spec.Goal.Filters
 	}
 	if spec.Goal.Choose || slices.Contains(spec.Inherited(), indextype.TypeProperty) {

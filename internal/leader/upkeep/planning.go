@@ -213,6 +213,7 @@ func (r *run) note(key job.TableKey, note job.NoteTable) error {
 	note.Header = job.Header{At: times.MillisOf(r.cfg.Now()), Actor: job.ActorSystem}
 	note.Store = key.Store
 	note.Locator = key.Locator
+	note.Status = note.Status.Trimmed()
 	_, err := r.cfg.Propose(ctx, note)
 	return err
 }
