@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const (
@@ -93,7 +94,7 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
 		return &statusError{
 			status: exitWrongRows, message: "distances of another scale with " + strings.Join(wrong, ", "),
-			next: "a rebuild changes the application's scores, so adjust its thresholds and then run: " + strings.Join(text.Rebuilds(j), " && "),
+			next: planner.ScaleAdvice + "run: " + strings.Join(text.Rebuilds(j), " && "),
 		}
 	case text.Checked(j) && len(wrong) > 0:
 		return &statusError{

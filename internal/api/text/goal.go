@@ -1,7 +1,9 @@
 package text
 
 import (
+	"encoding/csv"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,15 +38,32 @@ func ParseSize(s string) (int64, error) {
 	return value.Size(s)
 }
 
-// ParseColumns reads columns with commas between them. The list is never nil, so that an empty one counts as given.
+// ParseColumns reads columns with commas between them. As in CSV, a name with a comma is in double quotes. The list is never
+// nil, so that an empty one counts as given.
 func ParseColumns(s string) []string {
+	r := csv.NewReader(strings.NewReader(s))
+	r.FieldsPerRecord = -1
+	r.LazyQuotes = true
+	r.TrimLeadingSpace = true
+	records, _ := r.ReadAll() // with these options any text is valid
 	columns := []string{}
-	for column := range strings.SplitSeq(s, ",") {
+	for _, column := range slices.Concat(records...) {
 		if column = strings.TrimSpace(column); column != "" {
 			columns = append(columns, column)
 		}
 	}
 	return columns
+}
+
+// FormatColumns writes columns so that ParseColumns reads them.
+func FormatColumns(columns []string) string {
+	fields := slices.Clone(columns)
+	for i, column := range fields {
+		if strings.ContainsAny(column, `,"`) {
+			fields[i] = `"` + strings.ReplaceAll(column, `"`, `""`) + `"`
+		}
+	}
+	return strings.Join(fields, ", ")
 }
 
 // Size is a size bound in its shortest exact spelling, which ParseSize reads.

@@ -173,12 +173,15 @@ func filteredShortfall(m job.Measurement, j api.Job) string {
 	if !Checked(j) || len(goal.Filters) == 0 || m.FilteredRecall == nil || *m.FilteredRecall+m.FilteredRecallError >= target {
 		return ""
 	}
+	if goal.InheritedFilters && j.Targets[m.Index] == 0 { // an index with filter columns has a target
+		return ""
+	}
 	if goal.InheritedFilters {
 		return fmt.Sprintf("filtered recall is below the index's target of %g", target)
 	}
 	command := job.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0)
 	for _, column := range goal.Filters {
-		command += " --filter " + safetext.Quoted(column)
+		command += " --filter " + safetext.Quoted(FormatColumns([]string{column}))
 	}
 	return fmt.Sprintf("filtered recall is below %g; for an index that holds it, run: %s", target, command)
 }
@@ -247,8 +250,12 @@ func Millis(ms float64) string {
 // Rebuilds are the commands that rebuild the indexes that gave wrong rows or distances.
 func Rebuilds(j api.Job) (commands []string) {
 	for _, m := range Measurements(j) {
+		var recall float64
+		if m.DistanceScale != 0 { // see planner.ScaleAdvice
+			recall = cmp.Or(j.Targets[m.Index], indextype.DefaultRecall)
+		}
 		if m.Wrong != "" {
-			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, 0))
+			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall))
 		}
 	}
 	return commands

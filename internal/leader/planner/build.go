@@ -59,14 +59,11 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	st, rows := p.index(x.Name), p.report.Rows
 	c = Chore{Mutation: mutation.Replace, Index: x.Name, Rows: max(rows, 0), build: new(p.aimed(want))}
 	var short string
-	switch wrong := p.quality(x.Name).Wrong; {
+	q := p.quality(x.Name)
+	switch {
 	case !there:
-	case p.quality(x.Name).WrongScale():
-		short = "its distances have another scale"
-		c.Reason = "a check found: " + wrong
-		p.heldForScale(&c, want.Column)
-	case wrong != "":
-		short, c.Reason = "it gives wrong rows", "a check found: "+wrong
+	case q.Wrong != "" && !q.WrongScale():
+		short, c.Reason = "it gives wrong rows", "a check found: "+q.Wrong
 		if st.Quality.Repaired {
 			c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and is wrong again; drop it, or choose another type"
 		}
@@ -80,8 +77,13 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
 			c.Stuck, c.Wrong = true, true
 			c.Waits = "new rows would wait for long; set a target with --recall, or choose a good time and run: " +
-				job.RebuildCommand(p.Table, want.Column, x.Name, p.quality(x.Name).Target)
+				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target)
 		}
+	}
+	if short == "" && q.WrongScale() {
+		short = "its distances have another scale"
+		c.Reason = "a check found: " + q.Wrong
+		p.heldForScale(&c, want.Column)
 	}
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", x.Name, short)
 	return c, short != ""

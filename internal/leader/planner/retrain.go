@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,16 +37,18 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case known && p.slowSamples(st) > 1:
 		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
 			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
-	case known && q.Target != 0 && outgrewChoice(st.Quality):
+	case known && q.Target != 0 && outgrewChoice(st):
 		if drawback := drawbackOf(q, st.Quality); drawback != "" {
-			return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and %s", st.Quality.Baseline.Rows, drawback)
+			return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and %s", st.TrainedRows, drawback)
 		}
 	}
 	return "", ""
 }
 
-func outgrewChoice(q job.Quality) bool {
-	return q.Goal.Choose && q.Baseline != nil && q.Newest().Rows >= max(choiceOutgrown*q.Baseline.Rows, choiceRows)
+// outgrewChoice counts from the rows that the index was trained on, since a check may replace the baseline.
+func outgrewChoice(st job.IndexStatus) bool {
+	q := st.Quality
+	return q.Goal.Choose && q.Baseline != nil && q.Newest().Rows >= max(choiceOutgrown*st.TrainedRows, choiceRows)
 }
 
 // drawbackOf says why an index suits only a small table, or nothing. Filter columns may need a single partition at any size.
@@ -59,11 +62,16 @@ func drawbackOf(q IndexQuality, kept job.Quality) string {
 	return ""
 }
 
-// heldForScale keeps maintenance from rebuilding an index with distances of another scale, and says what a person can do.
+// ScaleAdvice precedes the rebuild of an index with distances of another scale. That must let the worker choose the type, since
+// the old one is refused for such an application.
+const ScaleAdvice = "correcting the scale changes the application's scores, so adjust its thresholds;" +
+	" then either upgrade LanceDB past 0.40 and check the index again, or "
+
+// heldForScale keeps distances of another scale from causing a rebuild, and says what a person can do.
 func (p *planner) heldForScale(c *Chore, column string) {
 	c.Stuck = true
 	c.Wrong = true
-	c.Waits = "that changes the application's scores, so adjust its thresholds and then run: " + job.RebuildCommand(p.Table, column, c.Index, 0)
+	c.Waits = ScaleAdvice + retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one
