@@ -179,3 +179,84 @@ func TestAnEmptiedIndexIsNoGain(t *testing.T) {
 		})
 	}
 }
+
+func TestTheFirstCheckAfterAnUpgradeKeepsTheRowsOfTheChoice(t *testing.T) {
+	play(t, func(w *world) {
+		e := measuring(w)
+		e.set = []string{"num_partitions=1"}
+		w.fill(10)
+		w.keep(filtering())
+		for i := range 12 {
+			w.wait(day)
+			w.locked(func() { e.fetches = i >= 5 })
+			w.write("t", 10_000)
+		}
+		if got := w.builds(); len(got) != 2 || !strings.Contains(got[1].Origin.Reason, "chosen for 10000 rows") {
+			t.Errorf("the builds were %+v", got)
+		}
+	})
+}
+
+func TestACheckInheritsOnlyFiltersThatAllItsIndexesHave(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		id := []string{"id"}
+		expect := func(index string, want []string) {
+			w.t.Helper()
+			out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Mutation: mutation.Check, IndexName: index, DryRun: true})
+			if err != nil || !slices.Equal(out.Job.Spec.Goal.Filters, want) {
+				t.Errorf("the check of %q is %+v, %v", index, out.Job, err)
+			}
+		}
+		w.ask(job.Submission{Column: "vec", Filters: id})
+		w.ask(job.Submission{Column: "id"})
+		expect("", id)
+		w.ask(job.Submission{Column: "vec", IndexName: "other"})
+		expect("", nil)
+		expect("vec_idx", id)
+		expect("other", nil)
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec", IndexName: "other", Filters: id})
+		expect("", id)
+	})
+}
+
+func TestAnEmptyListEndsTheFiltersOfAnIndexThatKeepsItsType(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.ask(job.Submission{Column: "vec", IndexType: "ivf_sq", Filters: []string{"id"}})
+		again := job.Submission{Mutation: mutation.Replace, Column: "vec", IndexType: "ivf_sq"}
+		if w.ask(again); len(w.quality().Filters) != 1 {
+			t.Errorf("without a list: %+v", w.quality())
+		}
+		again.Filters = []string{}
+		if w.ask(again); len(w.quality().Filters) > 0 {
+			t.Errorf("after an empty list: %+v", w.quality())
+		}
+	})
+}
+
+func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.ask(job.Submission{Column: "vec"})
+		expect := func(when string, reads, indexes int) {
+			w.t.Helper()
+			w.locked(func() { w.reads = 0 })
+			g, err := w.service.Gains(w.t.Context())
+			if err != nil || w.reads != reads || len(g.Indexes) != indexes {
+				t.Errorf("%s it took %d reads: %+v, %v", when, w.reads, g, err)
+			}
+		}
+		expect("at first", 1, 1)
+		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		expect("again", 0, 1)
+		w.wait(verdictTTL)
+		expect("later", 1, 0)
+		expect("later again", 0, 0)
+		w.ask(job.Submission{Column: "vec"})
+		expect("after a build", 1, 1)
+	})
+}

@@ -21,6 +21,8 @@ const (
 	// them, and for a table that cannot be read, the journal is believed.
 	mostUnwatched = 20
 	unwatchedTime = 2 * time.Second
+	// verdictTTL is how long such a table is not read again, since pages ask for the status every few seconds.
+	verdictTTL = 5 * time.Minute
 )
 
 // Gains adds up the last GainsPeriod of all tables, under a rule or not.
@@ -80,31 +82,59 @@ func isMeasured(status *job.PlannerStatus) bool {
 	return status != nil && slices.ContainsFunc(status.Indexes, func(x job.IndexStatus) bool { return x.Quality.Newest() != nil })
 }
 
-// forgetOutdated reads tables, and takes out the measurements of indexes that are gone, replaced or empty.
+// gainsVerdict says which measurements of an unwatched table no longer hold.
+type gainsVerdict struct {
+	outdated []string // indexes
+	revision int64    // of the status that has the measurements
+	expires  time.Time
+}
+
+// forgetOutdated takes out the measurements of indexes that are gone, replaced or empty. It reads the tables that have no
+// current verdict.
 func (s *Service) forgetOutdated(ctx context.Context, t *report.Tally, p places, records []*job.TableRecord) {
-	ctx, cancel := context.WithTimeout(ctx, unwatchedTime)
+	limited, cancel := context.WithTimeout(ctx, unwatchedTime)
 	defer cancel()
-	var mu sync.Mutex
+	now := s.cfg.Now()
+	cached := *cmp.Or(s.verdicts.Load(), &map[string]gainsVerdict{})
+	verdicts := make([]gainsVerdict, len(records))
 	var reading sync.WaitGroup
-	for _, c := range records {
+	for i, c := range records {
+		if v := cached[c.Locator]; v.revision == c.Status.Rev() && now.Before(v.expires) {
+			verdicts[i] = v
+			continue
+		}
 		reading.Go(func() {
-			target := job.TargetIn(p.catalogs, c.Locator)
-			if target.Store != c.Store { // the master has no way to it
-				return
-			}
-			d, err := s.cfg.Tables.Examine(ctx, target)
-			if err != nil {
-				return
-			}
-			qualities := planner.Qualities(nil, d, c.Status)
-			mu.Lock()
-			defer mu.Unlock()
-			for _, x := range c.Status.Indexes {
-				if planner.QualityOf(qualities, x.Name).Current == nil {
-					t.Forget(c.Locator, x.Name)
-				}
-			}
+			verdicts[i] = gainsVerdict{outdated: s.outdated(limited, p, c), revision: c.Status.Rev(), expires: now.Add(verdictTTL)}
 		})
 	}
 	reading.Wait()
+	current := map[string]gainsVerdict{}
+	for i, c := range records {
+		current[c.Locator] = verdicts[i]
+		for _, index := range verdicts[i].outdated {
+			t.Forget(c.Locator, index)
+		}
+	}
+	if ctx.Err() == nil {
+		s.verdicts.Store(&current)
+	}
+}
+
+// outdated reads a table, and returns the indexes that no measurement describes.
+func (s *Service) outdated(ctx context.Context, p places, c *job.TableRecord) (indexes []string) {
+	target := job.TargetIn(p.catalogs, c.Locator)
+	if target.Store != c.Store { // the master has no way to it
+		return nil
+	}
+	d, err := s.cfg.Tables.Examine(ctx, target)
+	if err != nil {
+		return nil
+	}
+	qualities := planner.Qualities(nil, d, c.Status)
+	for _, x := range c.Status.Indexes {
+		if planner.QualityOf(qualities, x.Name).Current == nil {
+			indexes = append(indexes, x.Name)
+		}
+	}
+	return indexes
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -55,6 +56,8 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	metrics *metrics
+
+	verdicts atomic.Pointer[map[string]gainsVerdict] // by URI; the map is replaced, never changed
 
 	mu  sync.Mutex
 	run *run // nil while stopped
