@@ -101,8 +101,9 @@ type scannedTable struct {
 	Unchecked   bool          `json:"files_unchecked,omitempty"` // some were not looked for
 	Problems    []scanProblem `json:"problems"`                  // the worst first
 
-	degree float64  // of the worst problem
-	cures  []string // commands, in the order in which to run them
+	degree  float64  // of the worst problem
+	cures   []string // commands, in the order in which to run them
+	blocked bool     // it is damaged, and gets no new index
 }
 
 type scanProblem struct {
@@ -163,6 +164,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
+	t.blocked = plan.Blocked != ""
 	if loss := planner.Lost(found.Loss, address, plan.Report); loss != "" {
 		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
 	}
@@ -244,16 +246,22 @@ func (s *scan) end() error {
 	return nil
 }
 
-// advise finds the run that cures the tables, if any can be cured.
+func (s *scan) curable() bool {
+	return slices.ContainsFunc(s.found.Tables, func(t scannedTable) bool { return len(t.cures) > 0 })
+}
+
+// advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.
 func (s *scan) advise() {
-	if !slices.ContainsFunc(s.found.Tables, func(t scannedTable) bool { return len(t.cures) > 0 }) {
-		return
-	}
 	first := rule.Rule{Tables: "local/**"} // that of a first run
 	for _, t := range s.found.Tables {
-		s.found.AddUnindexed(t.Table, &first, t.Report)
+		if !t.blocked {
+			s.found.AddUnindexed(t.Table, &first, t.Report)
+		}
 	}
 	s.found.GroupUnindexed()
+	if !s.curable() && len(s.found.Unindexed) == 0 {
+		return
+	}
 	flags := advisedFlags(first, s.found.IndexAdvice, nil)
 	s.found.Next = strings.TrimSpace("lancemaster run " + safetext.Quoted(s.folder.String()) + " " + flags)
 }
@@ -286,7 +294,12 @@ func (s *scan) people(out *page) {
 	if s.found.Next == "" {
 		return
 	}
-	out.printf("\nThe commands above need a master. To do the maintenance without one: %s\n", s.found.Next)
+	advisedColumnsText(out, s.found.IndexAdvice, nil)
+	if s.curable() {
+		out.printf("\nThe commands above need a master. To do the maintenance without one: %s\n", s.found.Next)
+	} else {
+		out.item("next: %s", s.found.Next)
+	}
 	if _, ruled, _ := s.nearestJournal(s.folder); ruled && len(s.found.Unindexed) > 0 {
 		fmt.Fprintln(out, "If an earlier run was given --index, this replaces that list. A run without flags prints the command that keeps it.")
 	}

@@ -180,8 +180,15 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 	}{{20_000, "384", true}, {20_000, "32", true}, {20_000, "8", false}, {100_000, "8", true}, {10_000, "1536", true}, {9000, "1536", false}} {
 		d.Rows = c.rows
 		d.Fields[1].LogicalType = "fixed_size_list:float:" + c.dimension
-		if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); len(got.Problems) > 0 != c.gains {
-			t.Errorf("%+v: got %+v", c, got.Problems)
+		var out bytes.Buffer
+		s := scan{cli: &cli{Streams: Streams{Out: &out, Err: &screen{}}, now: time.Now}, folder: folder("file:///lake")}
+		found := lance.Found{Dataset: d}
+		found.Locator = "file:///lake/t.lance"
+		s.add(found)
+		err := s.end()
+		advised := len(s.found.Unindexed) == 1 && strings.HasSuffix(s.found.Next, "--index vec") && strings.Contains(out.String(), s.found.Next)
+		if needsCare := err != nil; needsCare != (c.rows >= 100_000) || advised != c.gains {
+			t.Errorf("%+v: %v after\n%s", c, err, &out)
 		}
 	}
 }

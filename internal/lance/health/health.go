@@ -21,11 +21,12 @@ const (
 	DeletedShare       = 0.10 // of the rows of one fragment
 	Segments           = 10   // of one index
 	UnusedBytes        = 1e9
-	// A column without an index needs one from so many vectors on, if they hold so many numbers in all. Workers give fewer
-	// vectors an exact index, and fewer numbers are scanned in about the time that any query takes.
-	UnindexedVectors = 10_000
-	UnindexedNumbers = 500_000
+	UnindexedVectors   = 100_000 // in a column without any index
 
+	// A column gains from an index from so many vectors on, if they hold so many numbers in all. Workers give fewer
+	// vectors an exact index, and fewer numbers are scanned in about the time that any query takes.
+	gainingVectors = 10_000
+	gainingNumbers = 500_000
 	// smallRows is what a fragment has that is not small.
 	smallRows = 100_000
 	// leastDimension is that of an embedding. Shorter lists of numbers are mostly boxes, points or colours.
@@ -146,7 +147,7 @@ func (t Report) UnindexedRows() (most int64) {
 }
 
 func unindexed(d *lance.Dataset) (columns []string) {
-	if d.Rows < UnindexedVectors {
+	if d.Rows < gainingVectors {
 		return nil
 	}
 	for _, f := range d.Fields {
@@ -154,7 +155,7 @@ func unindexed(d *lance.Dataset) (columns []string) {
 		if kind.Kind != lance.VectorKind || kind.Dimension < leastDimension || !strings.HasPrefix(kind.Element, "float") {
 			continue
 		}
-		if d.Rows*int64(kind.Dimension) < UnindexedNumbers {
+		if d.Rows*int64(kind.Dimension) < gainingNumbers {
 			continue
 		}
 		column, err := d.Column(d.PathOf(f.ID))

@@ -58,9 +58,11 @@ func (t Report) Problems(stored int64) []Problem {
 			}
 		}
 	}
-	for _, column := range t.Unindexed { // each search reads all rows, as with an index that covers nothing
-		text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)
-		list = append(list, Problem{Text: text, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
+	if t.Rows >= UnindexedVectors {
+		for _, column := range t.Unindexed { // each search reads all rows, as with an index that covers nothing
+			text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)
+			list = append(list, Problem{Text: text, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
+		}
 	}
 	if t.Rows == indextype.RowsUnknown {
 		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")

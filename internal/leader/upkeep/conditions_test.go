@@ -24,7 +24,8 @@ func TestAllViewsAgreeOnConditions(t *testing.T) {
 		indexes   []lance.Index
 	}{
 		"plain":      {1, 1000, nil},
-		"vectors":    {1, 20_000, nil},
+		"vectors":    {1, 100_000, nil},
+		"smaller":    {1, 20_000, nil},
 		"fragmented": {60, 10, nil},
 		"indexed":    {1, 1000, []lance.Index{btree(0)}},
 		"stale":      {2, 1000, []lance.Index{btree(0)}},
@@ -65,11 +66,27 @@ func TestAllViewsAgreeOnConditions(t *testing.T) {
 		for name, want := range map[string]report.Condition{
 			"default/vectors": report.Degraded, "asks/vectors": report.Healthy, "never/fragmented": report.Degraded, "night/fragmented": report.Due,
 			"never/emptied": report.Degraded, "default/emptied": report.Healthy, "default/deferred": report.Degraded, "default/doubled": report.Attention,
+			"default/smaller": report.Healthy,
 		} {
 			if got := w.show(name); got.Condition != want {
 				t.Errorf("%s is %s, with the problems %q", name, got.Condition, got.Problems)
 			}
 		}
+	})
+}
+
+// A table that is written always has versions within the retention. They are reclaimable space, and no problem.
+func TestVersionsThatWaitForTheRetentionAreNoProblem(t *testing.T) {
+	play(t, func(w *world) {
+		w.loss = lance.Loss{Unused: 5e9}
+		w.write("t", 1000)
+		w.write("t", 1000)
+		w.keep(rule.Rule{Tables: "lake/t"})
+		w.wait(2 * day)
+		if v := w.show("t"); v.Condition != report.Healthy || len(v.Problems) > 0 || v.Reclaimable < 4e9 || len(v.Next) != 1 {
+			t.Errorf("the table is %+v", v)
+		}
+		w.expectAgreement()
 	})
 }
 

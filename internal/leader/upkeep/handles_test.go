@@ -67,7 +67,11 @@ func TestWhichIndexesAreLeftToTheApplication(t *testing.T) {
 			w.keep(rule.Rule{Tables: "lake/t"})
 			w.expectMaintenance(3*hour, !c.left, !c.left)
 			shown := w.show("t")
-			if shown.Condition != report.Healthy || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
+			want := report.Healthy
+			if c.left { // its small fragments and unindexed rows stay
+				want = report.Degraded
+			}
+			if shown.Condition != want || c.left && !strings.Contains(shown.Next[0].Waits, "keeps replacing") {
 				t.Errorf("%+v: the table is %s, and next are %+v", c, shown.Condition, shown.Next)
 			}
 		})
