@@ -13,7 +13,7 @@ import (
 )
 
 // act does what a form asks for, and goes to where the effect can be seen.
-func act(v *visit) (_ string, to any, err error) {
+func act(v *visit) (_ string, _ any, err error) {
 	ofJob := "/jobs/" + url.PathEscape(v.form("job"))
 	switch what := v.r.PathValue("what"); what {
 	case "create", "replace", "drop", "optimize", "compact", "cleanup", "check":
@@ -26,11 +26,9 @@ func act(v *visit) (_ string, to any, err error) {
 			return "", nil, err
 		}
 		api.SetGoal(&s, goal)
-		to, err = v.submit("/jobs", s)
-		return "", to, err
+		return v.submit("/jobs", s)
 	case "retry":
-		to, err = v.submit(ofJob+"/retry", api.Retry{RequestID: cmp.Or(v.form("request_id"), client.NewRequestID())})
-		return "", to, err
+		return v.submit(ofJob+"/retry", api.Retry{RequestID: cmp.Or(v.form("request_id"), client.NewRequestID())})
 	case "cancel":
 		_, err = once[api.Job](v, http.MethodPost, ofJob+"/cancel", api.Verb{Note: "on a page"})
 		return "", seeOther(ofJob), err
@@ -44,16 +42,27 @@ func act(v *visit) (_ string, to any, err error) {
 	return "", nil, &api.Problem{Status: http.StatusNotFound, Detail: "there is no such action"}
 }
 
-// submit asks for a job, and returns the way to its page unless the form names another.
-func (v *visit) submit(path string, body any) (seeOther, error) {
+// submitted is a new job of which applications will notice something.
+type submitted struct {
+	api.Submitted
+	Onward string // the page that follows
+}
+
+// submit asks for a job, and leads to its page unless the form names another. Warnings come first, as the job does not keep them.
+func (v *visit) submit(path string, body any) (string, any, error) {
 	made, err := ask[api.Submitted](v, http.MethodPost, path, nil, body)
-	switch {
-	case err != nil:
-		return "", err
-	case made.Job == nil:
-		return "", &api.Problem{Status: http.StatusConflict, Detail: "there is nothing to do: " + made.Detail}
-	case v.form("back") != "":
-		return seeOther(back(v.r)), nil
+	if err != nil {
+		return "", nil, err
 	}
-	return seeOther(jobPath(made.Job.ID)), nil
+	if made.Job == nil {
+		return "", nil, &api.Problem{Status: http.StatusConflict, Detail: "there is nothing to do: " + made.Detail}
+	}
+	onward := jobPath(made.Job.ID)
+	if v.form("back") != "" {
+		onward = back(v.r)
+	}
+	if len(made.Warnings) > 0 {
+		return "submitted.html", submitted{made, onward}, nil
+	}
+	return "", seeOther(onward), nil
 }

@@ -22,7 +22,7 @@ func postedGoal(form func(string) string) goalFields {
 func goalOf(r rule.Rule) (f goalFields) {
 	for _, x := range r.Indexes {
 		f.Recall = cmp.Or(f.Recall, recallText(x.Recall))
-		f.Filters = cmp.Or(f.Filters, strings.Join(x.Filters, ", "))
+		f.Filters = cmp.Or(f.Filters, text.FormatColumns(x.Filters))
 		f.MaxSize, f.Metric = cmp.Or(f.MaxSize, text.Size(x.MaxSize)), cmp.Or(f.Metric, strings.ToLower(x.Properties()["metric"]))
 	}
 	return f

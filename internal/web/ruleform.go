@@ -115,7 +115,7 @@ var indexFields = []field[rule.Index]{
 	},
 	{
 		input{Name: "filters", Label: "Filter columns", Default: "none", Hint: "the recall target holds under filters on them, too"},
-		func(x *rule.Index) string { return strings.Join(x.Filters, ", ") },
+		func(x *rule.Index) string { return text.FormatColumns(x.Filters) },
 		func(x *rule.Index, s string) error { x.Filters = text.ParseColumns(s); return nil },
 	},
 	{

@@ -191,7 +191,7 @@ var places = map[string]struct{ title, section string }{
 	"home.html": {"Overview", "/"}, "tables.html": {"Tables", "/tables"}, "table.html": {"", "/tables"}, "catalog.html": {"", "/tables"},
 	"rules.html": {"Rules", "/rules"}, "rule.html": {"", "/rules"}, "jobs.html": {"Jobs", "/jobs"}, "job.html": {"", "/jobs"},
 	"workers.html": {"Workers", "/workers"}, "cluster.html": {"Cluster", "/cluster"},
-	"login.html": {"Log in", ""}, "problem.html": {"That did not work", ""},
+	"login.html": {"Log in", ""}, "problem.html": {"That did not work", ""}, "submitted.html": {"Submitted", "/jobs"},
 }
 
 // content returns the template of a page and what it shows, or as data the way to another page.
