@@ -26,10 +26,11 @@ func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
 	a.complete(cmd, "metric", indextype.Metrics()...)
 }
 
-// filterFlag adds --filter. The list is nil until the flag is given, and empty after --filter ”.
+// filterFlag adds --filter. The list is nil until the flag is given, and empty if its value is empty.
 func filterFlag(cmd *cobra.Command, columns *[]string, effect string) {
 	cmd.Flags().Var(columnsFlag{columns}, "filter",
-		fmt.Sprintf("of a vector index: a `COLUMN` by which queries filter; %s; may be given up to %d times", effect, indextype.MaxFilters))
+		fmt.Sprintf("of a vector index: a `COLUMN` by which queries filter; %s; up to %d, repeated or with commas between them;"+
+			` a name with a comma goes in double quotes, as '"a,b"'`, effect, indextype.MaxFilters))
 }
 
 type columnsFlag struct{ columns *[]string }

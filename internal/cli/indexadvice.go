@@ -79,13 +79,6 @@ func (p proseColumn) asked(x rule.Index) bool {
 	return x.Type == "" && strings.EqualFold(strings.ReplaceAll(x.Column, "`", ""), p.Column)
 }
 
-// suggestsFullText reports whether a worker's warning is its hint at a full-text index. The command in it needs a master
-// that stays, so a run gives its own.
-func suggestsFullText(warning string) bool {
-	_, command, _ := strings.Cut(warning, "lancemaster index create TABLE ")
-	return strings.Contains(command, " --type fts")
-}
-
 // noteWarnings keeps what a worker has said of the indexes that a job built or checked.
 func (res *runResult) noteWarnings(j api.Job) {
 	if j.Result == nil {
@@ -93,12 +86,13 @@ func (res *runResult) noteWarnings(j api.Job) {
 	}
 	table := text.TableName(j.Target)
 	for _, m := range j.Result.Measurements {
-		for _, warning := range m.Warnings {
-			if suggestsFullText(warning) && j.Spec.Origin.Rule != "" {
-				res.Prose = append(res.Prose, proseColumn{Table: table, Column: j.Spec.Column, Rule: j.Spec.Origin.Rule})
-			} else {
-				res.IndexWarnings = append(res.IndexWarnings, fmt.Sprintf("%s, index %s: %s", table, m.Index, job.ForTable(warning, table, "")))
-			}
+		warnings := m.Warnings
+		if m.LongTexts && j.Spec.Origin.Rule != "" {
+			res.Prose = append(res.Prose, proseColumn{Table: table, Column: j.Spec.Column, Rule: j.Spec.Origin.Rule})
+			warnings = warnings[min(len(warnings), 1):] // the worker's command needs a master that stays, so a run gives its own
+		}
+		for _, warning := range warnings {
+			res.IndexWarnings = append(res.IndexWarnings, fmt.Sprintf("%s, index %s: %s", table, m.Index, job.ForTable(warning, table, "")))
 		}
 	}
 }

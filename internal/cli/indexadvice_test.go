@@ -3,11 +3,14 @@ package cli
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -18,7 +21,7 @@ import (
 // pasted returns a rule after flags have gone through a shell and the command line.
 func pasted(t *testing.T, r rule.Rule, flags string) rule.Rule {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "bash", "-c", `printf '%s\0' `+flags).Output() //nolint:gosec // the test's own words
+	out, err := exec.CommandContext(t.Context(), "bash", "-c", `printf '%s\0' `+flags).Output()
 	ok(t, err)
 	var given ruleFlags
 	cmd := &cobra.Command{}
@@ -81,5 +84,26 @@ func TestAdviceForManyTablesIsShort(t *testing.T) {
 	}
 	if flags := advisedFlags(r, advice, nil); strings.Count(flags, "--index") != mostAdvised || !strings.HasPrefix(flags, "--index vector --index v499") {
 		t.Errorf("the flags are %s", flags)
+	}
+}
+
+func TestARunGivesItsOwnAdviceOnLongTexts(t *testing.T) {
+	var j api.Job
+	j.Spec = job.Spec{Column: "body", Origin: job.Origin{Rule: "local/**"}}
+	j.Result = &job.Result{Measurements: []job.Measurement{{Index: "body_idx", LongTexts: true, Warnings: []string{"the hint, in any words", "another"}}}}
+	var res runResult
+	res.noteWarnings(j)
+	if len(res.Prose) != 1 || res.Prose[0].Column != "body" || len(res.IndexWarnings) != 1 || !strings.HasSuffix(res.IndexWarnings[0], "another") {
+		t.Errorf("got %+v and %q", res.Prose, res.IndexWarnings)
+	}
+}
+
+func TestAFilterIsWrittenLikeAnIndex(t *testing.T) {
+	var columns []string
+	cmd := &cobra.Command{}
+	filterFlag(cmd, &columns, "")
+	ok(t, cmd.ParseFlags([]string{"--filter", `"a,b"`, "--filter", "c,d"}))
+	if !slices.Equal(columns, []string{"a,b", "c", "d"}) {
+		t.Errorf("got %q", columns)
 	}
 }

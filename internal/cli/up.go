@@ -187,6 +187,7 @@ func (a *cli) ready(ctx context.Context, address string, tables folder, data str
 		Data    string `json:"data"`
 		Next    string `json:"next,omitzero"` // the command that starts maintenance, if no rule does it
 	}{Address: address, Tables: tables.String(), Data: data}
+	maintained := someMaintained
 	if c, err := client.New(client.Config{Addresses: []string{address}}); err == nil {
 		defer c.Close()
 		if !tables.onDisk() {
@@ -194,15 +195,20 @@ func (a *cli) ready(ctx context.Context, address string, tables folder, data str
 				a.report(err)
 			}
 		}
-		at.Next = firstKeep(ctx, c, address)
+		if all, err := c.Rules(ctx); err == nil {
+			maintained = maintenanceUnder(all.Rules)
+		}
+	}
+	if maintained == noneMaintained {
+		at.Next = firstKeep(address)
 	}
 	return a.print(at, func(out *page) {
 		out.printf("Ready: the tables in %s are the catalog local.\n\n", at.Tables)
 		if at.Next != "" {
-			out.printf("Nothing is maintained yet, as they have no rule. To start, run this in another terminal:\n\n  %s\n\n", at.Next)
+			out.printf("%s To start, run this in another terminal:\n\n  %s\n\n", maintained, at.Next)
 			out.printf("New rows are then indexed, small fragments compacted, and versions older than 7 days deleted. Also try:\n\n")
 		} else {
-			out.printf("They are maintained as their rules say. Try, in another terminal:\n\n")
+			out.printf("%s Try, in another terminal:\n\n", maintained)
 		}
 		if at.Address != defaultAddress {
 			fmt.Fprintf(out, "  export LANCEMASTER_ADDR=%s\n", at.Address)
@@ -212,12 +218,26 @@ func (a *cli) ready(ctx context.Context, address string, tables folder, data str
 	})
 }
 
-// firstKeep returns the command that puts the tables of the catalog local under a rule, or nothing if it has one.
-func firstKeep(ctx context.Context, c *client.Client, address string) string {
-	all, err := c.Rules(ctx)
-	if err == nil && slices.ContainsFunc(all.Rules, func(r rule.Rule) bool { return strings.HasPrefix(r.Tables, "local/") }) {
-		return ""
+// What up says of its tables. someMaintained is true of any rules, so it also stands for those that could not be read.
+const (
+	noneMaintained = "Nothing is maintained yet, as they have no rule."
+	someMaintained = "Only those that a rule matches are maintained; table list --state no-rule shows the others."
+	allMaintained  = "They are maintained as their rules say."
+)
+
+// maintenanceUnder says which tables of the catalog local are maintained.
+func maintenanceUnder(rules []rule.Rule) string {
+	switch {
+	case slices.ContainsFunc(rules, func(r rule.Rule) bool { return r.Tables == "local/**" }):
+		return allMaintained
+	case slices.ContainsFunc(rules, func(r rule.Rule) bool { return strings.HasPrefix(r.Tables, "local/") }):
+		return someMaintained
 	}
+	return noneMaintained
+}
+
+// firstKeep returns the command that puts the tables of the catalog local under a rule.
+func firstKeep(address string) string {
 	command := "lancemaster keep 'local/**'"
 	if address != defaultAddress {
 		command += " --addr " + safetext.Quoted(address)
