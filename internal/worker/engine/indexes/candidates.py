@@ -15,7 +15,7 @@ FILE_BYTES = 16_000
 CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
 # Rows times dimensions that a search compares in the time that the rest of a query in LanceDB takes. A choice by the
 # clock would depend on the machine's load; `make bench-recall` shows what the choice costs.
-SPEED = {"IVF_RQ": 400e6, "IVF_PQ": 100e6, "IVF_SQ": 60e6, "IVF_FLAT": 15e6}
+SPEED = {"IVF_RQ": 360e6, "IVF_PQ": 100e6, "IVF_SQ": 80e6, "IVF_FLAT": 13e6}
 
 
 @dataclass(frozen=True)
@@ -23,6 +23,11 @@ class Candidate:
     type: str
     partition: int
     bits: float = 0  # for each dimension; 0: the vectors as they are
+
+    @property
+    def costly(self) -> bool:
+        """Say whether it takes four times the space, or twice the build time, of the next coarser one."""
+        return not self.bits or (self.type, self.bits) == CODES[-1]
 
     def unpruned(self, rows: int) -> Candidate:
         """Return the same code in so few partitions that each query searches all of them."""

@@ -40,6 +40,9 @@ class Bar:
     def cleared(self, trial: Trial) -> bool:
         return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and trial.filtered >= self.aim
 
+    def depends_on_filters(self, unfiltered: Trial) -> bool:
+        return self.cleared(unfiltered) or (self.binds_filters and unfiltered.plain.value >= self.target)
+
     def barely_cleared(self, trial: Trial) -> bool:
         filtered = trial.filtered >= self.target or not self.binds_filters
         return trial.plain.value >= max(self.target + trial.plain.error / 2, self.floor) and filtered
@@ -92,10 +95,10 @@ class Chooser:
             yield next(candidate for candidate, recall in self.recalls.items() if recall >= enough)
 
     def search(self, candidates: Iterable[Candidate], filters: bool) -> Iterator[Candidate]:
-        """Yield those that clear the bar. One that barely does comes before an uncompressed one, and before none."""
+        """Yield those that clear the bar. One that barely does comes before a costly one, and before none."""
         barely: list[Candidate] = []
         for candidate in candidates:
-            if not candidate.bits:
+            if candidate.costly:
                 yield from self.finest(barely)
             if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
                 continue
@@ -120,8 +123,8 @@ class Chooser:
     def affordable(self, candidate: Candidate, fastest: Candidate) -> bool:
         """Say whether a search of all rows takes little longer than one of the fastest candidate."""
         cost = candidate.cost(self.space, self.rows)
-        if cost <= PRICE:  # spares the training
-            return True
+        if not PRICE < cost <= PRICE * fastest.cost(self.space, self.rows):  # however much that one probes
+            return cost <= PRICE
         probes = self.trial(Candidate("IVF_FLAT", fastest.partition), False)
         return probes is not None and cost <= PRICE * fastest.cost(self.space, probes.probed * self.rows)
 
@@ -208,4 +211,5 @@ class Chooser:
 
     def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
         self.job.supervisor.progress("choosing")
-        return self.sample(filters).trial(self.recipe(candidate), max(self.bar.target, self.bar.floor))
+        least = max(self.bar.target, self.bar.floor)
+        return self.sample(filters).trial(self.recipe(candidate), least, self.bar.depends_on_filters)

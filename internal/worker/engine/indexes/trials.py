@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import statistics
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
 from engine import faults
@@ -52,7 +52,7 @@ class Sample:
             filtered=[replace(case, queries=[here[query] for query in case.queries]) for case in cases],
         )
 
-    def trial(self, recipe: Recipe, least: float) -> Trial | None:
+    def trial(self, recipe: Recipe, least: float, wants_filters: Callable[[Trial], bool]) -> Trial | None:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
         with unless_refused():
             self.space.ds.create_index(self.space.column, replace=True, **recipe.arguments())
@@ -62,7 +62,7 @@ class Sample:
             if glance.value + 2 * glance.error < least:
                 return Trial(glance, probed)
             plain = truth.recall(truth.hardest(truth.graded_lists(self.space, self.workload.plain_lists)))
-            if plain.value < least:
+            if not wants_filters(Trial(plain, probed)):
                 return Trial(plain, probed)
             filtered = [truth.recall(self.graded(case.queries)).value for case in self.workload.filtered]
             return Trial(plain, probed, min(filtered, default=1))

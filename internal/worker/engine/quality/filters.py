@@ -78,7 +78,7 @@ class Part:
     def scan_time(self, where: str) -> float:
         """A scan that has found enough rows ends early, in the whole table too."""
         scan = partial(self.query, where, indexed=False)
-        took = timing.warm([scan])
+        took = timing.settled(scan)
         if scan().to_table().num_rows < K:
             took *= timing.times_larger(self.ds, self.fragments)
         return took

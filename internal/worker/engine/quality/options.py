@@ -14,7 +14,7 @@ from engine.quality.query import Query
 from engine.quality.space import FIXED_PROBES, Options, Space
 
 FEW = 50  # queries for each set of options: refining costs a request for each row
-TIMED = 5
+TIMED = 3
 WIDEST_BEAM = 2000
 
 

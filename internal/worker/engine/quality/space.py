@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 import uuid
 from collections.abc import Collection, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
@@ -24,6 +26,7 @@ Options = dict[str, Any]  # of a vector query
 CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
 FIXED_PROBES = 20
 PAIRS = 20_000
+THREADS = 3  # for small searches, each of which leaves the processors idle half of the time
 
 # Lance would read 2 GB ahead.
 STREAMED: dict[str, Any] = {"io_buffer_size": 64 << 20, "batch_readahead": 2, "fragment_readahead": 2}
@@ -104,22 +107,27 @@ class Space:
 
     def distances(self, vectors: Sequence[Vector], rows: Sequence[Collection[int]]) -> list[dict[int, float]]:
         """Return the exact distances from each vector to its rows, the nearest first. A row without one is left out."""
-        found: list[dict[int, float]] = [{} for _ in vectors]
         asked = [i for i, some in enumerate(rows) if some]
         # Lance compares each vector of a group with the rows of all, so a group has a bounded number of pairs.
         size = max(1, math.isqrt(PAIRS * len(asked) // max(1, sum(map(len, rows)))))
-        for start in range(0, len(asked), size):
-            group = asked[start : start + size]
-            copy, ids = self.subset(row for i in group for row in rows[i])
-            if not ids:  # they do not exist
-                continue
-            places = {row: place for place, row in enumerate(ids)}
-            keys = [n * len(ids) + places[row] for n, i in enumerate(group) for row in rows[i] if row in places]
-            pairs = copy.scan([vectors[i] for i in group], len(ids))
-            key = pc.add(pc.multiply(pairs["query_index"].cast("int64"), len(ids)), pairs["_rowid"].cast("int64"))
-            wanted = pc.and_(pc.is_in(key, pa.array(keys, pa.int64())), pc.is_finite(pairs["_distance"]))
-            for hit in pairs.filter(wanted).sort_by("_distance").to_pylist():
-                found[group[hit["query_index"]]][ids[hit["_rowid"]]] = hit["_distance"]
+        groups = [asked[start : start + size] for start in range(0, len(asked), size)]
+        with ThreadPoolExecutor(THREADS) as pool:
+            compared = pool.map(lambda group: self.compare([(vectors[i], rows[i]) for i in group]), groups)
+            found = dict(zip(asked, itertools.chain.from_iterable(compared), strict=True))
+        return [found.get(i, {}) for i in range(len(vectors))]
+
+    def compare(self, group: Sequence[tuple[Vector, Collection[int]]]) -> list[dict[int, float]]:
+        found: list[dict[int, float]] = [{} for _ in group]
+        copy, ids = self.subset(row for _, rows in group for row in rows)
+        if not ids:  # they do not exist
+            return found
+        places = {row: place for place, row in enumerate(ids)}
+        keys = [n * len(ids) + places[row] for n, (_, rows) in enumerate(group) for row in rows if row in places]
+        pairs = copy.scan([vector for vector, _ in group], len(ids))
+        key = pc.add(pc.multiply(pairs["query_index"].cast("int64"), len(ids)), pairs["_rowid"].cast("int64"))
+        wanted = pc.and_(pc.is_in(key, pa.array(keys, pa.int64())), pc.is_finite(pairs["_distance"]))
+        for hit in pairs.filter(wanted).sort_by("_distance").to_pylist():
+            found[hit["query_index"]][ids[hit["_rowid"]]] = hit["_distance"]
         return found
 
     def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:

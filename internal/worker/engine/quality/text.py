@@ -197,7 +197,7 @@ def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:
     if not pa.types.is_string(texts["value"].type) and not pa.types.is_large_string(texts["value"].type):
         return scan_time(ds, index)  # only an index can search such a column
     copy = lance.write_dataset(texts, f"memory://{uuid.uuid4()}")
-    took = timing.warm([partial(copy.scanner, full_text_query=MatchQuery(word, "value"), limit=K)])
+    took = timing.settled(partial(copy.scanner, full_text_query=MatchQuery(word, "value"), limit=K))
     return float(took * ds.count_rows() / texts.num_rows)
 
 

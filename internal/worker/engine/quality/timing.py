@@ -15,7 +15,8 @@ from engine.quality import columns
 
 Scan = Callable[..., LanceScanner]  # takes further arguments of a scanner
 
-SLOW = 1000  # milliseconds; a query that takes so long is not repeated
+SETTLING = 8  # runs
+PATIENCE = 1500  # milliseconds, after which a query is not repeated further
 
 
 def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[], float]) -> Measurement:
@@ -31,12 +32,17 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
 
 def warm(scans: Iterable[Scan]) -> float:
     """Return the median milliseconds of queries whose files are cached, as they are in a running application."""
-    return round(statistics.median(map(best_time, scans)), 2)
+    return round(statistics.median(best_time(scan, 2) for scan in scans), 2)
 
 
-def best_time(scan: Scan) -> float:
+def settled(scan: Scan) -> float:
+    """Time a query without an index. The first few take up to three times as long, until the process has the memory."""
+    return best_time(scan, SETTLING)
+
+
+def best_time(scan: Scan, runs: int) -> float:
     times: list[float] = []
-    while len(times) < 3 and sum(times) < 2 * SLOW:  # noqa: PLR2004
+    while len(times) < runs and (len(times) <= 1 or sum(times) < PATIENCE):
         times.append(columns.timed(lambda: scan().to_table())[1])
     return min(times)
 

@@ -8,6 +8,7 @@ import math
 import statistics
 import struct
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
@@ -15,12 +16,12 @@ import pyarrow as pa
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
-from engine.quality.space import Options, Space
+from engine.quality.space import THREADS, Options, Space
 
 QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
 TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
 Z = 1.96
-LEAST_ASKED = 10  # queries, however much they read
+LEAST_ASKED = 12  # queries, however much they read
 
 
 @dataclass(frozen=True)
@@ -116,12 +117,11 @@ class Graded:
 def ask(space: Space, queries: Sequence[Query], options: Options | None = None, most: float = math.inf) -> list[Answer]:
     """Ask the index, until the queries have read the most bytes: one that probes widely can read all of it."""
     answers: list[Answer] = []
-    read = 0
-    for query in queries:
-        if read > most and len(answers) >= LEAST_ASKED:
-            break
-        answers.append(space.search(query, options))
-        read += answers[-1].bytes_read
+    with ThreadPoolExecutor(THREADS) as pool:
+        for start in range(0, len(queries), LEAST_ASKED):
+            if sum(answer.bytes_read for answer in answers) > most:
+                break
+            answers += pool.map(lambda query: space.search(query, options), queries[start : start + LEAST_ASKED])
     return answers
 
 

@@ -185,5 +185,5 @@ def loses_nearest(space: Space, query: Query, limit: int) -> bool:
 def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index."""
     part = columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
-    took = timing.warm([partial(space.scanner, query, space.exactly, fragments=part, prefilter=True)])
+    took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True))
     return took * timing.times_larger(space.ds, part)

@@ -17,7 +17,7 @@ from engine.job import Job
 from engine.protocol import Supervisor
 from engine.quality import filters
 from engine.tests.conftest import PYLANCE
-from engine.tests.test_engine import request
+from engine.tests.test_engine import request, run
 
 N = 300
 CHINESE = ["我们在北京大学学习数据库", "今天上海的天气非常好", "向量搜索需要建立索引"]
@@ -199,3 +199,9 @@ def test_a_scalar_column_gets_its_type_by_its_values(tmp_path, values, kind, hin
     guess = kind if kind == "LABEL_LIST" else "BTREE"
     chosen, hints = scalars.choose(Job(request(str(tmp_path), "CREATE", "meta.value", guess), Supervisor()), ds)
     assert (chosen, bool(hints)) == (kind, hint)
+
+
+def test_long_texts_under_an_index_of_whole_values_are_marked(tmp_path):
+    uri = lance.write_dataset(pa.table({"text": PROSE}), tmp_path).uri
+    (found,) = run(request(uri, "CREATE", "text", "BTREE", choose=True))["measurements"]
+    assert (found["long_texts"], found["fetches_rows"], found["cold_bytes"] > 0) == (True, True, True)
