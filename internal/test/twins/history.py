@@ -200,8 +200,6 @@ class History:
         self.both("refresh")
         # A type that the scenario names is kept whatever its recall, and the table says so. A chosen one has no excuse.
         problems = [text for text in self.show()["problems"] or [] if self.chosen or " has recall 0." not in text]
-        if "vector" not in self.indexed:  # many epochs make it large enough for an index
-            problems = [text for text in problems if "vectors and no index" not in text]
         if self.version >= MAINTAINED and problems:
             raise Failed(f"nothing is left to do, but the table has problems: {problems}")
         # Lance keeps the files of a compaction that lost its commit for 7 days, whatever the retention.
