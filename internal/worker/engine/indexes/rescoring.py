@@ -26,9 +26,11 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
     if space.metric != metric:
+        default = unindexed(Space(ds, column, "l2")).metric
+        cure = f"if your application sends none, rebuild with --metric {default}"
         yield (
             f"queries that name no metric now get {metric} distances in place of {space.metric}, so their scores "
-            f"change, and perhaps their rows; if your application sends none, rebuild with --metric {space.metric}"
+            f"change, and perhaps their rows; {cure if space.metric == default else 'check thresholds on _distance'}"
         )
     elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
         yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
