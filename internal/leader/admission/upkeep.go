@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -62,9 +64,27 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 
 // missing refuses to change an index that the dataset does not have.
 func missing(p *plan, d *lance.Dataset) *refuse.Refusal {
+	next := "see the indexes with: lancemaster index list TABLE"
+	if names := indexesOn(d, p.target.IndexName); len(names) > 0 {
+		next = "that is a column; name its index: " + strings.Join(names, " or ")
+	}
 	return &refuse.Refusal{
 		Code:    refuse.CodeIndexMissing,
 		Message: fmt.Sprintf("%s of %q is refused: the table has no such index at version %d", p.sub.Mutation, p.target.IndexName, d.Version),
-		Next:    "see the indexes with: lancemaster index list TABLE",
+		Next:    next,
 	}
+}
+
+// indexesOn names the indexes of a column, if there is such a column.
+func indexesOn(d *lance.Dataset, path string) (names []string) {
+	column, err := d.Column(path)
+	if err != nil {
+		return nil
+	}
+	for _, index := range d.Indexes {
+		if name := safetext.Quoted(index.Name); slices.Contains(index.FieldIDs, column.ID) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
