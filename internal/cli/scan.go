@@ -205,6 +205,9 @@ func (s *scan) summary() string {
 	switch s.ailing {
 	case 0:
 		needy = "none needs maintenance"
+		if len(s.found.Unindexed) > 0 {
+			needy += ", but searches would gain from an index"
+		}
 	case 1:
 		needy = "1 needs maintenance"
 	}

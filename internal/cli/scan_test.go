@@ -187,6 +187,9 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 		s.add(found)
 		err := s.end()
 		advised := len(s.found.Unindexed) == 1 && strings.HasSuffix(s.found.Next, "--index vec") && strings.Contains(out.String(), s.found.Next)
+		if agrees := strings.Contains(out.String(), "maintenance, but searches would gain"); agrees != (c.gains && err == nil) {
+			t.Errorf("%+v: the summary and the advice disagree:\n%s", c, &out)
+		}
 		if needsCare := err != nil; needsCare != (c.rows >= 100_000) || advised != c.gains {
 			t.Errorf("%+v: %v after\n%s", c, err, &out)
 		}
