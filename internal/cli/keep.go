@@ -50,7 +50,11 @@ rebuilt when its recall under filters is below the target; a table without that 
 			if err != nil {
 				return err
 			}
-			return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, nil, a.protectCommand)}, dryRun)
+			return a.printPlan(planResult{
+				Plan:        edited.Plan,
+				Unprotected: withCommands(edited.Unprotected, nil, a.protectCommand),
+				dropped:     droppedIndexes(edited.Plan, []rule.Edit{edit}),
+			}, dryRun)
 		})
 		if metric := flags.goal.Metric; err == nil && metric != nil && *metric != "" {
 			a.note("the metric of these indexes is %s: %s", *metric, text.MetricEffect)

@@ -71,7 +71,7 @@ func (a *cli) applyFile(ctx context.Context, path string, prune, dryRun bool) er
 		if err != nil {
 			return err
 		}
-		return a.printPlan(planResult{edited.Plan, withCommands(edited.Unprotected, body.Rules, a.protectCommand)}, dryRun)
+		return a.printPlan(planResult{Plan: edited.Plan, Unprotected: withCommands(edited.Unprotected, body.Rules, a.protectCommand)}, dryRun)
 	})
 }
 
@@ -92,12 +92,17 @@ func submitDrops(ctx context.Context, c *client.Client, plan report.Plan) error 
 type planResult struct {
 	report.Plan
 	Unprotected []unprotected `json:"unprotected,omitzero"`
+
+	dropped []string // see droppedIndexes
 }
 
 func (a *cli) printPlan(p planResult, dryRun bool) error {
 	if a.output == "json" { // a script that does not know the key still shows this
 		for _, u := range p.Unprotected {
 			a.note("%s", u.warning())
+		}
+		for _, warning := range p.dropped {
+			a.note("warning: %s", warning)
 		}
 	}
 	return a.print(p, func(out *page) {
@@ -117,6 +122,7 @@ func planText(out *page, p planResult, follows, follow string) {
 	if len(p.Rules) == 0 {
 		fmt.Fprintln(out, "the rules are as they were")
 	}
+	gapsText(out, p.dropped, nil)
 	lostText(out, p.Lost)
 	unprotectedText(out, p.Unprotected)
 	selfCleaningText(out, p.SelfCleaning)

@@ -163,7 +163,7 @@ func (r *runner) preview(ctx context.Context, standing []rule.Rule) error {
 	if r.own != nil && plan.Halted == report.NoWorker {
 		plan.Halted = "" // a real run starts one
 	}
-	err = r.printPlan(planResult{plan, r.result.Unprotected}, true)
+	err = r.printPlan(planResult{Plan: plan, Unprotected: r.result.Unprotected, dropped: droppedIndexes(plan, r.edits)}, true)
 	if err == nil && len(plan.Failed) > 0 {
 		return &statusError{status: exitFailed}
 	}
@@ -185,10 +185,11 @@ func (r *runner) applyEdits(ctx context.Context, standing []rule.Rule) error {
 		for _, rule := range few(out, r.result.Rules) {
 			fmt.Fprintf(out, "rule for %s: %s\n", rule.Tables, text.Rule(rule))
 		}
+		gapsText(out, droppedIndexes(edited.Plan, r.edits), nil)
 		lostText(out, edited.Plan.Lost)
 		unprotectedText(out, r.result.Unprotected)
 		selfCleaningText(out, edited.Plan.SelfCleaning)
-		workWarningsText(out, edited.Plan)
+		workWarningsText(out, report.Plan{Work: edited.Plan.Work}) // the result of every run names the ignored filters
 		cleanupText(out, edited.Plan)
 		fmt.Fprintln(out)
 	})

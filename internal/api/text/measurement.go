@@ -94,6 +94,15 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	return l
 }
 
+// Metric is that of a job's index, or nothing if it has none or neither the worker nor the request has named it.
+func Metric(j api.Job) string {
+	var measured string
+	if all := Measurements(j); len(all) > 0 {
+		measured = indextype.PairsToProperties(all[0].Set)["metric"]
+	}
+	return cmp.Or(measured, j.Spec.Properties()["metric"])
+}
+
 // MetricEffect says what an index's metric means for queries.
 const MetricEffect = "queries that name no metric adopt it, and those that name another bypass the index"
 
@@ -134,8 +143,9 @@ func (l *lines) addDistances(m job.Measurement) {
 		return
 	}
 	l.add(*m.DistanceError == 0, "distances", "exact")
-	l.add(*m.DistanceError > 0, "distances", "estimates, 95 %% of them within %s (%s %%) of the exact ones; thresholds and range searches can"+
-		" gain or lose hits near their bound; .refine_factor(1) gives exact ones", twoDigits(*m.DistanceError), twoDigits(100*m.DistanceRelativeError))
+	l.add(*m.DistanceError > 0, "distances", "estimates, 95 %% of them within %s (%s %%) of the exact ones; they can be negative, so give"+
+		" distance_range no lower bound of 0; .refine_factor(1) gives exact distances for a threshold, and --recall 1 exact ranges",
+		twoDigits(*m.DistanceError), twoDigits(100*m.DistanceRelativeError))
 }
 
 // twoDigits writes a number without an exponent, since distances have any scale.

@@ -104,17 +104,17 @@ func (j PlannedJob) rank() int {
 // maxRemaining bounds each list of a Remainder.
 const maxRemaining = 100
 
-// Finish sorts and bounds the lists, and warns of columns that rules name. lacking has the tables without each.
-func (m *Remainder) Finish(lacking map[string][]string) {
+// Finish sorts and bounds the lists, and warns of columns that rules name. lacking has the tables without each, and ignored
+// those whose filter columns do not apply, by the reason.
+func (m *Remainder) Finish(lacking, ignored map[string][]string) {
 	m.GroupUnindexed()
+	for why, tables := range ignored {
+		m.Warnings = append(m.Warnings, firstNames(tables)+": "+why)
+	}
 	slices.Sort(m.Warnings)
 	m.Warnings = m.Warnings[:min(len(m.Warnings), maxRemaining)]
 	for _, column := range slices.Sorted(maps.Keys(lacking)) {
-		names := slices.Sorted(slices.Values(lacking[column]))
-		if more := len(names) - 3; more > 0 {
-			names = append(names[:3], fmt.Sprintf("and %d more", more))
-		}
-		m.Warnings = append(m.Warnings, fmt.Sprintf("there is no column %q to index in %s", column, strings.Join(names, ", ")))
+		m.Warnings = append(m.Warnings, fmt.Sprintf("there is no column %q to index in %s", column, firstNames(lacking[column])))
 	}
 	slices.SortFunc(m.Attention, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int {
@@ -123,4 +123,12 @@ func (m *Remainder) Finish(lacking map[string][]string) {
 	m.More = max(len(m.Attention)-maxRemaining, 0) + max(len(m.Later)-maxRemaining, 0)
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]
+}
+
+func firstNames(tables []string) string {
+	names := slices.Sorted(slices.Values(tables))
+	if more := len(names) - 3; more > 0 {
+		names = append(names[:3], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
 }

@@ -229,15 +229,22 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 		}
 	}
 	lacking := map[string][]string{} // tables, by column
+	ignored := map[string][]string{} // tables, by what is wrong with their filter columns
+	columns := r.coverages()
 	for _, t := range r.tables {
 		if !t.absent && c.covers(t) {
 			out.Add(&t.Table, t.details(now), c.progress(t), now)
 			for _, column := range t.cache.lacks {
-				lacking[column] = append(lacking[column], t.Name)
+				if !columns[t.Rule].noneHas(column) { // else the rule needs attention, which says it
+					lacking[column] = append(lacking[column], t.Name)
+				}
+			}
+			if why := t.cache.ignoredFilters; why != "" {
+				ignored[why] = append(ignored[why], t.Name)
 			}
 		}
 	}
-	out.Finish(lacking)
+	out.Finish(lacking, ignored)
 	return out
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -19,9 +20,12 @@ const keptColumns, listedColumns = 100, 20
 type mismatch struct {
 	lacks []string
 	has   []string // only if it lacks any; the nearest names come first
+
+	ignoredFilters string // see [planner.IgnoredFilters]
 }
 
 func mismatchOf(rule *rule.Rule, d *lance.Dataset) (m mismatch) {
+	m.ignoredFilters = planner.IgnoredFilters(d, rule)
 	for _, x := range rule.Indexes {
 		if _, err := d.Column(x.Column); lance.CodeOf(err) == lance.ColumnMissing && !slices.Contains(m.lacks, x.Column) {
 			m.lacks = append(m.lacks, x.Column)
@@ -71,10 +75,12 @@ func (c *coverage) add(m mismatch) {
 	}
 }
 
+func (c *coverage) noneHas(column string) bool { return c.lacking[column] == c.tables }
+
 // unknown returns the columns of a rule that none of its tables has. c may be nil.
 func (c *coverage) unknown(rule *rule.Rule) (list []report.UnknownColumn) {
 	for _, x := range rule.Indexes {
-		if c != nil && c.lacking[x.Column] == c.tables {
+		if c != nil && c.noneHas(x.Column) {
 			list = append(list, report.UnknownColumn{Column: x.Column, Rule: rule.Tables, Columns: slices.Sorted(maps.Keys(c.columns))})
 		}
 	}

@@ -43,16 +43,7 @@ type gap struct {
 func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	columns := map[*rule.Rule]*coverage{}
-	for _, t := range r.tables {
-		if t.absent {
-			continue
-		}
-		if columns[t.Rule] == nil {
-			columns[t.Rule] = &coverage{}
-		}
-		columns[t.Rule].add(t.cache.mismatch)
-	}
+	columns := r.coverages()
 	pending := map[string]bool{}
 	for folder, l := range r.listings {
 		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete
@@ -73,4 +64,19 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	}
 	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })
 	return warnings, slices.Compact(skipped[:min(len(skipped), mostWork)])
+}
+
+// coverages says which columns the tables of each rule have. The caller holds r.mu.
+func (r *run) coverages() map[*rule.Rule]*coverage {
+	columns := map[*rule.Rule]*coverage{}
+	for _, t := range r.tables {
+		if t.absent {
+			continue
+		}
+		if columns[t.Rule] == nil {
+			columns[t.Rule] = &coverage{}
+		}
+		columns[t.Rule].add(t.cache.mismatch)
+	}
+	return columns
 }

@@ -185,8 +185,8 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	if v.History.AutoCleanup && !v.rule.DefaultRetention() {
 		p.SelfCleaning = append(p.SelfCleaning, name)
 	}
-	if ignored := planner.IgnoredFilters(v.input.Manifest, v.rule); ignored != "" && len(p.IgnoredFilters) < mostWork {
-		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+ignored)
+	if v.ignoredFilters != "" && len(p.IgnoredFilters) < mostWork {
+		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+v.ignoredFilters)
 	}
 	if plan.Blocked != "" {
 		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
