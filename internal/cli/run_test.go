@@ -3,10 +3,12 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -204,6 +206,24 @@ func TestARunListsTheRealColumns(t *testing.T) {
 	if status != exitNeedsCare || !strings.Contains(said, `the nearest name is "vec", and the columns are `) || strings.Contains(said, "nothing was due") {
 		t.Errorf("exit %d\n%s", status, said)
 	}
+	if strings.Count(said, `column "vek"`) != 1 {
+		t.Errorf("the mistake is not reported once:\n%s", said)
+	}
+	if strings.Contains(said, "read_consistency_interval") {
+		t.Errorf("no table was changed, and it tells of open handles:\n%s", said)
+	}
+}
+
+func TestEveryRunWarnsOfAnUnknownFilterColumn(t *testing.T) {
+	t.Parallel()
+	dir := newTableFolder(t).dir
+	for _, flags := range [][]string{{"--index", "vec", "--filter", "tenat", "--hours", closedHours()}, nil} {
+		var out bytes.Buffer
+		status := Run(t.Context(), append([]string{"run", dir}, flags...), nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		if status != exitOK || strings.Count(out.String(), `no column "tenat" to filter by`) != 1 {
+			t.Errorf("%q exits with %d\n%s", flags, status, &out)
+		}
+	}
 }
 
 func TestARunSaysThatWorkIsDeferred(t *testing.T) {
@@ -214,4 +234,10 @@ func TestARunSaysThatWorkIsDeferred(t *testing.T) {
 	if status != exitOK || !strings.Contains(out.String(), "1 table, 0 jobs, some work deferred, in ") {
 		t.Errorf("exit %d\n%s", status, &out)
 	}
+}
+
+// closedHours keep a run from starting jobs, so that it needs no worker.
+func closedHours() string {
+	hour := time.Now().UTC().Hour()
+	return fmt.Sprintf("%02d:00-%02d:00", (hour+12)%24, (hour+13)%24)
 }

@@ -198,6 +198,7 @@ func (r *runner) resultText(out *page) {
 		fmt.Fprintln(out, "\nGained")
 		gainsText(out, gains)
 	}
+	builtMetricsText(out, res.Jobs)
 	if len(res.Later) > 0 {
 		fmt.Fprintln(out, "\nDeferred")
 		for _, w := range few(out, res.Later) {
@@ -213,12 +214,17 @@ func (r *runner) resultText(out *page) {
 	}
 	r.troubleText(out)
 	r.indexAdviceText(out)
-	if res.Advice != "" {
+	if res.Advice != "" && slices.ContainsFunc(res.Jobs, changedTable) {
 		fmt.Fprintln(out)
 		for line := range strings.SplitSeq(res.Advice, "\n") {
 			fmt.Fprintln(out, line)
 		}
 	}
+}
+
+func changedTable(j api.Job) bool {
+	idle := j.Result != nil && j.Result.Outcome == job.OutcomeNothingToDo
+	return j.State == job.StateCommitted && !j.Spec.Mutation.Def().ReadOnly && !idle
 }
 
 // advise tells of open handles in the first run, and after each build: an application gains nothing until it refreshes.
