@@ -16,6 +16,8 @@ CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 
 # Rows times dimensions that a search compares in the time that the rest of a query in LanceDB takes. A choice by the
 # clock would depend on the machine's load; `make bench-recall` shows what the choice costs.
 SPEED = {"IVF_RQ": 360e6, "IVF_PQ": 100e6, "IVF_SQ": 80e6, "IVF_FLAT": 13e6}
+# In that time it compares at most so many rows, however short they are.
+MOST_ROWS = {"IVF_RQ": 900e3, "IVF_PQ": 320e3, "IVF_SQ": 320e3, "IVF_FLAT": 320e3}
 
 
 @dataclass(frozen=True)
@@ -35,7 +37,9 @@ class Candidate:
 
     def cost(self, space: Space, rows: float) -> float:
         """Estimate the time of a query that searches so many rows, as a multiple of the time of any query."""
-        return 1 + rows * space.dimension / SPEED[self.type] if self.type in SPEED else 1
+        if self.type not in SPEED:  # a graph
+            return 1
+        return 1 + rows / min(SPEED[self.type] / space.dimension, MOST_ROWS[self.type])
 
     def size(self, space: Space, rows: int, partitions: int) -> float:
         kind = space.type.value_type

@@ -69,11 +69,9 @@ class Part:
             **self.alone,
         )
 
-    def query(self, where: str, indexed: bool = True, **more: Any) -> LanceScanner:
+    def query(self, where: str, indexed: bool = True) -> LanceScanner:
         """Filter as an application does."""
-        return self.ds.scanner(
-            filter=where, limit=K, fragments=self.fragments, use_scalar_index=indexed, **self.alone, **more
-        )
+        return self.ds.scanner(filter=where, limit=K, fragments=self.fragments, use_scalar_index=indexed, **self.alone)
 
     def scan_time(self, where: str) -> float:
         """A scan that has found enough rows ends early, in the whole table too."""
@@ -137,13 +135,11 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
 
 def compare(part: Part, filters: list[str]) -> Measurement:
     used: list[str] = []
-    cold = 0
     for where, expected in zip(filters, part.truth(filters), strict=True):
         shown = where if len(where) <= SHOWN else f"{where[:SHOWN]}..."
         try:
             if f"]@{part.index.name}(" not in part.scanner(where).explain_plan():
                 continue
-            cold = cold or timing.bytes_read(partial(part.query, where, columns=[], with_row_id=True))
             rows = part.found(where)
         except BaseException as error:  # a panic in Lance is no Exception
             if not columns.blames_index(error):
@@ -161,7 +157,7 @@ def compare(part: Part, filters: list[str]) -> Measurement:
         return {"queries": len(filters), "wrong": f"no filter uses the index, not even {filters[0][:SHOWN]}"}
     timed = used[: predicates.EACH]  # those for a single value
     return timing.add_times(
-        {"queries": len(used), "cold_bytes": cold},
+        {"queries": len(used)},
         lambda: timing.warm(partial(part.query, where) for where in timed),
         lambda: statistics.median(map(part.scan_time, timed)),
     )

@@ -42,11 +42,15 @@ def tried(
     space: Space, lists: Sequence[list[Query]], ladder: Sequence[Options], most: int, fetches: bool
 ) -> Iterator[QueryOptions]:
     """Measure each set of options on the hardest list, with queries that read about the most bytes."""
+    read = None if fetches else ["_distance"]
     for options in ladder:
         graded = truth.hardest(truth.graded_lists(space, [queries[:FEW] for queries in lists], options, most))
         recall = truth.recall(graded)
-        scans = [partial(space.scanner, replace(one.query, hidden=frozenset()), options) for one in graded[:TIMED]]
-        took = timing.warm(scans if fetches else [partial(scan, columns=["_distance"]) for scan in scans])
+        scans = [
+            partial(space.scanner, replace(one.query, hidden=frozenset()), options, columns=read)
+            for one in graded[:TIMED]
+        ]
+        took = timing.warm(scans)
         yield cast(QueryOptions, {**options, "recall": round(recall.value, 4), "query_ms": took})
 
 

@@ -146,7 +146,6 @@ def compare(sample: Sample) -> Measurement:
     try:
         if not re.search(r"\bMatchQuery:", sample.scanner(queries[0]).explain_plan()):
             return {"queries": 1, "wrong": f"{what} does not use the index"}
-        cold = timing.bytes_read(partial(sample.scanner, queries[0], limit=K))
         for word in queries:
             what, expected = f"a search for {word[:SHOWN]!r}", sample.expected(word)
             if (found := sample.found(word)) == expected:
@@ -161,7 +160,7 @@ def compare(sample: Sample) -> Measurement:
         return failed(what, error)
     warnings = [f"{first}; another Lance may have split it differently" for first in differences[:1]]
     return timing.add_times(
-        {"queries": len(queries), "cold_bytes": cold, "warnings": warnings},
+        {"queries": len(queries), "warnings": warnings},
         lambda: timing.warm(partial(sample.search, word) for word in queries[:TIMED]),
         lambda: search_time(sample.ds, sample.index, queries[0]),
     )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import statistics
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
 
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
@@ -13,7 +12,7 @@ from engine.outcome import brief
 from engine.protocol import Measurement
 from engine.quality import columns
 
-Scan = Callable[..., LanceScanner]  # takes further arguments of a scanner
+Scan = Callable[[], LanceScanner]
 
 SETTLING = 8  # runs
 PATIENCE = 1500  # milliseconds, after which a query is not repeated further
@@ -45,13 +44,6 @@ def best_time(scan: Scan, runs: int) -> float:
     while len(times) < runs and (len(times) <= 1 or sum(times) < PATIENCE):
         times.append(columns.timed(lambda: scan().to_table())[1])
     return min(times)
-
-
-def bytes_read(scan: Scan) -> int:
-    """Return what a search reads. Only the first one of an index shows what it costs a freshly opened table."""
-    seen: list[Any] = []
-    scan(scan_stats_callback=seen.append).to_table()
-    return sum(stats.bytes_read for stats in seen)
 
 
 def times_larger(ds: LanceDataset, fragments: Sequence[LanceFragment]) -> float:

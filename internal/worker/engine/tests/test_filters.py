@@ -204,4 +204,4 @@ def test_a_scalar_column_gets_its_type_by_its_values(tmp_path, values, kind, hin
 def test_long_texts_under_an_index_of_whole_values_are_marked(tmp_path):
     uri = lance.write_dataset(pa.table({"text": PROSE}), tmp_path).uri
     (found,) = run(request(uri, "CREATE", "text", "BTREE", choose=True))["measurements"]
-    assert (found["long_texts"], found["fetches_rows"], found["cold_bytes"] > 0) == (True, True, True)
+    assert (found["long_texts"], found["fetches_rows"]) == (True, True)

@@ -105,7 +105,7 @@ def test_a_chosen_index_keeps_the_promise_for_other_queries(uri, metric, target)
     assert f"metric={metric}" in found["set"]
     assert (found["type"] == "IVF_FLAT") == (target == 1)
     assert found["bytes"] == lance.dataset(uri).describe_indices()[0].total_size_bytes
-    assert min(found[key] for key in ("query_ms", "scan_ms", "build_seconds", "verify_seconds")) > 0
+    assert min(found[key] for key in ("query_ms", "scan_ms", "cold_bytes", "build_seconds", "verify_seconds")) > 0
 
 
 def test_partitions_grow_until_a_plain_query_probes_enough(tmp_path, monkeypatch):
