@@ -111,18 +111,28 @@ func testConfig(t *testing.T, id, dir string, fsm raft.FSM) (Config, fatals) {
 }
 
 // stream carries connections without asking who is at the other end.
-type stream struct{ net.Listener }
+type stream struct {
+	net.Listener
+	closeLater func(net.Conn)
+}
 
 func listen(t *testing.T) stream {
 	t.Helper()
 	var config net.ListenConfig
 	l := must(config.Listen(t.Context(), "tcp", "127.0.0.1:0"))(t)
 	t.Cleanup(func() { _ = l.Close() }) // the node's end has closed it already
-	return stream{l}
+	// Raft's transport forgets a connection that is in use while it closes, and the other end would read it for ever.
+	ended, end := context.WithCancel(context.Background())
+	t.Cleanup(end)
+	return stream{l, func(conn net.Conn) { context.AfterFunc(ended, func() { _ = conn.Close() }) }}
 }
 
-func (stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", unnamed(string(address)))
+func (s stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", unnamed(string(address)))
+	if err == nil {
+		s.closeLater(conn)
+	}
+	return conn, err
 }
 
 func address(n *Node) string { return n.config.Stream.Addr().String() }
