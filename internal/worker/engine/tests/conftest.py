@@ -9,7 +9,7 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.quality import truth
+from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
 from engine.tests import training
 
@@ -47,19 +47,23 @@ def few_queries(pytestconfig, monkeypatch) -> None:
     """Queries take most of the time of a small build, and only so many decide whether an index is wrong."""
     if pytestconfig.getoption("short"):
         monkeypatch.setattr(truth, "QUERIES", FEW)
+        monkeypatch.setattr(timing, "SETTLING", 1)
+        monkeypatch.setattr(vectors, "TIMED", 1)
+        monkeypatch.setattr(options, "TIMED", 1)
+        monkeypatch.setattr(options, "FEW", FEW // 2)
 
 
 def rows(count: int, start: int = 0) -> pa.Table:
     """Make rows as people have them: each column has nulls, and one is nested."""
     numbers = range(start, start + count)
     dice = random.Random(start)
-    vectors = [None if i % 50 == 7 else [dice.random() for _ in range(8)] for i in numbers]
+    points = [None if i % 50 == 7 else [dice.random() for _ in range(8)] for i in numbers]
     return pa.table(
         {
             "id": pa.array([None if i % 50 == 8 else i for i in numbers], pa.int64()),
             "text": pa.array([None if i % 50 == 9 else f"word{i} lance" for i in numbers]),
             "tags": pa.array([None if i % 50 == 6 else [f"t{i % 5}", "all"] for i in numbers]),
-            "vector": pa.array(vectors, pa.list_(pa.float32(), 8)),
+            "vector": pa.array(points, pa.list_(pa.float32(), 8)),
             "meta": pa.array([{"source": f"s{i % 5}"} for i in numbers], pa.struct([("source", pa.string())])),
         }
     )
