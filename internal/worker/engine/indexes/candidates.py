@@ -27,9 +27,13 @@ class Candidate:
     bits: float = 0  # for each dimension; 0: the vectors as they are
 
     @property
+    def finest_code(self) -> bool:
+        return (self.type, self.bits) == CODES[-1]
+
+    @property
     def costly(self) -> bool:
         """Say whether it takes four times the space, or twice the build time, of the next coarser one."""
-        return not self.bits or (self.type, self.bits) == CODES[-1]
+        return not self.bits or self.finest_code
 
     def unpruned(self, rows: int) -> Candidate:
         """Return the same code in so few partitions that each query searches all of them."""

@@ -11,7 +11,7 @@ from lance.indices import IndicesBuilder
 
 from engine.indexes import parts
 from engine.indexes.build import Recipe
-from engine.indexes.candidates import NARROW, WHOLE, WIDE, Candidate, ladder
+from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder
 from engine.indexes.trials import Sample, Trial, unless_refused
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
@@ -43,9 +43,10 @@ class Bar:
     def depends_on_filters(self, unfiltered: Trial) -> bool:
         return self.cleared(unfiltered) or (self.binds_filters and unfiltered.plain.value >= self.target)
 
-    def barely_cleared(self, trial: Trial) -> bool:
+    def barely_cleared(self, trial: Trial, even_chance: bool) -> bool:
+        margin = 0 if even_chance else trial.plain.error / 2
         filtered = trial.filtered >= self.target or not self.binds_filters
-        return trial.plain.value >= max(self.target + trial.plain.error / 2, self.floor) and filtered
+        return trial.plain.value >= max(self.target + margin, self.floor) and filtered
 
 
 class Chooser:
@@ -106,9 +107,13 @@ class Chooser:
             if self.bar.cleared(trial):
                 barely.clear()
                 yield candidate
-            elif self.bar.barely_cleared(trial):
+            elif self.bar.barely_cleared(trial, self.worth_an_even_chance(candidate)):
                 barely.append(candidate)
         yield from self.finest(barely)
+
+    def worth_an_even_chance(self, candidate: Candidate) -> bool:
+        """After the finest code comes an index of four times the size. Builds are few, so only the first may bet."""
+        return candidate.finest_code and not self.offered
 
     def finest(self, candidates: list[Candidate]) -> list[Candidate]:
         return sorted(candidates, key=lambda candidate: (candidate.bits, self.recalls[candidate]))[-1:]
@@ -118,7 +123,13 @@ class Chooser:
         misses = {
             c.bits: 1 - recall for c, recall in self.recalls.items() if replace(c, bits=candidate.bits) == candidate
         }
-        return any(missed > (1 - self.bar.target) * 2 ** (candidate.bits - bits) for bits, missed in misses.items())
+        least = self.bar.aim if self.has_finer(candidate) else self.bar.target
+        return any(missed > (1 - least) * 2 ** (candidate.bits - bits) for bits, missed in misses.items())
+
+    def has_finer(self, candidate: Candidate) -> bool:
+        """Say whether one more bit is allowed and cheap. It is then preferred to barely clearing the bar."""
+        finer = replace(candidate, bits=candidate.bits + 1)
+        return (finer.type, finer.bits) in CODES and not finer.costly and self.usable(finer) and self.fits(finer)
 
     def affordable(self, candidate: Candidate, fastest: Candidate) -> bool:
         """Say whether a search of all rows takes little longer than one of the fastest candidate."""
