@@ -10,6 +10,7 @@ import argparse
 import json
 import re
 import shutil
+import statistics
 import sys
 import tempfile
 import time
@@ -20,7 +21,7 @@ from typing import Any
 
 from lancedb.index import IvfPq
 
-from searches import Application, Search, Seen
+from searches import PATIENCE, TIMED, Application, Search, Seen
 from sets import SETS, Data, Set, patches
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
@@ -29,8 +30,7 @@ from processes import master
 ENOUGH, ACCURACY = 0.94, 0.02
 QUERY_TIME, JOB_TIME, GAIN, VERIFICATION = 1.5, 0.5, 1.5, 0.15
 NARROW = 4096  # rows in a partition of the fastest index
-SCANS = 9
-PATIENCE = 3600
+SCANS, PROCESSES = 9, 3
 LARGE = 1_000_000
 
 Command = Callable[..., str]
@@ -64,11 +64,19 @@ def judge(search: Search, seen: Seen, found: Measurement) -> bool:
     )
 
 
-def gain(app: Application, ours: Any, found: Measurement) -> None:
-    (ms,), (scan,) = app.milliseconds([ours]), app.milliseconds([app.write("untouched")], SCANS)
-    seen, reported = scan / ms, found["scan_ms"] / found["query_ms"]
-    text = f"{scan:.1f} to {ms:.1f} ms, {seen:.1f}x; reported {found['scan_ms']:.1f} to {found['query_ms']:.1f} ms, "
-    show("gain", f"{text}{reported:.1f}x", 1 / GAIN <= reported / seen <= GAIN)
+def gain(app: Application, found: Measurement) -> None:
+    """Compare with the median of some processes, since a scan's time depends on the state of their heaps."""
+    app.write("untouched")
+    timings = [app.in_new_process({"untouched": SCANS, "ours": TIMED}) for _ in range(PROCESSES)]
+    gains = sorted(scan / ms for scan, ms in timings)
+    scan, ms = map(statistics.median, zip(*timings, strict=True))
+    seen = scan / ms
+    reported = found["scan_ms"] / found["query_ms"]
+    text = (
+        f"{scan:.1f} to {ms:.1f} ms, {seen:.1f}x ({gains[0]:.1f}x to {gains[-1]:.1f}x); "
+        f"reported {found['scan_ms']:.1f} to {found['query_ms']:.1f} ms, {reported:.1f}x"
+    )
+    show("gain", text, 1 / GAIN <= reported / seen <= GAIN)
 
 
 def price(run: Command, app: Application, ours: Any, found: Measurement) -> None:
@@ -109,7 +117,7 @@ def bench(run: Command, folder: Path, kind: Set, data: Data) -> bool:
     )
     ours = app.open("ours")
     verdicts = [judge(search, app.measure([ours], search)[0], found) for search in app.searches()]
-    gain(app, ours, found)
+    gain(app, found)
     if "num_partitions=1" in found["set"]:
         price(run, app, ours, found)
     if kind.beside_default:

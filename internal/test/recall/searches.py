@@ -5,7 +5,9 @@ from __future__ import annotations
 import statistics
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
+from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +20,7 @@ from sets import Data, Vectors
 BATCH = 8192
 FEW = 200  # queries for all but the plain search
 TIMED = 50
+PATIENCE = 3600  # seconds
 BUCKETS, TENANT = 1000, 6
 
 
@@ -83,7 +86,7 @@ class Application:
         return int(self.data.categories[np.random.default_rng(number).choice(others)])
 
     def query(self, table: Any, vector: Vectors, limit: int = 10) -> Any:
-        return table.search(vector).distance_type(self.metric).limit(limit)
+        return query(table, vector, self.metric, limit)
 
     def distances(self, queries: Vectors, rows: Vectors) -> Any:
         left, right = queries.astype(np.float64), rows.astype(np.float64)
@@ -121,13 +124,37 @@ class Application:
         errors.sort()
         return Seen(statistics.fmean(recalls), errors[len(errors) * 95 // 100], bool(np.isinf(errors[-1])))
 
-    def milliseconds(self, tables: Sequence[Any], count: int = TIMED) -> list[float]:
-        """Time queries that fetch their rows. The tables take turns, so that all meet the same machine."""
-        times: list[list[float]] = [[] for _ in tables]
-        for vector in self.data.queries[:count]:
-            for table, took in zip(tables, times, strict=True):
-                self.query(table, vector).to_arrow()  # fills the caches
-                start = time.perf_counter()
-                self.query(table, vector).to_arrow()
-                took.append(1000 * (time.perf_counter() - start))
-        return list(map(statistics.median, times))
+    def milliseconds(self, tables: Sequence[Any]) -> list[float]:
+        return milliseconds(tables, self.data.queries[:TIMED], self.metric)
+
+    def in_new_process(self, counts: dict[str, int]) -> list[float]:
+        """Time so many queries on each table, as a user's script does.
+
+        This process is no yardstick for scans: NumPy has left it a large heap, which spares them their page faults.
+        """
+        with ProcessPoolExecutor(1, get_context("spawn")) as process:
+            timed = [
+                process.submit(open_and_time, self.folder, name, np.array(self.data.queries[:count]), self.metric)
+                for name, count in counts.items()
+            ]
+            return [future.result(PATIENCE) for future in timed]
+
+
+def query(table: Any, vector: Vectors, metric: str, limit: int = 10) -> Any:
+    return table.search(vector).distance_type(metric).limit(limit)
+
+
+def open_and_time(folder: Path, name: str, queries: Vectors, metric: str) -> float:
+    return milliseconds([lancedb.connect(folder).open_table(name)], queries, metric)[0]
+
+
+def milliseconds(tables: Sequence[Any], queries: Vectors, metric: str) -> list[float]:
+    """Time queries that fetch their rows. The tables take turns, so that all meet the same machine."""
+    times: list[list[float]] = [[] for _ in tables]
+    for vector in queries:
+        for table, took in zip(tables, times, strict=True):
+            query(table, vector, metric).to_arrow()  # fills the caches
+            start = time.perf_counter()
+            query(table, vector, metric).to_arrow()
+            took.append(1000 * (time.perf_counter() - start))
+    return list(map(statistics.median, times))

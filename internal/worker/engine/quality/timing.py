@@ -14,14 +14,17 @@ from engine.quality import columns
 
 Scan = Callable[[], LanceScanner]
 
-SETTLING = 8  # runs
-PATIENCE = 1500  # milliseconds, after which a query is not repeated further
+LEAST_RUNS, SETTLING = 3, 8  # runs
+PATIENCE = 800  # milliseconds, after which a query is not repeated further
 
 
 def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[], float]) -> Measurement:
     """Time an index that has passed. These queries read all columns, so their failure says nothing against it."""
     try:
-        return found | {"query_ms": query(), "scan_ms": round(scan(), 2), "fetches_rows": True}
+        before = query()
+        scan_ms = round(scan(), 2)
+        query_ms = min(before, query())  # a round is so short that one busy moment spoils all of it
+        return found | {"query_ms": query_ms, "scan_ms": scan_ms, "fetches_rows": True}
     except BaseException as error:  # a panic in Lance is no Exception
         if columns.may_pass(error):
             raise
@@ -31,19 +34,22 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
 
 def warm(scans: Iterable[Scan]) -> float:
     """Return the median milliseconds of queries whose files are cached, as they are in a running application."""
-    return round(statistics.median(best_time(scan, 2) for scan in scans), 2)
+    return round(statistics.median(min(run(scan), run(scan)) for scan in scans), 2)
 
 
 def settled(scan: Scan) -> float:
-    """Time a query without an index. The first few take up to three times as long, until the process has the memory."""
-    return best_time(scan, SETTLING)
+    """Time a query without an index, as the lower quartile of some runs.
 
-
-def best_time(scan: Scan, runs: int) -> float:
+    Much of its time is page faults. The first runs take up to three times as long, and the best one is a lucky one.
+    """
     times: list[float] = []
-    while len(times) < runs and (len(times) <= 1 or sum(times) < PATIENCE):
-        times.append(columns.timed(lambda: scan().to_table())[1])
-    return min(times)
+    while len(times) < SETTLING and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
+        times.append(run(scan))
+    return sorted(times)[len(times) // 4]
+
+
+def run(scan: Scan) -> float:
+    return columns.timed(lambda: scan().to_table())[1]
 
 
 def times_larger(ds: LanceDataset, fragments: Sequence[LanceFragment]) -> float:

@@ -28,7 +28,6 @@ DEFAULT_TARGET = 0.95
 TIMED = 9  # queries
 FEW = 50  # queries that tell a wrong index from a coarse one
 SCANNED = 256 << 20  # values, from which the time of a scan is extrapolated
-SCAN_BATCH = 2048  # rows
 CACHE = 1 << 30
 # An index is wrong if it loses the nearest row of so many queries, and so many of its rows are worse than random ones.
 LOST, STRAY, WIDE = 0.25, 0.1, 100
@@ -186,7 +185,5 @@ def loses_nearest(space: Space, query: Query, limit: int) -> bool:
 def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index."""
     part = columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
-    # With Lance's larger batches, up to two thirds of the time are page faults, which a long-lived application lacks.
-    scan = partial(space.scanner, query, space.exactly, fragments=part, prefilter=True, batch_size=SCAN_BATCH)
-    took = timing.settled(scan)
+    took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True))
     return took * timing.times_larger(space.ds, part)
