@@ -113,6 +113,9 @@ func Caveats(j api.Job) []Line {
 		if m.FilteredRecall != nil {
 			l.add(true, "filtered", "%s", filteredRecall(m))
 		}
+		if m.RecallAt100 != nil && *m.RecallAt100 < aim(m, j) {
+			l.add(true, "recall@100", "%s is the recall of a query with limit 100", job.FormatRecall(*m.RecallAt100))
+		}
 		if j.Spec.Mutation.Builds() && j.State == job.StateCommitted {
 			l.addDistances(m)
 		}
@@ -168,12 +171,17 @@ func queryTime(m job.Measurement) string {
 func (l *lines) addAdvice(m job.Measurement, j api.Job) {
 	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j))
 	l.add(problem != "", "problem", "%s", problem)
-	if o, found := remedy(m, cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], indextype.DefaultRecall)); found {
+	if o, found := remedy(m, aim(m, j)); found {
 		l.add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
 	}
 	if o := m.FilterOptions; o != nil {
 		l.add(true, "use", "table.%s.where(filter) for a filtered recall of %s, in %s", Search(*o), job.FormatRecall(o.Recall), Millis(o.QueryMillis))
 	}
+}
+
+// aim is the recall that an index is judged by.
+func aim(m job.Measurement, j api.Job) float64 {
+	return cmp.Or(j.Spec.Goal.Recall, j.Targets[m.Index], indextype.DefaultRecall)
 }
 
 // filteredShortfall is shortfall under the filter columns that a check was given.

@@ -44,3 +44,14 @@ func TestFilteredRecallFallsShortOnlyOfAnIndexWithFilters(t *testing.T) {
 		t.Errorf("an index with filters: %q", got)
 	}
 }
+
+func TestALowRecallWithLimit100IsACaveat(t *testing.T) {
+	got := Caveats(check(indextype.Goal{},
+		job.Measurement{Index: "enough", RecallAt100: new(0.96)},
+		job.Measurement{Index: "aimed", RecallAt100: new(0.97)},
+		job.Measurement{Index: "low", RecallAt100: new(0.9)},
+	))
+	if !slices.EqualFunc(got, []string{"0.97", "0.90"}, func(l Line, recall string) bool { return strings.HasPrefix(l.Value, recall) }) {
+		t.Errorf("got %q", got)
+	}
+}
