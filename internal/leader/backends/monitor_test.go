@@ -1,7 +1,6 @@
 package backends
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -25,12 +24,30 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// syncBuffer is a log that a test may read while the monitor runs.
+type syncBuffer struct {
+	mu sync.Mutex
+	b  strings.Builder
+}
+
+func (s *syncBuffer) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.b.Write(p)
+}
+
+func (s *syncBuffer) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.b.String()
+}
+
 // fleet is a registry and the processes behind it.
 type fleet struct {
 	t       *testing.T
 	started time.Time
 	monitor *Monitor
-	logs    *bytes.Buffer
+	logs    *syncBuffer
 
 	mu       sync.Mutex
 	state    *jobtest.State
@@ -44,7 +61,7 @@ type fleet struct {
 
 func newFleet(t *testing.T, registerer prometheus.Registerer) *fleet {
 	f := &fleet{
-		t: t, started: time.Now(), state: jobtest.Formed(), logs: &bytes.Buffer{},
+		t: t, started: time.Now(), state: jobtest.Formed(), logs: &syncBuffer{},
 		behave: map[string]string{}, epochs: map[string]int64{},
 	}
 	m, err := NewMonitor(Config{
