@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import statistics
 from collections.abc import Callable, Iterable, Sequence
 
@@ -14,7 +15,7 @@ from engine.quality import columns
 
 Scan = Callable[[], LanceScanner]
 
-LEAST_RUNS, SETTLING = 3, 8  # runs
+LEAST_RUNS, SETTLING = 3, 4  # runs
 PATIENCE = 800  # milliseconds, after which a query is not repeated further
 
 
@@ -23,7 +24,7 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
     try:
         before = query()
         scan_ms = round(scan(), 2)
-        query_ms = min(before, query())  # a round is so short that one busy moment spoils all of it
+        query_ms = statistics.median([before, query(), query()])  # one busy moment can spoil a whole round
         return found | {"query_ms": query_ms, "scan_ms": scan_ms, "fetches_rows": True}
     except BaseException as error:  # a panic in Lance is no Exception
         if columns.may_pass(error):
@@ -38,14 +39,18 @@ def warm(scans: Iterable[Scan]) -> float:
 
 
 def settled(scan: Scan) -> float:
-    """Time a query without an index, as the lower quartile of some runs.
-
-    Much of its time is page faults. The first runs take up to three times as long, and the best one is a lucky one.
-    """
+    """Time a query without an index, as the best of some runs."""
     times: list[float] = []
     while len(times) < SETTLING and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
+        trim_heap()
         times.append(run(scan))
-    return sorted(times)[len(times) // 4]
+    return min(times)
+
+
+def trim_heap() -> None:
+    """Much of a scan's time is page faults. An application pays for them, while the heap of a build may spare them."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):  # only glibc has it
+        trim(0)
 
 
 def run(scan: Scan) -> float:
