@@ -20,34 +20,17 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/test/logtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// syncBuffer is a log that a test may read while the monitor runs.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
 
 // fleet is a registry and the processes behind it.
 type fleet struct {
 	t       *testing.T
 	started time.Time
 	monitor *Monitor
-	logs    *syncBuffer
+	logs    *logtest.Buffer
 
 	mu       sync.Mutex
 	state    *jobtest.State
@@ -61,7 +44,7 @@ type fleet struct {
 
 func newFleet(t *testing.T, registerer prometheus.Registerer) *fleet {
 	f := &fleet{
-		t: t, started: time.Now(), state: jobtest.Formed(), logs: &syncBuffer{},
+		t: t, started: time.Now(), state: jobtest.Formed(), logs: &logtest.Buffer{},
 		behave: map[string]string{}, epochs: map[string]int64{},
 	}
 	m, err := NewMonitor(Config{

@@ -24,6 +24,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
+	"github.com/lancemaster/lancemaster/internal/test/logtest"
 )
 
 // world is what the masters of a test share: replicated state, a journal that can lose answers, backends that can
@@ -44,7 +45,7 @@ type world struct {
 	registerer prometheus.Registerer // of the nodes made from now on
 
 	lines     []line
-	logs      *syncBuffer
+	logs      *logtest.Buffer
 	answers   map[string][]string // by command name: what becomes of the next proposals
 	late      []job.Command       // in the log, not applied yet
 	backends  map[job.BackendID]*fakeBackend
@@ -85,27 +86,10 @@ type node struct {
 	d     *Dispatcher
 }
 
-type syncBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
 func newWorld(t *testing.T) *world {
 	w := &world{
 		t: t, started: time.Now(), state: jobtest.Formed(), nodes: map[string]*node{},
-		members: 1, agree: true, logs: &syncBuffer{},
+		members: 1, agree: true, logs: &logtest.Buffer{},
 		answers: map[string][]string{}, backends: map[job.BackendID]*fakeBackend{},
 		secrets: map[string]string{}, gates: map[string]chan struct{}{},
 		writes: map[job.ID]int{}, maybe: map[job.ID]bool{}, takenBy: map[job.ID]int64{}, running: map[job.ID]job.Hash{},
