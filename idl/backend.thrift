@@ -83,6 +83,10 @@ struct TLanceIndexJobDispatch {
    * min_recall under such filters, and a CHECK measures them.
    */
   20017: optional list<string> filter_columns
+  /** VERIFY and REPAIR: a JSON object, as intent.integrity in the API. */
+  20018: optional string integrity_json
+  /** UNDO: the job to take back, as a JSON object like intent.undoes in the API. */
+  20019: optional string undoes_json
 }
 
 /**

@@ -43,6 +43,8 @@ struct TLanceIndexJobReport {
    * With distance_scale, the text of wrong is the first of the warnings.
    */
   20010: optional string measurements_json
+  /** The damage that was found, and its repair: a JSON object, as result.integrity in the API. */
+  20011: optional string integrity_json
 }
 
 struct TLanceIndexJobTerminationReport {

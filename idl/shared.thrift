@@ -55,6 +55,12 @@ enum TLanceIndexMutationType {
   CLEANUP = 20003
   /** Query the index, or each one if no name is given, and compare with a scan. It writes nothing. */
   CHECK = 20004
+  /** Look for damaged files, and plan their repair. It writes nothing. */
+  VERIFY = 20005
+  /** Carry out that plan. It deletes nothing. */
+  REPAIR = 20006
+  /** Take back what an earlier job did. */
+  UNDO = 20007
 }
 
 /** The typed outcome of one invocation. Message text is never read. */

@@ -72,6 +72,8 @@ var _ = shared.GoUnusedProtection__
 //   - FilterColumns: The columns by which vector queries filter. A build commits no index that misses
 //
 // min_recall under such filters, and a CHECK measures them.
+//   - IntegrityJSON: VERIFY and REPAIR: a JSON object, as intent.integrity in the API.
+//   - UndoesJSON: UNDO: the job to take back, as a JSON object like intent.undoes in the API.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -110,6 +112,8 @@ type TLanceIndexJobDispatch struct {
 	NoWorse              *bool             `thrift:"no_worse,20015" db:"no_worse" json:"no_worse,omitempty"`
 	Queries              *string           `thrift:"queries,20016" db:"queries" json:"queries,omitempty"`
 	FilterColumns        []string          `thrift:"filter_columns,20017" db:"filter_columns" json:"filter_columns,omitempty"`
+	IntegrityJSON        *string           `thrift:"integrity_json,20018" db:"integrity_json" json:"integrity_json,omitempty"`
+	UndoesJSON           *string           `thrift:"undoes_json,20019" db:"undoes_json" json:"undoes_json,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -367,6 +371,24 @@ var TLanceIndexJobDispatch_FilterColumns_DEFAULT []string
 func (p *TLanceIndexJobDispatch) GetFilterColumns() []string {
 	return p.FilterColumns
 }
+
+var TLanceIndexJobDispatch_IntegrityJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetIntegrityJSON() string {
+	if !p.IsSetIntegrityJSON() {
+		return TLanceIndexJobDispatch_IntegrityJSON_DEFAULT
+	}
+	return *p.IntegrityJSON
+}
+
+var TLanceIndexJobDispatch_UndoesJSON_DEFAULT string
+
+func (p *TLanceIndexJobDispatch) GetUndoesJSON() string {
+	if !p.IsSetUndoesJSON() {
+		return TLanceIndexJobDispatch_UndoesJSON_DEFAULT
+	}
+	return *p.UndoesJSON
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -461,6 +483,14 @@ func (p *TLanceIndexJobDispatch) IsSetQueries() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetFilterColumns() bool {
 	return p.FilterColumns != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetIntegrityJSON() bool {
+	return p.IntegrityJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetUndoesJSON() bool {
+	return p.UndoesJSON != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -855,6 +885,26 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20017:
 			if fieldTypeId == thrift.LIST {
 				if err := p.ReadField20017(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20018:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20018(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20019:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20019(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1302,6 +1352,24 @@ func (p *TLanceIndexJobDispatch) ReadField20017(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20018(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20018: ", err)
+	} else {
+		p.IntegrityJSON = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20019(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20019: ", err)
+	} else {
+		p.UndoesJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1413,6 +1481,12 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20017(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20018(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20019(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1979,6 +2053,36 @@ func (p *TLanceIndexJobDispatch) writeField20017(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20018(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetIntegrityJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "integrity_json", thrift.STRING, 20018); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20018:integrity_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.IntegrityJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.integrity_json (20018) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20018:integrity_json: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20019(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetUndoesJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "undoes_json", thrift.STRING, 20019); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20019:undoes_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.UndoesJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.undoes_json (20019) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20019:undoes_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2214,6 +2318,22 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	for i, _tgt := range p.FilterColumns {
 		_src9 := other.FilterColumns[i]
 		if _tgt != _src9 {
+			return false
+		}
+	}
+	if p.IntegrityJSON != other.IntegrityJSON {
+		if p.IntegrityJSON == nil || other.IntegrityJSON == nil {
+			return false
+		}
+		if (*p.IntegrityJSON) != (*other.IntegrityJSON) {
+			return false
+		}
+	}
+	if p.UndoesJSON != other.UndoesJSON {
+		if p.UndoesJSON == nil || other.UndoesJSON == nil {
+			return false
+		}
+		if (*p.UndoesJSON) != (*other.UndoesJSON) {
 			return false
 		}
 	}

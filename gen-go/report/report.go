@@ -45,6 +45,7 @@ var _ = shared.GoUnusedProtection__
 //   - MeasurementsJSON: What queries of the index have shown: a JSON list, as result.measurements in the API.
 //
 // With distance_scale, the text of wrong is the first of the warnings.
+//   - IntegrityJSON: The damage that was found, and its repair: a JSON object, as result.integrity in the API.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -67,6 +68,7 @@ type TLanceIndexJobReport struct {
 	Outcome              *string          `thrift:"outcome,20008" db:"outcome" json:"outcome,omitempty"`
 	Figures              map[string]int64 `thrift:"figures,20009" db:"figures" json:"figures,omitempty"`
 	MeasurementsJSON     *string          `thrift:"measurements_json,20010" db:"measurements_json" json:"measurements_json,omitempty"`
+	IntegrityJSON        *string          `thrift:"integrity_json,20011" db:"integrity_json" json:"integrity_json,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -224,6 +226,15 @@ func (p *TLanceIndexJobReport) GetMeasurementsJSON() string {
 	}
 	return *p.MeasurementsJSON
 }
+
+var TLanceIndexJobReport_IntegrityJSON_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetIntegrityJSON() string {
+	if !p.IsSetIntegrityJSON() {
+		return TLanceIndexJobReport_IntegrityJSON_DEFAULT
+	}
+	return *p.IntegrityJSON
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -282,6 +293,10 @@ func (p *TLanceIndexJobReport) IsSetFigures() bool {
 
 func (p *TLanceIndexJobReport) IsSetMeasurementsJSON() bool {
 	return p.MeasurementsJSON != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetIntegrityJSON() bool {
+	return p.IntegrityJSON != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -502,6 +517,16 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 		case 20010:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20010(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20011:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20011(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -741,6 +766,15 @@ func (p *TLanceIndexJobReport) ReadField20010(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20011(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20011: ", err)
+	} else {
+		p.IntegrityJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -804,6 +838,9 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20010(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20011(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1117,6 +1154,21 @@ func (p *TLanceIndexJobReport) writeField20010(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20011(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetIntegrityJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "integrity_json", thrift.STRING, 20011); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20011:integrity_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.IntegrityJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.integrity_json (20011) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20011:integrity_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1256,6 +1308,14 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 			return false
 		}
 		if (*p.MeasurementsJSON) != (*other.MeasurementsJSON) {
+			return false
+		}
+	}
+	if p.IntegrityJSON != other.IntegrityJSON {
+		if p.IntegrityJSON == nil || other.IntegrityJSON == nil {
+			return false
+		}
+		if (*p.IntegrityJSON) != (*other.IntegrityJSON) {
 			return false
 		}
 	}

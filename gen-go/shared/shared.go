@@ -167,6 +167,9 @@ const (
 	TLanceIndexMutationType_COMPACT  TLanceIndexMutationType = 20002
 	TLanceIndexMutationType_CLEANUP  TLanceIndexMutationType = 20003
 	TLanceIndexMutationType_CHECK    TLanceIndexMutationType = 20004
+	TLanceIndexMutationType_VERIFY   TLanceIndexMutationType = 20005
+	TLanceIndexMutationType_REPAIR   TLanceIndexMutationType = 20006
+	TLanceIndexMutationType_UNDO     TLanceIndexMutationType = 20007
 )
 
 func (p TLanceIndexMutationType) String() string {
@@ -185,6 +188,12 @@ func (p TLanceIndexMutationType) String() string {
 		return "CLEANUP"
 	case TLanceIndexMutationType_CHECK:
 		return "CHECK"
+	case TLanceIndexMutationType_VERIFY:
+		return "VERIFY"
+	case TLanceIndexMutationType_REPAIR:
+		return "REPAIR"
+	case TLanceIndexMutationType_UNDO:
+		return "UNDO"
 	}
 	return "<UNSET>"
 }
@@ -205,6 +214,12 @@ func TLanceIndexMutationTypeFromString(s string) (TLanceIndexMutationType, error
 		return TLanceIndexMutationType_CLEANUP, nil
 	case "CHECK":
 		return TLanceIndexMutationType_CHECK, nil
+	case "VERIFY":
+		return TLanceIndexMutationType_VERIFY, nil
+	case "REPAIR":
+		return TLanceIndexMutationType_REPAIR, nil
+	case "UNDO":
+		return TLanceIndexMutationType_UNDO, nil
 	}
 	return TLanceIndexMutationType(0), fmt.Errorf("not a valid TLanceIndexMutationType string")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -98,6 +99,19 @@ type Spec struct {
 	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build"`
 
 	FreshHandles bool `cbor:"19,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"CLEANUP: it keeps no versions for open handles"`
+
+	Integrity integrity.Options `cbor:"20,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
+	Undoes    Undone            `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
+}
+
+// Undone is what a worker needs to know of the job that an UNDO takes back.
+type Undone struct {
+	Job         ID            `cbor:"1,keyasint" json:"job_id"`
+	Mutation    mutation.Kind `cbor:"2,keyasint" json:"mutation"`
+	UUID        string        `cbor:"3,keyasint,omitzero" json:"uuid,omitzero" max:"64"`
+	Index       string        `cbor:"4,keyasint,omitzero" json:"index_name,omitzero"`
+	Version     int64         `cbor:"5,keyasint,omitzero" json:"version,omitzero" doc:"that a build or a drop committed"`
+	Transaction string        `cbor:"6,keyasint,omitzero" json:"transaction,omitzero" max:"64" doc:"that made this version"`
 }
 
 // Origin says why maintenance ordered a job, or which job it retries.
@@ -181,6 +195,8 @@ type Result struct {
 	Figures Figures       `cbor:"9,keyasint,omitzero" json:"figures,omitzero" level:"2" doc:"what the job has measured"`
 
 	Measurements []Measurement `cbor:"10,keyasint,omitzero" json:"measurements,omitzero" level:"2" doc:"of the index that was built, also if it was not committed, or of those that were checked"`
+
+	Integrity *integrity.Report `cbor:"11,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR, and of a compaction or cleanup that found damage"`
 }
 
 // LateResult is an authenticated report that came after the job was UNKNOWN.

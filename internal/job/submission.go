@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
@@ -25,7 +26,7 @@ type Submission struct {
 	Table           string               `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path"`
 	Column          string               `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
 	IndexName       string               `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        mutation.Kind        `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan"`
+	Mutation        mutation.Kind        `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job"`
 	IfNotExists     bool                 `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
 	IfExists        bool                 `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
 	IndexType       string               `json:"index_type,omitempty" doc:"default: follows from the column"`
@@ -40,6 +41,9 @@ type Submission struct {
 	FreshHandles    bool                 `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
 	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says"`
 	DryRun          bool                 `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
+
+	Integrity integrity.Options `json:"integrity,omitzero" doc:"of VERIFY and REPAIR"`
+	Undo      ID                `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back; the table may be left out"`
 
 	// For tables that the master cannot read, or that no catalog's root is above.
 	Catalog         string `json:"catalog,omitempty" doc:"the catalog of an address, if no catalog's root is above it"`

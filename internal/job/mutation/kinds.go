@@ -21,6 +21,9 @@ const (
 	Compact  Kind = 5
 	Cleanup  Kind = 6
 	Check    Kind = 7
+	Verify   Kind = 8
+	Repair   Kind = 9
+	Undo     Kind = 10
 )
 
 // Lock is what a job keeps other jobs away from.
@@ -60,6 +63,9 @@ var defs = []Def{
 	{Mutation: Compact, Name: "COMPACT", Wire: 20002, Level: 1, Lock: LockTable, Idempotent: true, LanceDB: "compaction"},
 	{Mutation: Cleanup, Name: "CLEANUP", Wire: 20003, Level: 1, Lock: LockOwnKind, Idempotent: true, LanceDB: "version_cleanup"},
 	{Mutation: Check, Name: "CHECK", Wire: 20004, Level: 2, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "check_index"},
+	{Mutation: Verify, Name: "VERIFY", Wire: 20005, Level: 3, Lock: LockOwnKind, Idempotent: true, ReadOnly: true, LanceDB: "verify"},
+	{Mutation: Repair, Name: "REPAIR", Wire: 20006, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "repair"},
+	{Mutation: Undo, Name: "UNDO", Wire: 20007, Level: 3, Lock: LockTable, Idempotent: true, LanceDB: "undo"},
 }
 
 var kindNames = func() map[Kind]string {

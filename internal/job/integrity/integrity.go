@@ -1,0 +1,110 @@
+// Package integrity describes damage to a table and its repair: what a job is asked to do, and what its worker reports.
+// The engine writes the report in its JSON form.
+package integrity
+
+import "slices"
+
+// Bounds on a request and a report.
+const (
+	MaxFindings = 32
+	MaxSteps    = 32
+	MaxFiles    = 32 // in any list of files
+	MaxNotes    = 8
+)
+
+// Strategy says what a repair does about rows that it cannot get back.
+type Strategy string
+
+// The strategies. Without one, a repair takes that which loses least.
+const (
+	Rollback      Strategy = "rollback"       // to the newest whole version
+	DropFragments Strategy = "drop-fragments" // keep the newest version, without its damaged fragments
+)
+
+// Options are those of a VERIFY or a REPAIR. A VERIFY plans the repair that has the same options.
+type Options struct {
+	ReadShare float64  `cbor:"1,keyasint,omitzero" json:"read_share,omitzero" doc:"the share of the data and indexes to decode, up to 1; 0: check only the structure"`
+	ReadBytes int64    `cbor:"2,keyasint,omitzero" json:"read_bytes,omitzero" doc:"decode about this many bytes at most, beginning at read_from"`
+	ReadFrom  int64    `cbor:"3,keyasint,omitzero" json:"read_from,omitzero" doc:"the read_next of an earlier report"`
+	Suspects  []string `cbor:"4,keyasint,omitzero" json:"suspects,omitzero" doc:"files that are decoded in any case, as findings name them"`
+	Copy      string   `cbor:"5,keyasint,omitzero" json:"copy,omitzero" doc:"the URI of a copy of the table, from which damaged files are taken"`
+	Strategy  Strategy `cbor:"6,keyasint,omitzero" json:"strategy,omitzero" enum:"rollback,drop-fragments" doc:"default: the one that loses least"`
+	Accept    string   `cbor:"7,keyasint,omitzero" json:"accept,omitzero" doc:"REPAIR: the id of the plan whose loss you accept; without it, only an automatic plan is carried out"`
+}
+
+// Report is what a VERIFY found, or what a REPAIR found and did.
+type Report struct {
+	Version      int64     `cbor:"1,keyasint,omitzero" json:"version" doc:"the newest version with a whole manifest; 0: there is none"`
+	Rows         int64     `cbor:"2,keyasint,omitzero" json:"rows" doc:"of that version"`
+	Findings     []Finding `cbor:"3,keyasint,omitzero" json:"findings,omitzero" doc:"the damaged files, the worst first"`
+	MoreFindings int64     `cbor:"4,keyasint,omitzero" json:"more_findings,omitzero" doc:"how many are not listed"`
+	Plan         *Plan     `cbor:"5,keyasint,omitzero" json:"plan,omitzero" doc:"the repair; missing if nothing needs one"`
+	Notes        []string  `cbor:"6,keyasint,omitzero" json:"notes,omitzero" doc:"what was not checked, or cannot be found"`
+	ReadNext     int64     `cbor:"7,keyasint,omitzero" json:"read_next,omitzero" doc:"where the next check with read_bytes goes on; 0: this one reached the end"`
+	Repaired     bool      `cbor:"8,keyasint,omitzero" json:"repaired,omitzero" doc:"the steps of the plan were carried out"`
+	Record       string    `cbor:"9,keyasint,omitzero" json:"record,omitzero" doc:"the folder in the table with the repair's record, and all that it set aside"`
+}
+
+// Scope says whom a damaged file affects.
+type Scope string
+
+// The scopes, the worst first.
+const (
+	Current  Scope = "current"  // users of the newest version, of a branch or of a tag
+	History  Scope = "history"  // only readers of older versions
+	Recorded Scope = "recorded" // the same, and a repair has recorded it as lost
+)
+
+// Finding is one damaged file.
+type Finding struct {
+	File         string `cbor:"1,keyasint" json:"file" doc:"its path in the table, or its URI if it is elsewhere"`
+	Kind         string `cbor:"2,keyasint" json:"kind" doc:"manifest, data, blob, deletion, index, transaction, tag, branch or hint"`
+	Problem      string `cbor:"3,keyasint" json:"problem" doc:"missing, empty, truncated, zeroed or corrupt"`
+	Scope        Scope  `cbor:"4,keyasint" json:"scope" enum:"current,history,recorded" doc:"history: only older versions need it; recorded: and a repair has recorded that"`
+	Detail       string `cbor:"5,keyasint,omitzero" json:"detail,omitzero"`
+	Branch       string `cbor:"6,keyasint,omitzero" json:"branch,omitzero" doc:"missing: the main one"`
+	Index        string `cbor:"7,keyasint,omitzero" json:"index,omitzero"`
+	Fragment     *int64 `cbor:"8,keyasint,omitzero" json:"fragment,omitzero"`
+	FirstRow     *int64 `cbor:"9,keyasint,omitzero" json:"first_row,omitzero" doc:"the offset of the fragment's first row in last_version"`
+	Rows         int64  `cbor:"10,keyasint,omitzero" json:"rows,omitzero" doc:"that are affected in last_version"`
+	FirstVersion int64  `cbor:"11,keyasint,omitzero" json:"first_version,omitzero" doc:"the oldest version that needs the file"`
+	LastVersion  int64  `cbor:"12,keyasint,omitzero" json:"last_version,omitzero" doc:"the newest one"`
+}
+
+// Loss is what a repair costs, counted against the newest version with a whole manifest.
+type Loss struct {
+	RowsLost         int64 `cbor:"1,keyasint,omitzero" json:"rows_lost"`
+	ReadableRowsLost int64 `cbor:"2,keyasint,omitzero" json:"readable_rows_lost" doc:"those of rows_lost that can still be read, at least in some columns"`
+	RowsReturned     int64 `cbor:"3,keyasint,omitzero" json:"rows_returned" doc:"deleted or replaced rows that come back"`
+}
+
+// Plan is a repair. It may have both steps and an obstacle: then the steps repair a part of the damage.
+type Plan struct {
+	ID            string        `cbor:"1,keyasint" json:"id" doc:"stands for the loss; a REPAIR takes it as accept"`
+	Automatic     bool          `cbor:"2,keyasint,omitzero" json:"automatic" doc:"it has steps and loses no readable row, so a rule may carry it out"`
+	Loss          Loss          `cbor:"3,keyasint,omitzero" json:"loss"`
+	Strategy      Strategy      `cbor:"4,keyasint,omitzero" json:"strategy,omitzero" enum:"rollback,drop-fragments" doc:"missing: the plan needs none"`
+	Steps         []Step        `cbor:"5,keyasint,omitzero" json:"steps,omitzero"`
+	Alternatives  []Alternative `cbor:"6,keyasint,omitzero" json:"alternatives,omitzero"`
+	Leftovers     []string      `cbor:"7,keyasint,omitzero" json:"leftovers,omitzero" doc:"data files of commits whose manifests are lost; no version has their rows"`
+	MoreLeftovers int64         `cbor:"8,keyasint,omitzero" json:"more_leftovers,omitzero" doc:"how many are not listed"`
+	Obstacle      string        `cbor:"9,keyasint,omitzero" json:"obstacle,omitzero" doc:"what the steps cannot repair, and what to do about it"`
+}
+
+// Step is a part of a repair.
+type Step struct {
+	Action string `cbor:"1,keyasint" json:"action" doc:"set_aside, restore_file, recover_rows, rollback, drop_fragments, rebuild_index, drop_index or record"`
+	Text   string `cbor:"2,keyasint" json:"text" doc:"in the imperative, with what it loses"`
+}
+
+// Alternative is the strategy that a plan did not take.
+type Alternative struct {
+	Strategy Strategy `cbor:"1,keyasint" json:"strategy" enum:"rollback,drop-fragments"`
+	Text     string   `cbor:"2,keyasint" json:"text"`
+	Loss     Loss     `cbor:"3,keyasint,omitzero" json:"loss"`
+}
+
+// Has reports whether a finding has one of the scopes.
+func (r *Report) Has(scopes ...Scope) bool {
+	return r != nil && slices.ContainsFunc(r.Findings, func(f Finding) bool { return slices.Contains(scopes, f.Scope) })
+}
