@@ -8,5 +8,6 @@ listing.py       a table's files with their sizes and times; history.py, its rec
 indexes/         index types, and the jobs that create and drop an index
 quality/         queries an index, before its commit or in a check
 maintenance/     the idempotent jobs: optimize, compact, clean up
+integrity/       verify, repair and undo
 safety/          checks that keep a job from harming a table or its application
 """

@@ -36,4 +36,7 @@ except ImportError as error:
 worker = Pipes()
 while True:
     request = worker.request()
-    worker.result(selftest.run(cluster) if "selftest" in request else operations.run(request, worker, cluster))
+    if "selftest" in request:
+        worker.result(selftest.run(cluster, request.get("read_only", False)))
+    else:
+        worker.result(operations.run(request, worker, cluster))

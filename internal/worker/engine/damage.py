@@ -29,6 +29,7 @@ SIGNS = rf"{UNDECODABLE}|Not found: |failed to fill whole buffer|invalid seek|41
 ENDINGS = {"lance": b"LANC", "idx": b"LANC", "arrow": b"ARROW1"}  # the last bytes of a file, by its extension
 SEARCH_TIME = 30  # seconds, for each of the two searches
 THREADS = 8
+REPAIR = "see what can be done with: lancemaster repair"
 
 T = TypeVar("T")
 
@@ -61,7 +62,7 @@ def find(table: Table, index: str | None, error: BaseException) -> str | None:
             return None
     except BaseException as again:  # a panic in Lance is no Exception
         return manifest(table, again)
-    advice = f"rebuild {file.index} with --replace" if file.index else "restore the file, or an earlier version"
+    advice = f"rebuild {file.index} with --replace, or with: lancemaster repair" if file.index else REPAIR
     return f"{table.uri}/{file.path} is damaged: {why}; {advice}"
 
 
@@ -143,7 +144,7 @@ def manifest(table: Table, error: BaseException) -> str | None:
         return None
     with contextlib.suppress(OSError, ValueError):
         if paths := [path for path in table.files.under("_versions") if re.search(r"/\d+\.manifest$", path)]:
-            return f"{table.uri}/{max(paths, key=version_of)} is damaged: {brief(error)}; restore the file"
+            return f"{table.uri}/{max(paths, key=version_of)} is damaged: {brief(error)}; {REPAIR}"
     return None
 
 

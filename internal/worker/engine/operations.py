@@ -12,6 +12,9 @@ from lance import LanceDataset
 from engine import faults
 from engine.indexes.create import create
 from engine.indexes.drop import drop
+from engine.integrity.repair import repair
+from engine.integrity.undo import undo
+from engine.integrity.verify import verify
 from engine.job import Cluster, Job
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.compaction import compact
@@ -32,6 +35,7 @@ class Operation:
     trial: Callable[[Job, LanceDataset], None] | None = None  # of its commit, unless it makes its own
     frees_space: bool = False  # so it may use the disk's reserve
     read_only: bool = False  # so it needs no precautions
+    on_damage: bool = False  # it works on a table that does not open, and makes its own checks
 
 
 # By the names in internal/job/mutation/kinds.go.
@@ -43,12 +47,17 @@ OPERATIONS = {
     "COMPACT": Operation(compact, idempotent=True, trial=flags.check_compaction),
     "CLEANUP": Operation(cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True),
     "CHECK": Operation(check, idempotent=True, read_only=True),
+    "VERIFY": Operation(verify, idempotent=True, reads_data=False, read_only=True, on_damage=True),
+    "REPAIR": Operation(repair, idempotent=True, reads_data=False, on_damage=True),
+    "UNDO": Operation(undo, idempotent=True, reads_data=False, on_damage=True),
 }
 
 
 def offered() -> list[str]:
     """Return the kinds of jobs that this pylance may do. What any other than the measured one writes is not known."""
-    return [name for name, operation in OPERATIONS.items() if operation.read_only or compatibility.may_write()]
+    if compatibility.may_write():
+        return list(OPERATIONS)
+    return [name for name, operation in OPERATIONS.items() if operation.read_only and not operation.on_damage]
 
 
 def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> Result:
@@ -73,7 +82,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
     if operation.read_only and not job.request.get("settle"):
-        readers.check_segments(job, job.table.open())
+        if not operation.on_damage:
+            readers.check_segments(job, job.table.open())
         return operation.run(job)
     if not compatibility.may_write():
         wanted = compatibility.pylance()
@@ -82,6 +92,8 @@ def perform(job: Job, operation: Operation) -> Result:
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.get("settle"):
             return settle(job)
+        if operation.on_damage:
+            return operation.run(job)
         if operation.idempotent:
             job.table.cache()
         job.check_store()

@@ -16,6 +16,7 @@ import threading
 import time
 from typing import TypedDict, cast
 
+from engine.integrity.report import Report
 from engine.outcome import Outcome
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
@@ -52,9 +53,12 @@ class Request(TypedDict, total=False):
     no_worse: bool
     filter_columns: list[str]
     queries: str
+    integrity_json: str
+    undoes_json: str
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
     selftest: bool  # in place of a job
+    read_only: bool  # with selftest: the worker will change no table
 
 
 class QueryOptions(TypedDict, total=False):
@@ -113,6 +117,7 @@ class Result(TypedDict, total=False):
     transaction: str
     figures: dict[str, int]
     measurements: list[Measurement]
+    integrity: Report
     probed: bool  # the store has just passed the probe
     # Of the self-test.
     pylance: str

@@ -18,7 +18,7 @@ from engine.indexes.build import build
 from engine.indexes.create import attempt, create
 from engine.indexes.kinds import KINDS, NEEDED
 from engine.job import Cluster, Job
-from engine.operations import offered
+from engine.operations import OPERATIONS, offered
 from engine.outcome import Failure, Outcome, brief
 from engine.protocol import Request, Result, Supervisor
 from engine.safety import compatibility
@@ -43,11 +43,12 @@ QUERIES: dict[str, Query] = {
 }
 
 
-def run(cluster: Cluster | None = None) -> Result:
-    """Say what this worker can do."""
+def run(cluster: Cluster | None = None, read_only: bool = False) -> Result:
+    """Say what this worker can do. One that only reads has nothing to try."""
     try:
-        if not compatibility.may_write():
-            return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": offered()}
+        if read_only or not compatibility.may_write():
+            does = [name for name in offered() if OPERATIONS[name].read_only]
+            return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": does}
         if cluster:
             cluster.connect()
         with tempfile.TemporaryDirectory() as folder:

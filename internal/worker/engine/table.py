@@ -11,6 +11,7 @@ import shutil
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import TypeVar
 
 import lance
 from lance import LanceDataset
@@ -21,6 +22,8 @@ from engine.safety import disk, durability, store
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
 LARGEST = 1 << 40  # bytes of a file
+
+T = TypeVar("T")
 
 
 class Sessions:
@@ -91,7 +94,7 @@ class Table:
         read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=session)
         path = disk.local(self.uri)
         try:
-            ds = read() if path else self._bounded(read)
+            ds = read() if path else self.bounded(read)
         except (OSError, ValueError) as error:
             # Without the folder around it, a disk may be missing.
             if re.search("was not found|NoSuchBucket", str(error)) and (not path or listable(path)):
@@ -103,8 +106,14 @@ class Table:
             self._syncer.include(durability.bases(ds))
         return ds
 
-    def _bounded(self, read: Callable[[], LanceDataset]) -> LanceDataset:
-        answers: queue.SimpleQueue[LanceDataset | BaseException] = queue.SimpleQueue()
+    def branch(self, name: str) -> Table:
+        """Return a branch as a table of its own. Lance finds it by its unescaped name."""
+        address, mark, query = self.address.partition("?")
+        return Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options)
+
+    def bounded(self, read: Callable[[], T]) -> T:
+        """Make the first request to an object store."""
+        answers: queue.SimpleQueue[T | BaseException] = queue.SimpleQueue()
 
         def ask() -> None:
             try:
@@ -193,3 +202,9 @@ class Files:
 
     def delete(self, path: str) -> None:
         self._session.delete_file(self._prefix + path)
+
+    def download(self, path: str, to: Path) -> None:
+        self._session.download_file(self._prefix + path, to)
+
+    def upload(self, source: Path, path: str) -> None:
+        self._session.upload_file(source, self._prefix + path)

@@ -17,6 +17,7 @@ from engine.indexes.kinds import STREAMING
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
+from engine.safety import manifest
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -60,6 +61,7 @@ WORD_FILTERS = ("stem", "remove_stop_words")
 NO_WORDS = ("ngram", "code", "auto")  # tokenizers that have their own defaults for those
 TEXT_FORMAT_3 = {"base_tokenizer": "code", "block_size": 256, "document_granularity": "list_element"}
 PQ_BITS = 8
+PARTITION_LENGTHS = 3  # the field of Lance's protobuf message IVF
 
 
 # Lance builds an uncommitted JSON index, but pylance's list of such types lacks it. The self-test shows if this works.
@@ -147,6 +149,17 @@ def read_vector(old: Definition, job: Job, ds: LanceDataset, index: IndexDescrip
         graph = largest.get("sub_index", {}).get("params", {})
         old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
         old.partitions = largest.get("num_partitions", 0)
+    old.partitions = old.partitions or partitions_in_files(job, index)
+
+
+def partitions_in_files(job: Job, index: IndexDescription) -> int:
+    """Count the partitions of a damaged index. Each of its two files lists them."""
+    for name in ("index.idx", "auxiliary.idx"):
+        with unless_damaged(job, index.name), contextlib.suppress(LookupError):
+            reader = job.table.files.reader(f"_indices/{index.segments[0].uuid}/{name}")
+            ivf = reader.read_global_buffer(int((reader.metadata().schema.metadata or {})[b"lance:ivf"]))
+            return len(manifest.numbers(dict(manifest.fields(ivf))[PARTITION_LENGTHS]))
+    return 0
 
 
 def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:

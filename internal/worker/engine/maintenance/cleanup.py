@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, cast
 import lance
 from lance import LanceDataset
 
+from engine.integrity import gates
 from engine.job import Job
 from engine.maintenance.report import report
 from engine.outcome import DENIED, Failure, Outcome, size
@@ -51,6 +52,8 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     going = {version for version in expired if version < keep_from}.difference(keep)
     if going:
         check_deletes(job)
+    if unpinned := going - pinned(ds):
+        gates.check_cleanup(job, ds, unpinned)
     with job.table.synced():  # until then an old version may be the only one on disk
         stats = remove(ds, age, going)
     job.count(bytes_freed=stats.bytes_removed)
@@ -101,11 +104,19 @@ def newest_at(ds: LanceDataset, moment: datetime) -> int:
     return max((version for version, at in written.items() if at <= moment), default=0)
 
 
+def forks(ds: LanceDataset) -> set[int]:
+    return {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
+
+
+def pinned(ds: LanceDataset) -> set[int]:
+    """Return the versions that a cleanup leaves for tags and branches."""
+    return forks(ds) | {tag["version"] for tag in ds.tags.list().values() if not tag.get("branch")}
+
+
 def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
     """Remove versions, but none that a branch starts from.
 
     Before 15, pylance overlooks a branch whose writer spelled the table's address in another way.
     """
-    forks = {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
-    chosen = [0, *versions - forks]  # the list must not be empty; no version has the number 0
+    chosen = [0, *versions - forks(ds)]  # the list must not be empty; no version has the number 0
     return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)

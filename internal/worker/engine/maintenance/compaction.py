@@ -10,6 +10,7 @@ from lance.fragment import FragmentMetadata
 from lance.optimize import Compaction, CompactionTask, RewriteResult
 
 from engine import figures
+from engine.integrity import gates
 from engine.job import Job
 from engine.maintenance import tiers
 from engine.maintenance.blobs import Blobs, folder_of
@@ -40,6 +41,7 @@ def compact(job: Job) -> Result:
     run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(fragments)])
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
+    gates.check_compaction(job, ds, set().union(*run.groups))
     while run.groups:
         run.step()
     if run.postponed and not run.removed:

@@ -73,8 +73,19 @@ def fields(message: bytes) -> Iterator[tuple[int, Any]]:
             yield number, value
             continue
         length, at = varint(message, at) if wire == DELIMITED else (WIDTHS[wire], at)
+        if at + length > len(message):
+            raise ValueError("a field of the message ends after it")
         yield number, message[at : at + length]
         at += length
+
+
+def numbers(packed: bytes) -> list[int]:
+    """Read a repeated field of integers."""
+    found, at = [], 0
+    while at < len(packed):
+        number, at = varint(packed, at)
+        found.append(number)
+    return found
 
 
 def varint(message: bytes, at: int) -> tuple[int, int]:

@@ -9,6 +9,7 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine.integrity import survey
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
 from engine.tests import training
@@ -51,6 +52,11 @@ def few_queries(pytestconfig, monkeypatch) -> None:
         monkeypatch.setattr(vectors, "TIMED", 1)
         monkeypatch.setattr(options, "TIMED", 1)
         monkeypatch.setattr(options, "FEW", FEW // 2)
+
+
+@pytest.fixture(autouse=True)
+def no_wait_for_writers(monkeypatch) -> None:
+    monkeypatch.setattr(survey, "QUIET", 0)
 
 
 def rows(count: int, start: int = 0) -> pa.Table:

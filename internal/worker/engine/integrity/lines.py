@@ -1,0 +1,247 @@
+"""The versions of a table or of one branch, and the files that each needs. None of it needs the newest manifest."""
+
+from __future__ import annotations
+
+import bisect
+import functools
+import json
+import re
+import uuid
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import lance
+from lance import LanceDataset, Transaction
+from lance.fragment import FragmentMetadata
+
+from engine.damage import UNDECODABLE, version_of
+from engine.integrity.flaws import FOOTER, NEWER, CorruptError, File, bitmap, decoding, format_of
+from engine.integrity.place import Place, place
+from engine.outcome import Failure, Outcome
+from engine.safety import compatibility, disk, manifest
+from engine.table import Table
+
+HINT = "_versions/latest_version_hint.json"
+NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
+CACHE = 64 << 20  # bytes of metadata, and of indexes
+KEPT = 8  # open versions
+# Fields of Lance's protobuf messages.
+TRANSACTION_FILE, WRITER, TRANSACTION_SECTIONS = 12, 13, (21, 23)  # of Manifest
+COVERAGE, BASE, FILES = 5, 9, 10  # of IndexMetadata
+
+
+class Roots:
+    """The table, and the other bases in which it has files."""
+
+    def __init__(self, table: Table) -> None:
+        self.table = table
+        self.own = place(table.uri, table.options)
+        self._places = {table.uri: self.own}
+
+    def __getitem__(self, root: str) -> Place:
+        if root not in self._places:
+            self._places[root] = place(root, self.table.options)
+        return self._places[root]
+
+    def split(self, base: str) -> tuple[str, str]:
+        """Return the root and the prefix of a base. That of a branch is the table itself, or another branch."""
+        ours, theirs = (str(p.resolve()) if (p := disk.local(uri)) else uri.rstrip("/") for uri in (self.own.uri, base))
+        if theirs == ours or theirs.startswith(f"{ours}/tree/"):
+            return self.own.uri, f"{theirs}/".removeprefix(f"{ours}/")
+        return base.rstrip("/"), ""
+
+    def name(self, file: File) -> str:
+        """Spell a file as reports do."""
+        return file.path if file.root == self.own.uri else f"{file.root}/{file.path}"
+
+
+@dataclass(frozen=True)
+class Segment:
+    """A part of an index."""
+
+    name: str
+    folder: File
+    fragments: frozenset[int]
+    listed: tuple[File, ...]  # old writers list none
+
+
+class Version:
+    def __init__(self, line: Line, ds: LanceDataset, content: bytes) -> None:
+        self.line, self.ds, self.number = line, ds, ds.version
+        self.fragments = {f.fragment_id: f.metadata for f in ds.get_fragments()}
+        self.rows = sum(f.num_rows for f in self.fragments.values())
+        self._content, self._top = content, top(content)
+        self._bases = {
+            number: (*line.roots.split(base.path), base.is_dataset_root) for number, base in ds.base_paths().items()
+        }
+        indexes = section(content, self._top.get(manifest.INDEX_SECTION))
+        self.segments = [self._segment(entry) for number, entry in manifest.fields(indexes) if number == 1]
+
+    def _locate(self, base: int | None, folder: str, name: str) -> tuple[str, str]:
+        if base is None:
+            return self.line.roots.own.uri, f"{self.line.prefix}{folder}{name}"
+        root, prefix, is_table = self._bases[base]
+        return root, f"{prefix}{folder if is_table else ''}{name}"
+
+    def _segment(self, entry: bytes) -> Segment:
+        fields = list(manifest.fields(entry))
+        found = dict(fields)
+        uid = uuid.UUID(bytes=dict(manifest.fields(found[manifest.SEGMENT_ID]))[1])
+        root, folder = self._locate(found.get(BASE), "_indices/", str(uid))
+        listed = [dict(manifest.fields(value)) for number, value in fields if number == FILES]
+        covered = bitmap(found[COVERAGE]) if found.get(COVERAGE) else []
+        return Segment(
+            found.get(manifest.SEGMENT_NAME, b"").decode(),
+            File(root, folder, "index"),
+            frozenset(covered),
+            tuple(File(root, f"{folder}/{file[1].decode()}", "index", file.get(2, 0)) for file in listed),
+        )
+
+    def data_files(self, fragment: FragmentMetadata) -> list[File]:
+        files = [*fragment.files, *(overlay.data_file for overlay in fragment.overlays)]
+        return [File(*self._locate(f.base_id, "data/", f.path), "data", f.file_size_bytes) for f in files]
+
+    def deletion_file(self, fragment: FragmentMetadata) -> File | None:
+        deletions = fragment.deletion_file
+        path = deletions.path(fragment.id) if deletions else None
+        if not deletions or not path:
+            return None
+        at = self._locate(deletions.base_id, "_deletions/", path.removeprefix("_deletions/"))
+        return File(*at, "deletion", rows=deletions.num_deleted_rows)
+
+    def files_of(self, fragment: FragmentMetadata) -> list[File]:
+        return [*self.data_files(fragment), *filter(None, [self.deletion_file(fragment)])]
+
+    def transaction_file(self) -> File | None:
+        name = self._top.get(TRANSACTION_FILE)
+        if not name:
+            return None
+        size = len(self.inline_transaction()) or None
+        return File(*self._locate(None, "_transactions/", name.decode()), "transaction", size)
+
+    def inline_transaction(self) -> bytes:
+        return inline_transaction(self._content, self._top)
+
+    def transaction(self) -> Transaction | None:
+        try:
+            with decoding():
+                return self.ds.read_transaction(self.number)
+        except CorruptError:
+            return None
+
+    def needs(self, file: File, fragment: int | None) -> bool:
+        """Say whether the version has a file of this fragment, or else of an index."""
+        if fragment is None:
+            return any(f"{file.path}/".startswith(f"{segment.folder.path}/") for segment in self.segments)
+        return fragment in self.fragments and file in self.files_of(self.fragments[fragment])
+
+
+class Line:
+    """The main line of a table's versions, or a branch."""
+
+    def __init__(self, roots: Roots, branch: str = "") -> None:
+        self.roots, self.branch = roots, branch
+        self.prefix = f"tree/{branch}/" if branch else ""
+        self.table = roots.table.branch(branch) if branch else roots.table
+        self.hint = self._read_hint()  # before the listing, since a commit writes it after its manifest
+        self.manifests = self.list()
+        self.whole = sorted(self.manifests)  # the survey takes out those that are damaged
+        self.spares: dict[int, Table] = {}  # where to open a version whose manifest is whole only in a copy
+        self._session = lance.Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)
+        self.open = functools.lru_cache(KEPT)(self._open)
+
+    def _read_hint(self) -> int:
+        try:
+            return int(json.loads(self.roots.own.content(self.prefix + HINT) or b"")["version"])
+        except (FileNotFoundError, KeyError, TypeError, json.JSONDecodeError, UnicodeDecodeError):
+            return 0  # Lance does without it, too
+
+    def list(self) -> dict[int, File]:
+        own, found = self.roots.own, {}
+        for path in own.under(f"{self.prefix}_versions"):
+            if name := re.search(r"(?:^|/)(_versions/\d+\.manifest)$", path):
+                found[version_of(name[1])] = File(own.uri, self.prefix + name[1], "manifest")
+        return found
+
+    def _open(self, number: int) -> Version:
+        """Open a version, or raise CorruptError."""
+        table = self.spares.get(number, self.table)
+        path = self.manifests[number].path.removeprefix(self.prefix)
+        content = place(table.uri, table.options).content(path) if number in self.spares else None
+        content = content or self.roots.own.content(self.prefix + path)
+        if content is None:
+            raise CorruptError("it is missing")
+        check_format(self.manifests[number].path, content)
+        try:
+            with decoding(only=f"{UNDECODABLE}|was not found"):  # Lance reads other files, too
+                ds = lance.dataset(table.address, number, storage_options=table.options, session=self._session)
+            with decoding():
+                if ds.version != number:
+                    raise CorruptError(f"it holds version {ds.version}")
+                return Version(self, ds, content)
+        except (CorruptError, OSError, ValueError) as error:
+            if re.search(NEWER, str(error)):
+                raise newer(self.manifests[number].path, "needs a newer Lance") from error
+            check_writer(self.manifests[number].path, content)
+            raise
+
+    def at(self, number: int) -> Version | None:
+        """Open a version, unless it is damaged or gone."""
+        try:
+            return self.open(number) if number in self.whole else None
+        except CorruptError:
+            return None
+
+    def before(self, number: int) -> Iterator[Version]:
+        """Yield the older versions, newest first."""
+        yield from filter(None, map(self.at, reversed(self.whole[: bisect.bisect_left(self.whole, number)])))
+
+    def first(self, file: File, fragment: int | None, last: int) -> int:
+        """Return the oldest version that needs a file, given the newest one."""
+
+        def needs(number: int) -> bool:
+            version = self.at(number)
+            return number >= last or (version is not None and version.needs(file, fragment))
+
+        return self.whole[bisect.bisect_left(self.whole, True, hi=self.whole.index(last), key=needs)]
+
+
+def inline_transaction(content: bytes, fields: dict[int, Any]) -> bytes:
+    """Return the copy of the transaction file that newer writers put into the manifest."""
+    return next((section(content, fields[number]) for number in TRANSACTION_SECTIONS if number in fields), b"")
+
+
+def section(content: bytes, offset: int | None) -> bytes:
+    if offset is None:
+        return b""
+    start = offset + manifest.LENGTH
+    return content[start : start + int.from_bytes(content[offset:start], "little")]
+
+
+def top(content: bytes) -> dict[int, Any]:
+    """Return the fields of the message in a manifest file."""
+    return dict(manifest.fields(section(content, int.from_bytes(content[-FOOTER:-8], "little"))))
+
+
+def check_format(path: str, content: bytes) -> None:
+    if (found := format_of(content)) and found > NEWEST_FOOTER:
+        raise newer(path, f"has the format {found[0]}.{found[1]}")
+
+
+def check_writer(path: str, content: bytes) -> None:
+    """What a newer Lance wrote may be whole although this one cannot decode it."""
+    try:
+        writer = dict(manifest.fields(top(content)[WRITER]))[2].decode()
+        is_newer = compatibility.version(writer) > compatibility.version(lance.__version__)
+    except (AttributeError, LookupError, TypeError, ValueError):
+        return
+    if is_newer:
+        raise newer(path, f"was written by Lance {writer}")
+
+
+def newer(path: str, what: str) -> Failure:
+    return Failure(
+        Outcome.REFUSED,
+        f"{path} {what}, which pylance {lance.__version__} cannot judge; upgrade lancemaster and its pylance",
+    )

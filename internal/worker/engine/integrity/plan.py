@@ -1,0 +1,215 @@
+"""Plans the repair that loses least. It writes nothing."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from dataclasses import asdict, dataclass
+
+from engine.integrity import rebuild, record, spares, tail
+from engine.integrity.flaws import File, inspect
+from engine.integrity.lines import HINT, Line, Version
+from engine.integrity.report import MOST, Loss, counted, some
+from engine.integrity.rows import Rows, Way
+from engine.integrity.survey import Survey, of
+from engine.outcome import Failure, Outcome
+
+CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
+
+
+@dataclass(frozen=True)
+class Step:
+    action: str
+    text: str
+    risk: bool = False  # it loses something, so it is a part of what a person accepts
+    automatic: bool = True
+
+
+class Plan:
+    """The steps, in the order of their stages: files, rows, indexes, and the record of what stays lost."""
+
+    def __init__(self, survey: Survey) -> None:
+        self.survey = survey
+        self.steps: list[Step] = []
+        self.loss = Loss()
+        self.others: list[Way] = []
+        self.leftovers: list[str] = []
+        self.obstacles: list[str] = []
+        self.spares = spares.find(survey)
+        self.aside: list[str] = []  # paths, in the order in which they go
+        self.ways: list[tuple[Version, Way]] = []
+        self.indexes: list[tuple[Version, str, bool]] = []  # and whether it can be rebuilt
+        self.lost: list[str] = []
+        self._recorded = record.lost(survey.roots.own) if survey.flaws else set()
+
+        self._restore()
+        for line in survey.lines:
+            self._set_aside(line)
+        for head in survey.heads.values():
+            if self._mend_rows(head):
+                self._mend_indexes(head)
+        self._record()
+
+    def scope(self, file: File) -> str:
+        if self.survey.uses[file].current:
+            return CURRENT
+        return RECORDED if self.survey.roots.name(file) in self._recorded and file not in self.spares else HISTORY
+
+    @property
+    def needed(self) -> bool:
+        return any(self.scope(file) != RECORDED for file in self.survey.flaws)
+
+    @property
+    def risks(self) -> list[str]:
+        return [step.text for step in self.steps if step.risk]
+
+    @property
+    def id(self) -> str:
+        return hashlib.sha256("\n".join(self.risks).encode()).hexdigest()[:16]
+
+    @property
+    def automatic(self) -> bool:
+        return bool(self.steps) and all(step.automatic for step in self.steps)
+
+    def _unmended(self, line: Line, *kinds: str) -> list[File]:
+        found = [file for file in self.survey.flaws if file.kind in kinds and file not in self.spares]
+        return [file for file in found if self.survey.uses[file].line is line]
+
+    def _restore(self) -> None:
+        by_origin = defaultdict(list)
+        for file, spare in self.spares.items():
+            by_origin[spare.origin].append(file.path)
+        for origin, paths in by_origin.items():
+            self.steps.append(Step("restore_file", f"restore {some(paths, 2)} from {origin}"))
+        if self.survey.copy and self.survey.flaws and self.survey.copy.uri not in by_origin:
+            self.survey.notes.append(f"{self.survey.copy.uri} has none of the damaged files in a whole state")
+
+    def _set_aside(self, line: Line) -> None:
+        survey, head = self.survey, self.survey.heads.get(line)
+        manifests = sorted(self._unmended(line, "manifest"), key=lambda file: -survey.uses[file].version)
+        branch = self._unmended(line, "branch")
+        if manifests and survey.job.table.address != survey.job.table.uri:
+            self.obstacles.append("DynamoDB names the damaged manifests too; restore them with --from COPY")
+            return
+        if line.branch in survey.closed and not branch:  # its file has a spare
+            return
+        if branch and self._has_rows(line):
+            self.obstacles.append(f"nothing says where the branch {line.branch} began; restore it with --from COPY")
+            return
+        if not head and self._has_rows(line):
+            self.obstacles.append(
+                f"no manifest{of(line)} is whole, so nothing says which data files belong together; "
+                "restore one with --from COPY, or read the files in data/ with pylance's LanceFileReader"
+            )
+            return
+        if tags := [file.path for file in self._unmended(line, "tag")]:
+            self.aside += tags
+            self.steps.append(Step("set_aside", f"set aside {some(tags)}; create such a tag again if you need it"))
+        numbers = [survey.uses[file].version for file in manifests]
+        if line.hint in numbers and line.hint > (head.number if head else 0):
+            self.aside.append(line.prefix + HINT)
+        self.aside += [file.path for file in (manifests if head else line.manifests.values())]
+        if not head:
+            self.aside += [ref.file.path for ref in survey.refs if (ref.file.kind, ref.name) == ("branch", line.branch)]
+            what = f"the branch {line.branch}" if line.branch else "the table"
+            text = f"set aside all manifests{of(line)}: no row of it has reached the disk, so create {what} again"
+            self.steps.append(Step("set_aside", text, risk=True))
+            return
+        if older := [number for number in numbers if number < head.number]:
+            self.steps.append(Step("set_aside", f"set aside {versions(older)}{of(line)}; later versions stay whole"))
+        if newer := [number for number in numbers if number > head.number]:
+            self._set_aside_newest(head, newer)
+
+    def _has_rows(self, line: Line) -> bool:
+        own = self.survey.roots.own
+        paths = [path for path in own.under(f"{line.prefix}data") if path.endswith(".lance")]
+        just_made = len(line.manifests) <= 1 if line.branch else min(line.manifests) == 1
+        return not just_made or any(not inspect(own, File(own.uri, path, "data")) for path in paths)
+
+    def _set_aside_newest(self, head: Version, numbers: list[int]) -> None:
+        commits = max(numbers) - head.number
+        found = tail.after(self.survey, head, commits)
+        text = f"set aside {versions(numbers)}{of(head.line)}, so that version {head.number} counts"
+        if found.unknown < commits:
+            text += f", which {'at least ' if found.unknown and found.loss.rows_lost else ''}{found.loss}"
+        if found.unknown:
+            text += (
+                f"; what {counted(found.unknown, 'commit')} changed is not known: "
+                "rows that were written then are lost, and rows that were deleted then come back"
+            )
+        # A cleanup may have left only a far older version. And Lance may still read a manifest that has its footer.
+        footer = any(self.survey.flaws[head.line.manifests[number]].decoded for number in numbers)
+        self.steps.append(Step("set_aside", text, risk=True, automatic=commits == len(numbers) and not footer))
+        self.loss += found.loss
+        self.leftovers += found.leftovers
+
+    def _mend_rows(self, head: Version) -> bool:
+        """Plan the commit that makes a version readable. Say whether it will be."""
+        rows, wanted = Rows(self.survey, head, set(self.spares)), self.survey.options.get("strategy")
+        if not rows.damage:
+            return True
+        if foreign := {file.root for files in rows.damage.values() for file in files} - {self.survey.roots.own.uri}:
+            self.survey.notes.append(f"some damaged files are in {min(foreign)}; restore them there to lose nothing")
+        ways = rows.ways()
+        way = next((way for way in ways if not wanted or way.strategy in ("", wanted)), None)
+        self.others += [other for other in ways if other is not way]
+        if not way:
+            why = "no older version is whole" if wanted == "rollback" else "none of its data files is there"
+            self.obstacles.append(
+                f"version {head.number}{of(head.line)} stays damaged: {why}; restore the files with --from COPY"
+            )
+            return False
+        harmless = not (way.loss.readable_rows_lost or way.settled_rows or way.changes_values)
+        automatic = not way.strategy or (harmless and rows.crashed())
+        self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
+        self.ways.append((head, way))
+        self.loss += way.loss
+        return True
+
+    def _mend_indexes(self, head: Version) -> None:
+        survey = self.survey
+        damaged = {s.name for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.spares.keys()}
+        for name in sorted(damaged):
+            if name.startswith("__lance"):
+                self.obstacles.append(f"only Lance can write {name}; restore its files with --from COPY")
+                continue
+            try:
+                rebuild.builder(survey.job, head, name)
+            except Failure as failure:
+                if failure.outcome != Outcome.REFUSED:
+                    raise
+                text = f"drop the index {name}{of(head.line)}, which cannot be rebuilt as it was ({failure}); "
+                self.steps.append(Step("drop_index", f"{text}create it again", risk=True, automatic=False))
+                self.indexes.append((head, name, False))
+            else:
+                self.steps.append(Step("rebuild_index", f"rebuild the index {name}{of(head.line)}"))
+                self.indexes.append((head, name, True))
+
+    def _record(self) -> None:
+        files = [file for file in self.survey.flaws if file not in self.spares and self.scope(file) == HISTORY]
+        self.lost = [self.survey.roots.name(file) for file in files]
+        if self.lost:
+            text = f"record that older versions lack {some(self.lost, 2)}; a cleanup removes those versions in time"
+            self.steps.append(Step("record", text))
+
+    def report(self) -> dict[str, object]:
+        found = {
+            "id": self.id,
+            "automatic": self.automatic,
+            "loss": asdict(self.loss),
+            "strategy": next((way.strategy for _, way in self.ways if way.strategy), ""),
+            "steps": [{"action": step.action, "text": step.text} for step in self.steps[:MOST]],
+            "alternatives": [
+                {"strategy": way.strategy, "text": way.steps[-1][1], "loss": asdict(way.loss)}
+                for way in self.others[:2]
+            ],
+            "leftovers": self.leftovers[:MOST],
+            "more_leftovers": max(len(self.leftovers) - MOST, 0),
+            "obstacle": "; ".join(self.obstacles[:2]),
+        }
+        return {key: value for key, value in found.items() if value or key == "automatic"}
+
+
+def versions(numbers: list[int]) -> str:
+    listed = some([str(number) for number in sorted(numbers)], 8)
+    return f"the manifest of version {listed}" if len(numbers) == 1 else f"the manifests of versions {listed}"

@@ -1,0 +1,72 @@
+"""Queries an index for values of its own table. Recall is the subject of a CHECK, not of this."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+from lance import LanceDataset
+from lance.query import MatchQuery
+
+from engine.indexes.definition import type_of
+from engine.integrity.flaws import CorruptError, Flaw, decoding
+from engine.quality import columns, filters, predicates, text, vectors
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+SAMPLE, QUERIES = 64, 3
+
+
+def probe(ds: LanceDataset, name: str) -> Flaw | None:
+    """Say what is wrong with an index. The rows of the table must be readable."""
+    try:
+        with decoding():
+            index = next((d for d in ds.describe_indices() if d.name == name and d.fields), None)
+        if index and any(fragment.count_rows() for fragment in columns.covered(ds, index)):
+            ask(ds, index)
+    except CorruptError as error:
+        return Flaw("corrupt", f"a query fails: {error}", decoded=True)
+    return None
+
+
+def ask(ds: LanceDataset, index: IndexDescription) -> None:
+    kind, column = type_of(index), columns.quoted(index.field_names[0])
+    operands = predicates.operands(kind, column, index.details or {})
+    try:
+        values = columns.sample(ds, operands[1] if operands else column, SAMPLE, columns.covered(ds, index))["value"]
+    except (OSError, ValueError) as error:
+        if columns.may_pass(error):
+            raise
+        return  # that is not the index's fault
+    if not len(values):
+        return
+    with decoding():
+        if operands:
+            compare(ds, index, predicates.FILTERS[kind](operands[0], values.combine_chunks()))
+        elif vectors.is_vector(index):
+            for vector in values[:QUERIES].to_pylist():
+                search(ds, nearest={"column": index.field_names[0], "q": vector, "k": 1})
+        elif kind == "INVERTED" and pa.types.is_string(values.type) and not text.by_element(index):
+            for words in values[:QUERIES].to_pylist():
+                search(ds, full_text_query=MatchQuery(words[: text.SHOWN], index.field_names[0]), limit=1)
+
+
+def search(ds: LanceDataset, **query: Any) -> None:
+    """An index may refuse a query for what it is, or lack its dictionary here. Only unreadable bytes count."""
+    try:
+        ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **query).to_table()
+    except (TypeError, ValueError, OSError) as error:
+        if not isinstance(error, TypeError) and "Invalid user input" not in str(error).partition("corrupt file")[0]:
+            raise
+
+
+def compare(ds: LanceDataset, index: IndexDescription, candidates: list[str]) -> None:
+    part = filters.Part(ds, index, columns.part(columns.covered(ds, index), filters.ROWS))
+    wheres = list(filter(part.understands, candidates))
+    for where, expected in zip(wheres, part.truth(wheres) if wheres else [], strict=True):
+        rows = part.found(where)
+        # Lance may type a literal differently in a filter and in a projection, so a real scan has the last word.
+        if rows != expected and rows != (expected := part.found(where, indexed=False)):
+            shown = where[: filters.SHOWN]
+            raise CorruptError(f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,}")

@@ -1,0 +1,195 @@
+"""Decodes rows, blobs and index files, in bounded memory."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+import pyarrow as pa
+from lance.file import LanceFileReader
+from lance.fragment import FragmentMetadata
+
+from engine.integrity.flaws import FOOTER, CorruptError, File, Flaw, decoding, format_of
+from engine.integrity.lines import Roots, Version
+from engine.maintenance.blobs import holds_blobs
+
+BATCH, MOST_ROWS = 8 << 20, 8192  # bytes and rows of a batch
+BUFFER = 64 << 20  # bytes; Lance would read 2 GB ahead
+GROUP, GROUP_FRAGMENTS = 256 << 20, 256  # what one scan takes; small fragments would spend their time on starting scans
+FIRST_READABLE = (0, 3)  # the oldest file format that can be read without its table
+PACKED, DEDICATED = 1, 2  # kinds of blobs that are in files beside their data file
+ROW_IN_FRAGMENT = (1 << 32) - 1
+
+Found = dict[File, Flaw]
+Progress = Callable[[int], None]  # hears of bytes that were read
+
+
+def leaves(field: Any) -> set[int]:  # the stub of LanceField is incomplete
+    return set().union(*map(leaves, field.children())) or {field.id()}
+
+
+def ids(field: Any) -> set[int]:
+    return {field.id()}.union(*map(ids, field.children()))
+
+
+def columns_in(version: Version, fields: Iterable[int]) -> list[Any]:
+    """Return the top-level fields of which a data file holds a part."""
+    held = set(fields)
+    return [field for field in version.ds.lance_schema.fields() if ids(field) & held]
+
+
+def names(fields: list[Any]) -> dict[str, str]:
+    """Project fields whatever their names are."""
+    return {f"c{i}": "`" + field.name().replace("`", "``") + "`" for i, field in enumerate(fields)}
+
+
+def has_blobs(version: Version) -> bool:
+    def legacy(field: Any) -> bool:
+        return "lance-encoding:blob" in field.metadata or any(map(legacy, field.children()))
+
+    return any(holds_blobs(field) or legacy(field) for field in version.ds.lance_schema.fields())
+
+
+class Reader:
+    """Reads fragments of one version."""
+
+    def __init__(self, version: Version, progress: Progress = lambda _: None) -> None:
+        self.version, self.progress = version, progress
+        self.blob_bytes: dict[int, int] = {}  # by fragment
+        self._blobs = has_blobs(version)
+
+    def size(self, fragment: FragmentMetadata) -> int:
+        roots, files = self.version.line.roots, self.version.data_files(fragment)
+        stored = sum(file.size or roots[file.root].size(file.path) or 0 for file in files)
+        return max(stored + self.blob_bytes.get(fragment.id, 0), 1)
+
+    def batches(self, fragments: list[FragmentMetadata], **options: Any) -> Iterator[pa.RecordBatch]:
+        ds = self.version.ds
+        row = max(self.size(f) // max(f.physical_rows, 1) for f in fragments) + 1
+        scanner = ds.scanner(
+            fragments=[found for f in fragments if (found := ds.get_fragment(f.id))],
+            batch_size=max(1, min(MOST_ROWS, BATCH // row)),
+            io_buffer_size=BUFFER,
+            batch_readahead=4,
+            fragment_readahead=4,
+            **options,
+        )
+        yield from scanner.to_batches()
+
+    def decode(self, fragments: list[FragmentMetadata], whole: bool = True, **options: Any) -> None:
+        """Raise CorruptError unless the fragments give their rows."""
+        if self._blobs:
+            options["blob_handling"] = "all_binary"
+        rows, expected = 0, sum(f.num_rows for f in fragments)
+        with decoding():
+            for batch in self.batches(fragments, **options):
+                for column in batch.columns:
+                    column.validate(full=not is_temporal(column.type))
+                rows += batch.num_rows
+        if whole and rows != expected:
+            raise CorruptError(f"it gives {rows:,} rows instead of {expected:,}")
+
+    def check(self, fragments: list[FragmentMetadata]) -> Found:
+        found: Found = {}
+        for group in self._groups(fragments):
+            try:
+                self.decode(group)
+            except CorruptError:
+                for fragment in group:
+                    found |= self.check_part(fragment, 0, 1)
+            else:
+                self.progress(sum(map(self.size, group)))
+        return found
+
+    def check_part(self, fragment: FragmentMetadata, start: float, end: float) -> Found:
+        """Read the rows between two shares of a fragment."""
+        first = int(start * fragment.num_rows)
+        part = {} if (start, end) == (0, 1) else {"offset": first, "limit": int(end * fragment.num_rows) - first + 1}
+        try:
+            self.decode([fragment], not part, **part)
+        except CorruptError as error:
+            return self._blame(fragment, error)
+        finally:
+            self.progress(int((end - start) * self.size(fragment)))
+        return {}
+
+    def _groups(self, fragments: list[FragmentMetadata]) -> Iterator[list[FragmentMetadata]]:
+        group: list[FragmentMetadata] = []
+        size = 0
+        for fragment in fragments:
+            group.append(fragment)
+            size += self.size(fragment)
+            if size >= GROUP or len(group) == GROUP_FRAGMENTS:
+                yield group
+                group, size = [], 0
+        if group:
+            yield group
+
+    def _blame(self, fragment: FragmentMetadata, error: CorruptError) -> Found:
+        """Find the files behind an error. Lance's errors often name none."""
+        files = self.version.files_of(fragment)
+        if len(fragment.files) == 1:
+            return {next((file for file in files if file.path in str(error)), files[0]): error.flaw()}
+        found = {}
+        for file, stored in zip(files, fragment.files, strict=False):
+            try:
+                if fields := columns_in(self.version, stored.fields):
+                    self.decode([fragment], columns=names(fields))
+            except CorruptError as own:
+                found[file] = own.flaw()
+        return found or {files[0]: error.flaw()}
+
+    def blob_files(self, fragment: FragmentMetadata) -> dict[File, list[tuple[int, int]]]:
+        """Return the blob files of a fragment, with the offset of each row in them and the byte where its blob ends.
+
+        No manifest lists these files. Those of nested and managed blobs are checked only when they are decoded.
+        """
+        found: dict[tuple[File, int], list[tuple[int, int]]] = defaultdict(list)
+        size = 0
+        for file, stored in zip(self.version.data_files(fragment), fragment.files, strict=False):
+            for field in columns_in(self.version, stored.fields):
+                if field.metadata.get("ARROW:extension:name") != "lance.blob.v2":
+                    continue
+                with decoding():
+                    for batch in self.batches([fragment], columns=names([field]), with_row_address=True):
+                        for blob, row in zip(batch["c0"].to_pylist(), batch["_rowaddr"].to_pylist(), strict=True):
+                            if blob and blob["kind"] in (PACKED, DEDICATED):
+                                found[file, blob["blob_id"]].append(
+                                    (row & ROW_IN_FRAGMENT, blob["position"] + blob["size"])
+                                )
+                                size += blob["size"]
+        self.blob_bytes[fragment.id] = size
+        return {blob_file(file, number, max(end for _, end in rows)): rows for (file, number), rows in found.items()}
+
+
+def is_temporal(kind: pa.DataType) -> bool:
+    """Arrow's full validation refuses dates and times that Lance stores, also within other types."""
+    inner = (kind.field(i).type for i in range(kind.num_fields))
+    return pa.types.is_temporal(kind) or pa.types.is_decimal(kind) or any(map(is_temporal, inner))
+
+
+def blob_file(data: File, number: int, size: int) -> File:
+    return File(data.root, f"{data.path.removesuffix('.lance')}/{f'{number:032b}'[::-1]}.blob", "blob", size)
+
+
+def check_file(roots: Roots, file: File, start: float = 0, end: float = 1) -> Flaw | None:
+    """Decode a file by itself, between two shares of its rows. One in another format than Lance's own passes."""
+    place = roots[file.root]
+    size = place.size(file.path) or 0
+    found = format_of(place.read(file.path, max(size - FOOTER, 0), min(size, FOOTER)))
+    if not found or found < FIRST_READABLE:
+        return None
+    try:
+        with decoding():
+            reader = LanceFileReader(f"{place.uri}/{file.path}", storage_options=roots.table.options)
+            rows = reader.num_rows()
+            batch = max(1, min(MOST_ROWS, BATCH * rows // size))
+            step = batch * (BUFFER // BATCH)  # this reader has no bound on what it reads ahead
+            last = min(rows, int(end * rows) + 1)
+            for first in range(int(start * rows), last, step):
+                for part in reader.read_range(first, min(step, last - first), batch_size=batch).to_batches():
+                    part.validate()
+    except CorruptError as error:
+        return error.flaw()
+    return None

@@ -1,0 +1,75 @@
+"""Keeps what a repair sets aside, out of Lance's way, with a record of all that it does."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+import uuid
+from collections.abc import Iterable
+from datetime import datetime, timezone
+from typing import Any
+
+from engine.commit import derive
+from engine.integrity.place import Place
+
+FOLDER = "_lancemaster/repairs"
+NAME = "record.json"
+
+
+class Record:
+    """The record of one job. Each change is noted before it is made, so a kill leaves none unnoted.
+
+    steps        what the repair was to do, and findings why
+    accepted     the losses that it may cause
+    set_aside    for each file that was removed or replaced, its name in this folder
+    restored     files that were written under the names of damaged ones
+    commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
+    lost         damaged files that only older versions need
+    """
+
+    def __init__(self, table: Place, job: str) -> None:
+        self.table, self.folder = table, f"{FOLDER}/{job}"
+        self.content: dict[str, Any] = parse(table.content(f"{self.folder}/{NAME}"))
+
+    def get(self, key: str) -> list[Any]:
+        return list(self.content.get(key, []))
+
+    def add(self, **lists: Iterable[Any]) -> None:
+        for key, items in lists.items():
+            known = {json.dumps(item): item for item in (*self.get(key), *items)}
+            self.content[key] = list(known.values())
+        self.content.setdefault("time", datetime.now(timezone.utc).isoformat(timespec="seconds"))
+        self.table.write(f"{self.folder}/{NAME}", json.dumps(self.content, indent=2, ensure_ascii=False).encode())
+
+    def commit(self, branch: str, after: int, uid: str = "", index: str = "") -> str:
+        """Note a commit, and return the id that its transaction must have. The master knows ours by their kind."""
+        entry = {"branch": branch, "after": after, "transaction": uid or derive(str(uuid.uuid4()), "repair")}
+        self.add(commits=[entry | ({"index": index} if index else {})])
+        return str(entry["transaction"])
+
+    def kept_as(self, path: str, mark: str = "") -> str:
+        """Return a flat name, since a folder called _versions would look like a table."""
+        name = re.sub(r"[^\w.-]", "_", path.rpartition("/")[2], flags=re.ASCII)
+        return f"{self.folder}/{hashlib.sha256(path.encode()).hexdigest()[:8]}-{name[:128]}{mark or '.damaged'}"
+
+    def keep(self, paths: list[str]) -> None:
+        """Keep copies of files that are about to be removed or replaced."""
+        there = [path for path in paths if self.table.size(path) is not None]
+        self.add(set_aside=[{"file": path, "as": self.kept_as(path).rpartition("/")[2]} for path in there])
+        for path in there:
+            self.table.duplicate(path, self.kept_as(path))
+
+
+def parse(content: bytes | None) -> dict[str, Any]:
+    try:
+        found = json.loads(content or b"")
+    except ValueError:
+        return {}
+    return found if isinstance(found, dict) else {}
+
+
+def lost(table: Place) -> set[str]:
+    """Return the damaged files of older versions that repairs have recorded."""
+    records = [parse(table.content(path)) for path in table.under(FOLDER) if path.endswith(f"/{NAME}")]
+    return {path for record in records if not record.get("undone") for path in record.get("lost", [])}

@@ -1,0 +1,144 @@
+"""Makes a damaged data or deletion file again from an older version, where its content is provably the same."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+import pyarrow as pa
+from lance import LanceOperation
+from lance.fragment import DataFile, FragmentMetadata, LanceFragment
+
+from engine.integrity import reading
+from engine.integrity.flaws import CorruptError, File, decoding
+from engine.integrity.lines import Version
+from engine.integrity.survey import Survey
+from engine.outcome import Failure, Outcome
+from engine.safety import disk
+
+VOLATILE = r"(?i)\b(now|today|random|uuid|current_\w+)\b"  # in a predicate that may select other rows next time
+
+
+class Recovery(Protocol):
+    @property
+    def source(self) -> Version: ...
+
+    def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
+        """Write the file, and return the fragment with it."""
+
+
+def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, mended: set[File]) -> Recovery | None:
+    if file.kind == "deletion":
+        return repeated_deletes(survey, head, fragment, mended)
+    return compacted_rows(survey, head, fragment, file, mended) if file.kind == "data" else None
+
+
+@dataclass(frozen=True)
+class Compacted:
+    """A compaction copies the live rows of some fragments in their order."""
+
+    source: Version
+    fragments: list[FragmentMetadata]
+    offset: int
+    file: DataFile  # as the compaction wrote it
+
+    def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
+        table, ds = self.source.line.table, self.source.ds
+        disk.require(table.uri, self.file.file_size_bytes or 0)
+        fields = reading.columns_in(self.source, self.file.fields)
+        schema = pa.schema([ds.schema.field(field.name()) for field in fields])
+        batches = reading.Reader(self.source).batches(
+            self.fragments, columns=reading.names(fields), offset=self.offset, limit=fragment.physical_rows
+        )
+        rows = pa.RecordBatchReader.from_batches(
+            schema, (pa.RecordBatch.from_arrays(batch.columns, schema=schema) for batch in batches)
+        )
+        written = LanceFragment.create(
+            table.uri,
+            rows,
+            schema=schema,
+            mode="overwrite",
+            data_storage_version=ds.data_storage_version,
+            storage_options=table.options,
+        )
+        (new,) = written.files
+        if written.physical_rows != fragment.physical_rows or layout(new) != layout(self.file):
+            raise Failure(Outcome.DAMAGED, f"data/{self.file.path} cannot be written again in the same layout")
+
+        def mended(old: DataFile) -> DataFile:
+            versions = new.file_major_version, new.file_minor_version
+            return DataFile(new.path, old.fields, old.column_indices, *versions, new.file_size_bytes)
+
+        return replace(fragment, files=[mended(f) if f.path == self.file.path else f for f in fragment.files])
+
+
+def layout(file: DataFile) -> tuple[object, ...]:
+    """The first format finds a column by its field id, the others by its position."""
+    columns = file.column_indices if file.file_major_version else file.fields
+    return file.file_major_version, file.file_minor_version, list(columns)
+
+
+def compacted_rows(
+    survey: Survey, head: Version, fragment: FragmentMetadata, file: File, mended: set[File]
+) -> Compacted | None:
+    made = head.line.at(head.line.first(file, fragment.id, head.number))
+    tx = made.transaction() if made else None
+    if not made or not tx or not isinstance(tx.operation, LanceOperation.Rewrite) or reading.has_blobs(made):
+        return None
+    for group in tx.operation.groups:
+        old, new = list(group.old_fragments), list(group.new_fragments)
+        found = [(i, f) for i, written in enumerate(new) for f in written.files if file.path.endswith(f"/{f.path}")]
+        in_order = not any(f.clustering_id is not None for f in new)
+        if not found or not in_order or sum(f.num_rows for f in old) != sum(f.physical_rows for f in new):
+            continue
+        position, written = found[0]
+        columns = reading.columns_in(made, written.fields)
+        if not set().union(*map(reading.leaves, columns)) <= set(written.fields):
+            return None
+        for source in filter(None, map(head.line.at, (tx.read_version, made.number - 1))):
+            same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
+            if same and survey.is_sound(source, old, mended):
+                return Compacted(source, old, sum(f.physical_rows for f in new[:position]), written)
+    return None
+
+
+@dataclass(frozen=True)
+class Deleted:
+    """A delete keeps its predicate, and that selects the same rows of the same files again."""
+
+    source: Version
+    predicate: str
+
+    def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
+        old = self.source.ds.get_fragment(fragment.id)
+        written = old.delete(self.predicate) if old else None
+        if not written or written.num_deletions != fragment.num_deletions:
+            raise Failure(Outcome.DAMAGED, f"the deletes of fragment {fragment.id} select other rows now")
+        return replace(fragment, deletion_file=written.deletion_file)
+
+
+def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
+    predicates, version, then = [], head, fragment
+    while (file := version.deletion_file(then)) and file in survey.flaws and file not in mended:
+        made = head.line.at(head.line.first(file, fragment.id, version.number))
+        tx, source = (made.transaction(), head.line.at(made.number - 1)) if made else (None, None)
+        if not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
+            return None
+        older = source.fragments.get(fragment.id)
+        if not older or (older.files, older.overlays) != (fragment.files, fragment.overlays):
+            return None
+        predicates.append(tx.operation.predicate)
+        version, then = source, older
+    predicate = " OR ".join(f"({p})" for p in predicates)
+    if re.search(VOLATILE, predicate) or not survey.is_sound(version, [then], mended):
+        return None
+    try:
+        with decoding():
+            selected = reading.Reader(version).batches(
+                [then], columns=[], with_row_address=True, filter=predicate, use_scalar_index=False
+            )
+            count = sum(batch.num_rows for batch in selected)
+    except CorruptError:
+        return None
+    return Deleted(version, predicate) if then.num_deletions + count == fragment.num_deletions else None

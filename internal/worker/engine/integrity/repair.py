@@ -1,0 +1,151 @@
+"""Carries out a plan, one stage at a time. Each stage is planned again from the table, so a retry goes on by itself."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import time
+from collections.abc import Iterator
+
+from lance import LanceOperation
+
+from engine.commit import stub
+from engine.integrity import swap
+from engine.integrity.flaws import inspect
+from engine.integrity.place import Folder, Place, place
+from engine.integrity.plan import Plan
+from engine.integrity.rebuild import rebuild
+from engine.integrity.record import Record
+from engine.integrity.report import Options, Report, counted, some
+from engine.integrity.survey import Survey, being_written
+from engine.integrity.verify import examine, options_of, report, summary, unrecorded
+from engine.job import ROUNDS, Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+from engine.safety import durability, flags, memwal, store
+
+STAGES = 4
+LOCK_WAIT = 60  # seconds
+
+
+def repair(job: Job) -> Result:
+    table, options = place(job.table.uri, job.table.options), options_of(job)
+    with locked(table):
+        record, plan = Record(table, job.request["job_uuid"]), examine(job, options)
+        found = report(plan)
+        if not plan.needed and not record.content:
+            return {"outcome": Outcome.NOTHING_TO_DO, "message": summary(plan), "integrity": found}
+        if not record.content:
+            if objection := objection_to(plan, options):
+                return {"outcome": objection.outcome, "message": str(objection), "integrity": found}
+            if store.needs_probe(job.table.address) and not job.request.get("probed"):
+                store.probe(job.table.uri, job.table.options)
+            record.add(findings=found["findings"], steps=[step.text for step in plan.steps], accepted=plan.risks)
+        return finish(job, plan, record, found | {"repaired": True, "record": record.folder})
+
+
+@contextlib.contextmanager
+def locked(table: Place) -> Iterator[None]:
+    """Keep two masters from setting aside the same manifest, of which the second would be a new one."""
+    if not isinstance(table, Folder) or not table.folder.is_dir():
+        yield
+        return
+    with durability.opened(table.folder) as fd:
+        deadline = time.monotonic() + LOCK_WAIT
+        while True:
+            try:
+                fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                if time.monotonic() > deadline:
+                    raise Failure(Outcome.CONFLICT, "another repair works on the table", retry=True) from None
+                time.sleep(0.1)
+                continue
+            except OSError:  # some network file systems have no locks
+                pass
+            break
+        yield
+
+
+def objection_to(plan: Plan, options: Options) -> Failure | None:
+    if not plan.steps:
+        return Failure(Outcome.DAMAGED, "; ".join(plan.obstacles))
+    if "accept" not in options and not plan.automatic:
+        steps = "; ".join(step.text for step in plan.steps if not step.automatic)
+        return Failure(Outcome.DAMAGED, f"{summary(plan)}; confirm with lancemaster repair that it may {steps}")
+    if options.get("accept", plan.id) != plan.id and plan.risks:
+        return Failure(Outcome.STALE, f"nothing was changed, since the plan is now another: {'; '.join(plan.risks)}")
+    return None
+
+
+def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
+    options = plan.survey.options
+    suspects = {*options.get("suspects", [])}
+    for _ in range(STAGES + ROUNDS):
+        if not plan.steps:
+            break
+        if new := [risk for risk in plan.risks if risk not in record.get("accepted")]:
+            message = f"the repair stopped, since it would now have to {'; '.join(new)}; run it again"
+            changed = any(map(record.get, ("set_aside", "restored", "commits")))
+            done = Report(repaired=changed, record=record.folder)
+            return {"outcome": Outcome.STALE, "message": message, "integrity": report(plan) | done}
+        job.supervisor.progress("repairing")
+        try:
+            next_stage(job, plan, record)
+        except Failure as failure:
+            if failure.outcome not in (Outcome.CONFLICT, Outcome.STALE):
+                raise
+        suspects |= {plan.survey.roots.name(file) for file, flaw in plan.survey.flaws.items() if flaw.decoded}
+        if not plan.survey.heads and not plan.spares:  # there is no table any more
+            return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
+        again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
+        plan = Plan(Survey(job, options | again).run())
+    else:
+        raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
+    done_so = f"repaired: {some(record.get('steps'), 4)}"
+    if left := unrecorded(plan):
+        why = "; ".join(plan.obstacles)
+        message = f"{done_so}; {counted(len(left), 'damaged file')} remain: {why}"
+        return {"outcome": Outcome.DAMAGED, "message": message, "integrity": found}
+    return {"outcome": Outcome.DONE, "message": done_so, "integrity": found}
+
+
+def next_stage(job: Job, plan: Plan, record: Record) -> None:
+    if plan.spares or plan.aside:
+        mend_files(job, plan, record)
+    elif plan.ways:
+        for head, way in plan.ways:
+            swap.commit(job, head, way.operation(), record.commit(head.line.branch, head.number))
+            job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
+    elif plan.indexes:
+        for head, name, possible in plan.indexes:
+            if possible:
+                rebuild(job, head, name, record)
+                continue
+            job.index = name
+            memwal.check_drop(job, head.ds)
+            flags.check_drop(job, head.ds)
+            gone = [stub(s.folder.path.rpartition("/")[2], name) for s in head.segments if s.name == name]
+            uid = record.commit(head.line.branch, head.number, index=name)
+            swap.commit(job, head, LanceOperation.CreateIndex([], gone), uid)
+    else:
+        record.add(lost=plan.lost)
+
+
+def mend_files(job: Job, plan: Plan, record: Record) -> None:
+    """Restore files before any manifest goes, and manifests last: until then writers fail at a damaged newest one."""
+    survey, own = plan.survey, plan.survey.roots.own
+    record.keep([*(file.path for file in plan.spares), *plan.aside])
+    record.add(restored=[file.path for file in plan.spares])
+    for file in sorted(plan.spares, key=lambda file: (file.kind == "manifest", survey.uses[file].version)):
+        plan.spares[file].put()
+    manifests = {file.path: file for file, flaw in survey.flaws.items() if file.kind == "manifest" and not flaw.decoded}
+    for path in plan.aside:
+        if path in manifests and not inspect(own, manifests[path]):
+            raise being_written(path)
+        if own.size(path) is not None:
+            own.remove(path)
+    unreadable = plan.loss.rows_lost - sum(way.loss.rows_lost for _, way in plan.ways)
+    undeleted = plan.loss.rows_returned - sum(way.loss.rows_returned for _, way in plan.ways)
+    job.count(
+        files_restored=len(plan.spares), files_set_aside=len(plan.aside), rows_lost=unreadable, rows_returned=undeleted
+    )

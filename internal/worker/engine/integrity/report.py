@@ -1,0 +1,84 @@
+"""What a job is asked to verify or repair, and what it reports. internal/job/integrity explains each field."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TypedDict
+
+MOST = 32  # entries of a list
+
+
+class Options(TypedDict, total=False):
+    read_share: float
+    read_bytes: int
+    read_from: int
+    suspects: list[str]
+    copy: str
+    strategy: str
+    accept: str
+
+
+class Undone(TypedDict, total=False):
+    job_id: int
+    mutation: str
+    uuid: str
+    index_name: str
+    version: int
+    transaction: str
+
+
+class Finding(TypedDict, total=False):
+    file: str
+    kind: str
+    problem: str
+    scope: str
+    detail: str
+    branch: str
+    index: str
+    fragment: int
+    first_row: int
+    rows: int
+    first_version: int
+    last_version: int
+
+
+@dataclass(frozen=True)
+class Loss:
+    rows_lost: int = 0
+    readable_rows_lost: int = 0
+    rows_returned: int = 0
+
+    def __add__(self, other: Loss) -> Loss:
+        return Loss(
+            self.rows_lost + other.rows_lost,
+            self.readable_rows_lost + other.readable_rows_lost,
+            self.rows_returned + other.rows_returned,
+        )
+
+    def __str__(self) -> str:
+        readable = f", {self.readable_rows_lost:,} of them readable" if self.readable_rows_lost else ""
+        lost = f"loses {counted(self.rows_lost, 'row')}{readable}" if self.rows_lost else "loses no row"
+        returned = counted(self.rows_returned, "deleted or replaced row")
+        return f"{lost}, and brings back {returned}" if self.rows_returned else lost
+
+
+class Report(TypedDict, total=False):
+    version: int
+    rows: int
+    findings: list[Finding]
+    more_findings: int
+    plan: dict[str, object]
+    notes: list[str]
+    read_next: int
+    repaired: bool
+    record: str
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('x') else 's'}"
+
+
+def some(items: list[str], shown: int = 3) -> str:
+    """List the first items, and count the others."""
+    more = f" and {len(items) - shown:,} more" if len(items) > shown else ""
+    return ", ".join(items[:shown]) + more

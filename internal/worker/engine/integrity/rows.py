@@ -1,0 +1,168 @@
+"""Chooses what to do about the damaged fragments of a newest version."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from lance import LanceOperation
+from lance.fragment import FragmentMetadata
+
+from engine.integrity import recovery
+from engine.integrity.flaws import File
+from engine.integrity.lineage import shared_rows
+from engine.integrity.lines import Version
+from engine.integrity.place import Folder
+from engine.integrity.recovery import Recovery
+from engine.integrity.report import Loss, counted, some
+from engine.integrity.survey import Survey, of
+from engine.integrity.swap import Swap, towards
+
+ROLLBACK, DROP = "rollback", "drop-fragments"
+UNSYNCED = 60  # seconds before a crash in which written files may not have reached the disk
+TRIES = 64  # older versions, each without the damage that is known so far
+
+
+@dataclass
+class Way:
+    """One commit that makes the newest version whole."""
+
+    strategy: str  # empty if nothing is lost
+    operation: Callable[[], LanceOperation.BaseOperation]
+    steps: list[tuple[str, str]]  # action and text
+    loss: Loss = field(default_factory=Loss)
+    settled_rows: int = 0  # lost rows that were in the table, maybe with other values, before the damaged commits
+    changes_values: bool = False  # that can be read
+
+
+class Rows:
+    def __init__(self, survey: Survey, head: Version, mended: set[File]) -> None:
+        self.survey, self.head, self.mended = survey, head, mended
+        found = {f.id: self._damaged(f) for f in head.fragments.values()}
+        self.damage = {number: files for number, files in found.items() if files}
+        self.recoveries: dict[int, list[Recovery]] = {}
+        for number, files in self.damage.items():
+            ways = [recovery.find(survey, head, head.fragments[number], file, mended) for file in files]
+            if all(ways):
+                self.recoveries[number] = list(filter(None, ways))
+        self.lost = [head.fragments[number] for number in self.damage if number not in self.recoveries]
+
+    def _damaged(self, fragment: FragmentMetadata) -> list[File]:
+        return [f for f in self.survey.damaged(self.survey.files_of(self.head, fragment)) if f not in self.mended]
+
+    def ways(self) -> list[Way]:
+        """Return the possible repairs, the one that loses least first."""
+        if not self.lost:
+            return [self._drop(None)]
+        base, crashed = self._whole_version(), self.crashed()
+        found = [] if self._all_gone() else [self._drop(base)]
+        found += [self._rollback(base)] if base else []
+        # After a crash an application expects to lose its last writes, but no older rows.
+        return sorted(found, key=lambda w: (crashed and w.settled_rows > 0, w.loss.rows_lost, w.settled_rows))
+
+    def _all_gone(self) -> bool:
+        """Without any data file, a disk is more likely to be missing than the rows."""
+        files = [file for f in self.head.fragments.values() for file in self.head.data_files(f)]
+        return all(file in self.survey.flaws and self.survey.flaws[file].problem == "missing" for file in files)
+
+    def crashed(self) -> bool:
+        """Say whether the damage is what a power cut leaves: files without their bytes, up to the very last write."""
+        survey, own, line = self.survey, self.survey.roots.own, self.head.line
+        files = [file for f in self.lost for file in self.damage[f.id]]
+        if not isinstance(own, Folder) or any(file.root != own.uri for file in files):
+            return False
+        if any(survey.flaws[file].problem == "missing" or survey.flaws[file].decoded for file in files):
+            return False
+        newest = line.manifests[max(line.manifests)]
+        if any(own.modified(file.path) < own.modified(newest.path) - UNSYNCED for file in files):
+            return False
+        last = max(line.first(file, f.id, self.head.number) for f in self.lost for file in self.damage[f.id])
+        return last == self.head.number or bool(survey.damaged(filter(None, [newest, self.head.transaction_file()])))
+
+    def _whole_version(self) -> Version | None:
+        line = self.head.line
+        known = ((file, f.id) for f in self.lost for file in self.damage[f.id] if file.kind != "blob")
+        before = min((line.first(file, number, self.head.number) for file, number in known), default=self.head.number)
+        for version in itertools.islice(line.before(before), TRIES):
+            if self.survey.is_sound(version, version.fragments.values(), self.mended):
+                return version
+        return None
+
+    def _readable(self, fragment: FragmentMetadata) -> bool:
+        files = self.head.data_files(fragment)
+        return any(f not in self.damage.get(fragment.id, []) or self.survey.flaws[f].decoded for f in files)
+
+    def _only_rows(self, fragment: FragmentMetadata) -> frozenset[int] | None:
+        """Return the offsets of the damaged rows, if the others can stay."""
+        offsets = [self.survey.flaws[file].offsets for file in self.damage[fragment.id]]
+        return None if None in offsets else frozenset().union(*filter(None, offsets))
+
+    def _is_append(self, fragment: FragmentMetadata) -> bool:
+        line, file = self.head.line, self.head.data_files(fragment)[0]
+        made = line.at(line.first(file, fragment.id, self.head.number))
+        tx = made.transaction() if made else None
+        return tx is not None and (tx.read_version == 0 or isinstance(tx.operation, LanceOperation.Append))
+
+    def _drop(self, base: Version | None) -> Way:
+        way = Way(DROP if self.lost else "", self._without, [])
+        if self.recoveries:
+            sources = sorted({found.source.number for ways in self.recoveries.values() for found in ways})
+            what = f"{fragments(list(self.recoveries))}{of(self.head.line)}"
+            text = (
+                f"write the damaged files of {what} again, from the same rows in version {some([*map(str, sources)])}"
+            )
+            way.steps.append(("recover_rows", text))
+        for fragment in self.lost:
+            only = self._only_rows(fragment)
+            rows = fragment.num_rows if only is None else len(only)
+            way.loss += Loss(rows, rows if self._readable(fragment) else 0)
+            if not self._is_append(fragment) or (base and fragment.id in base.fragments):
+                way.settled_rows += rows
+        if self.lost:
+            partly = any(self._only_rows(f) is not None for f in self.lost)
+            what = f"{'the damaged rows of ' if partly else ''}{fragments([f.id for f in self.lost])}"
+            way.steps.append(("drop_fragments", f"drop {what}{of(self.head.line)}, which {way.loss}"))
+        return way
+
+    def _without(self) -> LanceOperation.BaseOperation:
+        swap = Swap()
+        for number, ways in self.recoveries.items():
+            fragment = self.head.fragments[number]
+            for found in ways:
+                fragment = found.apply(fragment)
+            swap.changed.append(fragment)
+        for fragment in self.lost:
+            only, opened = self._only_rows(fragment), self.head.ds.get_fragment(fragment.id)
+            if only and opened and (rest := opened.delete_rows(sorted(only))):
+                swap.changed.append(rest)
+            else:
+                swap.removed.append(fragment.id)
+        return swap.operation(self.head)
+
+    def _rollback(self, base: Version) -> Way:
+        head, shared = self.head, shared_rows(base, self.head)
+        kept = sum(shared.values())
+        readable = sum(f.num_rows - shared[f.id] for f in head.fragments.values() if self._readable(f))
+        loss = Loss(head.rows - kept, readable, base.rows - kept)
+        written = [
+            file
+            for number, then in base.fragments.items()
+            if shared.get(number)
+            for file in {*head.data_files(head.fragments[number])} - {*base.data_files(then)}
+        ]
+        same_schema = base.ds.lance_schema == head.ds.lance_schema
+        text = f"go back to version {base.number}{of(head.line)}, which {loss}"
+        if written or not same_schema:
+            text += "; columns that were added or rewritten since are as they were then"
+        changes_values = any(file not in self.survey.flaws for file in written)
+        if same_schema and {s.name for s in base.segments} <= {s.name for s in head.segments}:
+            swap = towards(base, head, indexed_alike=base.segments == head.segments)
+            return Way(ROLLBACK, lambda: swap.operation(head), [(ROLLBACK, text)], loss, 0, changes_values)
+        text += "; so are the indexes, and applications must open the table again"
+        return Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [(ROLLBACK, text)], loss, 0, changes_values)
+
+
+def fragments(numbers: list[int]) -> str:
+    listed = some([str(number) for number in numbers], 8)
+    return f"fragment {listed}" if len(numbers) == 1 else f"{counted(len(numbers), 'fragment')} ({listed})"

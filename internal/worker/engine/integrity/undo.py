@@ -1,0 +1,34 @@
+"""Takes back a build, a rebuild, a drop or a repair, and keeps the rows that were written since."""
+
+from __future__ import annotations
+
+import json
+from typing import cast
+
+from engine.integrity import undo_index, undo_repair
+from engine.integrity.lines import Line, Roots
+from engine.integrity.report import Undone
+from engine.job import ROUNDS, Job
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result
+
+
+def undo(job: Job) -> Result:
+    undone = cast(Undone, json.loads(job.request["undoes_json"]))
+    number, done = undone["job_id"], ""
+    for _ in range(ROUNDS):
+        try:
+            if undone["mutation"] == "REPAIR":
+                done = undo_repair.take_back(job, undone["uuid"])
+            else:
+                done = undo_index.take_back(job, Line(Roots(job.table)), undone)
+        except Failure as failure:
+            if failure.outcome == Outcome.CONFLICT:
+                continue
+            if failure.outcome == Outcome.REFUSED:
+                raise Failure(Outcome.REFUSED, f"job {number} cannot be undone: {failure}") from failure
+            raise
+        if done or job.request.get("attempt", 1) > 1:  # an earlier attempt may have died after its commit
+            return {"outcome": Outcome.DONE, "message": f"undid job {number}{': ' if done else ''}{done}"}
+        return {"outcome": Outcome.NOTHING_TO_DO, "message": f"job {number} is undone already"}
+    raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)

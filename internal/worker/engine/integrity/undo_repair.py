@@ -1,0 +1,127 @@
+"""Takes back the changes in a repair's record, the last one first. That brings the damage back."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from lance import LanceOperation
+
+from engine.commit import derive
+from engine.damage import version_of
+from engine.integrity import swap, undo_index
+from engine.integrity.lines import HINT, Line, Roots, Version
+from engine.integrity.record import Record
+from engine.integrity.repair import locked
+from engine.integrity.report import Undone, counted
+from engine.integrity.undo_index import around, refused
+from engine.job import Job
+
+
+def take_back(job: Job, repair: str) -> str:
+    """Return what was done, or nothing if the repair is undone already."""
+    roots = Roots(job.table)
+    with locked(roots.own):
+        record = Record(roots.own, repair)
+        if not record.content:
+            raise refused(f"its record in {record.folder} is gone")
+        if record.get("undone"):
+            return ""
+        if not record.get("undoing"):
+            check_files(roots, record)
+            commits = [(entry, number) for entry in reversed(record.get("commits")) if (number := landed(roots, entry))]
+            for entry, number in commits:
+                around(Line(roots, entry["branch"]), number, entry["transaction"])
+                if "index" not in entry:
+                    reverse(Line(roots, entry["branch"]), number, entry["transaction"], record)
+            for entry, number in commits:
+                take_back_commit(job, Line(roots, entry["branch"]), entry, number, record)
+            record.add(undoing=[job.request["job_uuid"]])  # from here on the table may not open
+        files = put_back(record)
+        record.add(undone=[job.request["job_uuid"]])
+    parts = [counted(files, "file")] if files else []
+    parts += [counted(len(record.get("commits")), "commit")] if record.get("commits") else []
+    return f"took back {' and '.join(parts) or 'its record'}, so the table has its damage again"
+
+
+def lost_manifests(record: Record) -> list[str]:
+    paths = [entry["file"] for entry in record.get("set_aside")]
+    return [path for path in paths if path.endswith(".manifest") and path not in record.get("restored")]
+
+
+def check_files(roots: Roots, record: Record) -> None:
+    for path in (entry["file"] for entry in record.get("set_aside")):
+        if roots.own.size(record.kept_as(path)) is None:
+            raise refused(f"{record.kept_as(path)} is gone")
+        taken = path not in record.get("restored") and roots.own.size(path) is not None
+        if taken and path.endswith(".manifest"):
+            number = version_of(path[path.rindex("_versions/") :])
+            raise refused(
+                f"the table has a new version {number}, which would be lost; the old one is in {record.folder}"
+            )
+        if taken and not path.endswith(HINT):
+            raise refused(f"{path} was created again")
+
+
+def landed(roots: Roots, entry: dict[str, Any]) -> int:
+    """Return the version that a commit has made, or 0 if it made none."""
+    line = Line(roots, entry["branch"])
+    if entry["after"] not in line.whole:
+        raise refused(f"version {entry['after']} is no longer there, as after a cleanup")
+    return made_by(line, entry["after"], entry["transaction"])
+
+
+def made_by(line: Line, after: int, transaction: str) -> int:
+    for version in filter(None, map(line.at, (n for n in line.whole if n > after))):
+        if (tx := version.transaction()) and tx.uuid == transaction:
+            return version.number
+    return 0
+
+
+def take_back_commit(job: Job, line: Line, entry: dict[str, Any], number: int, record: Record) -> None:
+    if "index" in entry:
+        undone = Undone(mutation="REPAIR", index_name=entry["index"], version=number, transaction=entry["transaction"])
+        undo_index.take_back(job, line, undone)
+    elif change := reverse(line, number, entry["transaction"], record):
+        head = line.open(max(line.whole))
+        operation = change.operation(head) if isinstance(change, swap.Swap) else change
+        swap.commit(job, head, operation, uid=derive(entry["transaction"], "undo"))
+
+
+def reverse(line: Line, number: int, transaction: str, record: Record) -> swap.Swap | LanceOperation.Restore | None:
+    """Return the change that takes back a commit of rows, or None if it has been made."""
+    if made_by(line, number, derive(transaction, "undo")):
+        return None
+    before, after = around(line, number, transaction)
+    head = line.open(max(line.whole))
+    made = after.transaction()
+    if made and isinstance(made.operation, LanceOperation.Restore):
+        if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:
+            raise refused("it restored a version with other columns or indexes, and the table was written since")
+        return LanceOperation.Restore(before.number)
+    if head.ds.lance_schema != after.ds.lance_schema:
+        raise refused("the columns of the table have changed since")
+    change = swap.towards(before, after, indexed_alike=indexed_alike(before, head, record))
+    for changed in (*change.removed, *(fragment.id for fragment in change.changed)):
+        if head.fragments.get(changed) != after.fragments[changed]:
+            raise refused(f"rows of fragment {changed}, which it changed, were deleted, updated or compacted since")
+    return change
+
+
+def indexed_alike(before: Version, head: Version, record: Record) -> bool:
+    """The indexes that the repair has rebuilt are taken back first."""
+    rebuilt = {entry.get("index") for entry in record.get("commits")}
+    return {s for s in head.segments if s.name not in rebuilt} <= set(before.segments)
+
+
+def put_back(record: Record) -> int:
+    """Put the damaged files in their places again. What the repair had restored there is kept."""
+    table, kept = record.table, [entry["file"] for entry in record.get("set_aside")]
+    for path in record.get("restored"):
+        if table.size(path) is not None and table.size(record.kept_as(path, ".restored")) is None:
+            table.duplicate(path, record.kept_as(path, ".restored"))
+        if path not in kept and table.size(path) is not None:
+            table.remove(path)
+    for path in sorted(kept, key=lambda path: not path.endswith(".manifest")):
+        if path not in lost_manifests(record) or table.size(path) is None:
+            table.duplicate(record.kept_as(path), path)
+    return len({*kept, *record.get("restored")} - {path for path in kept if path.endswith(HINT)})

@@ -1,0 +1,116 @@
+"""Says what is damaged, whom that affects, and how it would be repaired."""
+
+from __future__ import annotations
+
+import json
+from typing import cast
+
+from engine.integrity.flaws import File
+from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
+from engine.integrity.report import MOST, Finding, Options, Report, counted
+from engine.integrity.survey import Survey
+from engine.job import Job
+from engine.outcome import Outcome, size
+from engine.protocol import Result
+
+SCOPES = (CURRENT, HISTORY, RECORDED)
+KINDS = ("manifest", "data", "deletion", "blob", "index", "branch", "tag", "transaction")  # the worst first
+
+
+def options_of(job: Job) -> Options:
+    return cast(Options, json.loads(job.request.get("integrity_json") or "{}"))
+
+
+def verify(job: Job) -> Result:
+    plan = examine(job, options_of(job))
+    return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": report(plan)}
+
+
+def examine(job: Job, options: Options) -> Plan:
+    survey = Survey(job, options).run()
+    plan = Plan(survey)
+    job.count(
+        versions=sum(len(line.manifests) for line in survey.lines),
+        files=len(survey.uses),
+        bytes_read=survey.bytes_read,
+        damaged_files=len(unrecorded(plan)),
+    )
+    return plan
+
+
+def unrecorded(plan: Plan) -> list[File]:
+    """Return the damaged files that call for a repair, the worst first."""
+    return [file for file in ranked(plan) if plan.scope(file) != RECORDED]
+
+
+def ranked(plan: Plan) -> list[File]:
+    uses = plan.survey.uses
+    return sorted(
+        plan.survey.flaws, key=lambda f: (SCOPES.index(plan.scope(f)), KINDS.index(f.kind), -uses[f].version, f.path)
+    )
+
+
+def summary(plan: Plan) -> str:
+    survey = plan.survey
+    if files := unrecorded(plan):
+        first = f"{survey.roots.name(files[0])} is {survey.flaws[files[0]].problem}"
+        return first if len(files) == 1 else f"{len(files):,} files are damaged: {first}"
+    read = f", and read {size(survey.bytes_read)}" if survey.bytes_read else ""
+    versions = sum(len(line.manifests) for line in survey.lines)
+    return f"found no damage in {counted(len(survey.uses), 'file')} of {counted(versions, 'version')}{read}"
+
+
+def report(plan: Plan) -> Report:
+    survey, files = plan.survey, ranked(plan)
+    head = survey.heads.get(survey.lines[0])
+    found: Report = {
+        "version": head.number if head else 0,
+        "rows": head.rows if head else 0,
+        "findings": [finding(plan, file) for file in files[:MOST]],
+        "more_findings": max(len(files) - MOST, 0),
+        "notes": [*survey.notes[:6], limits(survey)],
+        "read_next": survey.read_next,
+    }
+    if plan.needed:
+        found["plan"] = plan.report()
+    return found
+
+
+def limits(survey: Survey) -> str:
+    unnoticed = "Lance has no checksums, so changed bytes that still decode, as in a vector or a blob, cannot be found"
+    if not survey.bytes_read:
+        return "only the structure was checked; --read-data also decodes the rows and queries the indexes"
+    if survey.bytes_read < survey.bytes_in_all:
+        return f"{size(survey.bytes_read)} of {size(survey.bytes_in_all)} were decoded; {unnoticed}"
+    return unnoticed
+
+
+def finding(plan: Plan, file: File) -> Finding:
+    survey = plan.survey
+    use, flaw = survey.uses[file], survey.flaws[file]
+    found: Finding = {
+        "file": survey.roots.name(file),
+        "kind": file.kind,
+        "problem": flaw.problem,
+        "scope": plan.scope(file),
+        "detail": flaw.detail,
+        "branch": use.line.branch,
+        "index": use.index,
+        "first_version": use.version,
+        "last_version": use.version,
+    }
+    version = use.line.at(use.version)
+    if not version or (use.fragment is None and not use.index):
+        return found
+    if use.fragment is None:
+        covered = {i for segment in version.segments if segment.name == use.index for i in segment.fragments}
+        found["rows"] = sum(f.num_rows for f in version.fragments.values() if f.id in covered)
+    else:
+        fragment = version.fragments[use.fragment]
+        found["fragment"] = fragment.id
+        found["first_row"] = sum(f.num_rows for f in version.fragments.values() if f.id < fragment.id)
+        found["rows"] = fragment.num_rows if flaw.offsets is None else len(flaw.offsets)
+        if file.kind == "blob":  # it is as old as its data file
+            file = next(f for f in version.data_files(fragment) if file.path.startswith(f.path.removesuffix(".lance")))
+    found["first_version"] = use.line.first(file, use.fragment, use.version)
+    return found

@@ -1,0 +1,141 @@
+"""An UNDO takes a job back and keeps the rows written since, or says why it cannot."""
+
+from __future__ import annotations
+
+import shutil
+from datetime import timedelta
+
+import lance
+import pytest
+
+from engine.outcome import Outcome
+from engine.tests.damages import (
+    append,
+    content,
+    data_file,
+    deletion_file,
+    digests,
+    found,
+    harm,
+    index_files,
+    job,
+    manifests,
+    plain,
+    repair,
+    run,
+    undo,
+    verify,
+)
+from engine.tests.test_repair import upsert
+
+
+@pytest.fixture
+def uri(tmp_path) -> str:
+    path = str(tmp_path / "table")
+    plain(path)
+    return path
+
+
+def change(uri: str, mutation: str, kind: str = "BTREE", column: str = "id") -> dict:
+    asked = job(uri, mutation, index_name="idx", column_name=column, index_type=kind)
+    ended = run(asked | {"admitted_dataset_version": lance.dataset(uri).version})
+    assert ended["outcome"] == Outcome.DONE, ended
+    return ended
+
+
+def indexes(uri: str) -> list[tuple]:
+    return [(d.index_type, d.details, [s.uuid for s in d.segments]) for d in lance.dataset(uri).describe_indices()]
+
+
+def assert_refused(ended: dict, why: str) -> None:
+    uri = ended["request"]["dataset_uri"]
+    before, result = digests(uri), undo(ended)
+    assert (result["outcome"], why in result["message"], digests(uri)) == (Outcome.REFUSED, True, before), result
+
+
+@pytest.mark.parametrize("stable", [False, True])
+@pytest.mark.parametrize("mutation", ["CREATE", "REPLACE", "DROP"])
+def test_the_old_index_is_back_and_finds_the_rows_of_today(tmp_path, mutation, stable):
+    uri = str(tmp_path / "table")
+    ds = plain(uri, enable_stable_row_ids=stable)
+    if mutation != "CREATE":
+        ds.create_scalar_index("id", "BITMAP", name="idx")
+    old, ended = indexes(uri), change(uri, mutation)
+    append(uri, 1000).delete("id < 100 OR id = 150")
+    upsert(uri, 290, 5)
+    lance.dataset(uri).optimize.optimize_indices()
+    rows = content(uri)
+    assert [undo(ended)["outcome"] for _ in range(2)] == [Outcome.DONE, Outcome.NOTHING_TO_DO]
+    assert (indexes(uri), content(uri)) == (old, rows)
+    lance.dataset(uri).optimize.optimize_indices()
+    assert sorted(lance.dataset(uri).to_table(filter="id >= 0")["id"].to_pylist()) == [number for number, _ in rows]
+    assert not verify(uri, read_share=1)["findings"]
+
+
+def test_jobs_are_undone_in_reverse_order(uri):
+    first, second = change(uri, "CREATE", "IVF_FLAT", "vector"), change(uri, "REPLACE", "IVF_FLAT", "vector")
+    assert_refused(first, "built again in version 3")
+    assert undo(second)["outcome"] == Outcome.DONE
+    assert lance.dataset(uri).to_table(nearest={"column": "vector", "q": [1, 1, 1, 1], "k": 1})["id"][0].as_py() == 1
+    assert (undo(first)["outcome"], indexes(uri)) == (Outcome.DONE, [])
+
+
+@pytest.mark.parametrize(
+    ("why", "since"),
+    [
+        ("compaction", lambda ds: ds.optimize.compact_files()),
+        ("cleanup", lambda ds: ds.cleanup_old_versions(timedelta(0))),
+        ("built again", lambda ds: ds.create_scalar_index("id", "BITMAP", name="idx")),
+        ("column id", lambda ds: ds.drop_columns(["id"])),
+        ("gone or damaged", lambda ds: shutil.rmtree(f"{ds.uri}/_indices")),
+        ("overwritten", lambda ds: plain(ds.uri, mode="overwrite")),
+    ],
+)
+def test_an_old_index_that_would_be_wrong_is_refused(uri, why, since):
+    lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
+    ended = change(uri, "DROP")
+    since(lance.dataset(uri))
+    assert_refused(ended, why)
+
+
+def test_manifests_are_put_back_unless_their_versions_are_taken(uri):
+    append(uri, 1000)
+    harm(manifests(uri)[0], "truncated")
+    damaged, ended = digests(uri), repair(uri)
+    assert [undo(ended)["outcome"] for _ in range(2)] == [Outcome.DONE, Outcome.NOTHING_TO_DO]
+    assert digests(uri).items() >= damaged.items()
+    ended = repair(uri)
+    append(uri, 2000)
+    assert_refused(ended, "a new version 2")
+
+
+@pytest.mark.parametrize("position", [0, 1])
+def test_dropped_fragments_come_back_for_a_copy_that_turned_up(uri, tmp_path, position):
+    lance.dataset(uri).delete("id % 10 = 0")
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    harm(data_file(uri, position))
+    harm(index_files(uri, "id_idx")[0])
+    ended = repair(uri)
+    for table in (uri, copy):
+        append(table, 1000)
+    assert undo(ended)["outcome"] == Outcome.DONE
+    assert len(found(verify(uri), "current")) == 2
+    restored = repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+    assert lance.dataset(uri).to_table(filter="id >= 0").num_rows == 280
+    assert (undo(restored)["outcome"], len(found(verify(uri), "current"))) == (Outcome.DONE, 2)
+
+
+def test_a_rollback_is_undone_unless_its_rows_were_changed(uri):
+    upsert(uri, 10, 5)
+    file, rows = deletion_file(uri), content(uri)
+    whole = file.read_bytes()
+    harm(file)
+    assert undo(repair(uri))["outcome"] == Outcome.DONE
+    file.write_bytes(whole)
+    assert content(uri) == rows
+    harm(file)
+    ended = repair(uri)
+    lance.dataset(uri).delete("id = 11")
+    assert_refused(ended, "rows of fragment 0")
