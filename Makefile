@@ -363,9 +363,11 @@ upkeep-trial: build pylance $(BIN)/tools/versitygw ## Kill workers and masters d
 	@grep '^upkeep trial: .* passed' '$(BIN)/upkeep-trial.log'
 
 .PHONY: powercut
-powercut: build pytest ## Cut the power of an ext4 image during runs; CUTS=200, SEED=n (root, loop devices, mkfs.ext4, strace)
+powercut: build pytest $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Cut the power under runs, and under an application; CUTS=200, SEED=n (root, loop devices, mkfs.ext4, strace)
 	'$(LANCEMASTER_PYTHON)' -m pytest -q internal/worker/engine/tests/traced.py
 	'$(LANCEMASTER_PYTHON)' -B internal/test/powercut/powercut.py '$(BIN)/lancemaster' --cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
+	'$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' -B internal/test/powercut/crash.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' \
+		--cuts $(or $(CUTS),200) $(if $(SEED),--seed $(SEED))
 
 .PHONY: model
 model: ## Model-check the dispatch and commit protocols, and that each guard is needed (spin, gcc)

@@ -18,6 +18,7 @@ measure() {
 
 measure StaleTables test/real
 measure Syncing test/real
+measure Verify test/real
 measure StaleTablesOnS3 test/real
 measure IdleTables test/real
 measure JobsPerSecond test/testcluster

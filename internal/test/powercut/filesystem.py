@@ -8,7 +8,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 SIZE = 256 << 20  # bytes; the image is sparse
@@ -54,6 +54,12 @@ class FileSystem:
         with (self.root / ".tick").open("ab", buffering=0) as file:
             file.write(b".")
             os.fsync(file.fileno())
+
+    @staticmethod
+    def write_back(file: Path) -> None:
+        """Store the contents of one file, as the kernel does about 30 s after it was written."""
+        with suppress(FileNotFoundError), file.open("rb") as opened:
+            os.fdatasync(opened.fileno())
 
     def cut(self) -> None:
         """Lose all that is not on disk. Every later access fails, until the reboot."""
