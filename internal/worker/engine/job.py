@@ -33,6 +33,7 @@ class Job:
         self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False
+        self.repairs = False  # it replaces an index that is known to be damaged
 
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""

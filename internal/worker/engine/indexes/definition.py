@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -15,7 +16,7 @@ from lance.indices import IndexConfig
 from engine import damage
 from engine.indexes.kinds import STREAMING
 from engine.job import Job
-from engine.outcome import Failure, Outcome
+from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome
 from engine.protocol import Request
 from engine.safety import manifest
 
@@ -208,7 +209,8 @@ def unless_damaged(job: Job, index: str) -> Iterator[None]:
     try:
         yield
     except BaseException as error:  # a panic in Lance is no Exception
-        if "not found" not in str(error).lower() and not damage.find(job.table, index, error):
+        known = job.repairs and not re.search(f"{DENIED}|{UNREACHABLE}", str(error))
+        if not known and "not found" not in str(error).lower() and not damage.find(job.table, index, error):
             raise
 
 

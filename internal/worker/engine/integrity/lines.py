@@ -66,6 +66,24 @@ class Segment:
     listed: tuple[File, ...]  # old writers list none
 
 
+@dataclass(frozen=True)
+class Location:
+    """All that another process needs to open a version."""
+
+    address: str
+    number: int
+    options: dict[str, str] | None
+
+    def open(self, session: lance.Session | None = None) -> LanceDataset:
+        return lance.dataset(
+            self.address, self.number, storage_options=self.options, session=session or small_session()
+        )
+
+
+def small_session() -> lance.Session:
+    return lance.Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)
+
+
 class Version:
     def __init__(self, line: Line, ds: LanceDataset, content: bytes) -> None:
         self.line, self.ds, self.number = line, ds, ds.version
@@ -148,7 +166,7 @@ class Line:
         self.manifests = self.list()
         self.whole = sorted(self.manifests)  # the survey takes out those that are damaged
         self.spares: dict[int, Table] = {}  # where to open a version whose manifest is whole only in a copy
-        self._session = lance.Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)
+        self._session = small_session()
         self.open = functools.lru_cache(KEPT)(self._open)
 
     def _read_hint(self) -> int:
@@ -164,6 +182,10 @@ class Line:
                 found[version_of(name[1])] = File(own.uri, self.prefix + name[1], "manifest")
         return found
 
+    def locate(self, number: int) -> Location:
+        table = self.spares.get(number, self.table)
+        return Location(table.address, number, table.options)
+
     def _open(self, number: int) -> Version:
         """Open a version, or raise CorruptError."""
         table = self.spares.get(number, self.table)
@@ -175,7 +197,7 @@ class Line:
         check_format(self.manifests[number].path, content)
         try:
             with decoding(only=f"{UNDECODABLE}|was not found"):  # Lance reads other files, too
-                ds = lance.dataset(table.address, number, storage_options=table.options, session=self._session)
+                ds = self.locate(number).open(self._session)
             with decoding():
                 if ds.version != number:
                     raise CorruptError(f"it holds version {ds.version}")

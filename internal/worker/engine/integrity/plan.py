@@ -48,7 +48,8 @@ class Plan:
         for head in survey.heads.values():
             if self._mend_rows(head):
                 self._mend_indexes(head)
-        self._record()
+        if not self.obstacles:
+            self._record()
 
     def scope(self, file: File) -> str:
         if self.survey.uses[file].current:

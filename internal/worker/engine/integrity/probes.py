@@ -9,7 +9,9 @@ from lance import LanceDataset
 from lance.query import MatchQuery
 
 from engine.indexes.definition import type_of
+from engine.integrity import sandbox
 from engine.integrity.flaws import CorruptError, Flaw, decoding
+from engine.integrity.lines import Location, Version
 from engine.quality import columns, filters, predicates, text, vectors
 
 if TYPE_CHECKING:
@@ -18,16 +20,21 @@ if TYPE_CHECKING:
 SAMPLE, QUERIES = 64, 3
 
 
-def probe(ds: LanceDataset, name: str) -> Flaw | None:
+def probe(version: Version, name: str) -> Flaw | None:
     """Say what is wrong with an index. The rows of the table must be readable."""
     try:
-        with decoding():
-            index = next((d for d in ds.describe_indices() if d.name == name and d.fields), None)
-        if index and any(fragment.count_rows() for fragment in columns.covered(ds, index)):
-            ask(ds, index)
+        sandbox.call(query, version.line.locate(version.number), name)
     except CorruptError as error:
         return Flaw("corrupt", f"a query fails: {error}", decoded=True)
     return None
+
+
+def query(location: Location, name: str) -> None:
+    ds = location.open()
+    with decoding():
+        index = next((d for d in ds.describe_indices() if d.name == name and d.fields), None)
+    if index and any(fragment.count_rows() for fragment in columns.covered(ds, index)):
+        ask(ds, index)
 
 
 def ask(ds: LanceDataset, index: IndexDescription) -> None:
@@ -52,10 +59,10 @@ def ask(ds: LanceDataset, index: IndexDescription) -> None:
                 search(ds, full_text_query=MatchQuery(words[: text.SHOWN], index.field_names[0]), limit=1)
 
 
-def search(ds: LanceDataset, **query: Any) -> None:
+def search(ds: LanceDataset, **asked: Any) -> None:
     """An index may refuse a query for what it is, or lack its dictionary here. Only unreadable bytes count."""
     try:
-        ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **query).to_table()
+        ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
     except (TypeError, ValueError, OSError) as error:
         if not isinstance(error, TypeError) and "Invalid user input" not in str(error).partition("corrupt file")[0]:
             raise

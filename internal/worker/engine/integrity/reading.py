@@ -7,11 +7,13 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import pyarrow as pa
+from lance import LanceDataset
 from lance.file import LanceFileReader
 from lance.fragment import FragmentMetadata
 
+from engine.integrity import sandbox
 from engine.integrity.flaws import FOOTER, CorruptError, File, Flaw, decoding, format_of
-from engine.integrity.lines import Roots, Version
+from engine.integrity.lines import Location, Roots, Version
 from engine.maintenance.blobs import holds_blobs
 
 BATCH, MOST_ROWS = 8 << 20, 8192  # bytes and rows of a batch
@@ -64,29 +66,19 @@ class Reader:
         stored = sum(file.size or roots[file.root].size(file.path) or 0 for file in files)
         return max(stored + self.blob_bytes.get(fragment.id, 0), 1)
 
-    def batches(self, fragments: list[FragmentMetadata], **options: Any) -> Iterator[pa.RecordBatch]:
-        ds = self.version.ds
+    def _options(self, fragments: list[FragmentMetadata]) -> dict[str, Any]:
         row = max(self.size(f) // max(f.physical_rows, 1) for f in fragments) + 1
-        scanner = ds.scanner(
-            fragments=[found for f in fragments if (found := ds.get_fragment(f.id))],
-            batch_size=max(1, min(MOST_ROWS, BATCH // row)),
-            io_buffer_size=BUFFER,
-            batch_readahead=4,
-            fragment_readahead=4,
-            **options,
-        )
-        yield from scanner.to_batches()
+        return {"fragments": [f.id for f in fragments], "batch_size": max(1, min(MOST_ROWS, BATCH // row))}
+
+    def batches(self, fragments: list[FragmentMetadata], **options: Any) -> Iterator[pa.RecordBatch]:
+        return scan(self.version.ds, **self._options(fragments), **options)
 
     def decode(self, fragments: list[FragmentMetadata], whole: bool = True, **options: Any) -> None:
         """Raise CorruptError unless the fragments give their rows."""
         if self._blobs:
             options["blob_handling"] = "all_binary"
-        rows, expected = 0, sum(f.num_rows for f in fragments)
-        with decoding():
-            for batch in self.batches(fragments, **options):
-                for column in batch.columns:
-                    column.validate(full=not is_temporal(column.type))
-                rows += batch.num_rows
+        version, expected = self.version, sum(f.num_rows for f in fragments)
+        rows = sandbox.call(decode_rows, version.line.locate(version.number), self._options(fragments) | options)
         if whole and rows != expected:
             raise CorruptError(f"it gives {rows:,} rows instead of {expected:,}")
 
@@ -163,6 +155,22 @@ class Reader:
         return {blob_file(file, number, max(end for _, end in rows)): rows for (file, number), rows in found.items()}
 
 
+def scan(ds: LanceDataset, fragments: list[int], **options: Any) -> Iterator[pa.RecordBatch]:
+    chosen = [found for number in fragments if (found := ds.get_fragment(number))]
+    ahead: dict[str, Any] = {"io_buffer_size": BUFFER, "batch_readahead": 4, "fragment_readahead": 4}
+    yield from ds.scanner(fragments=chosen, **ahead, **options).to_batches()
+
+
+def decode_rows(location: Location, options: dict[str, Any]) -> int:
+    ds, rows = location.open(), 0
+    with decoding():
+        for batch in scan(ds, **options):
+            for column in batch.columns:
+                column.validate(full=not is_temporal(column.type))
+            rows += batch.num_rows
+    return rows
+
+
 def is_temporal(kind: pa.DataType) -> bool:
     """Arrow's full validation refuses dates and times that Lance stores, also within other types."""
     inner = (kind.field(i).type for i in range(kind.num_fields))
@@ -181,15 +189,19 @@ def check_file(roots: Roots, file: File, start: float = 0, end: float = 1) -> Fl
     if not found or found < FIRST_READABLE:
         return None
     try:
-        with decoding():
-            reader = LanceFileReader(f"{place.uri}/{file.path}", storage_options=roots.table.options)
-            rows = reader.num_rows()
-            batch = max(1, min(MOST_ROWS, BATCH * rows // size))
-            step = batch * (BUFFER // BATCH)  # this reader has no bound on what it reads ahead
-            last = min(rows, int(end * rows) + 1)
-            for first in range(int(start * rows), last, step):
-                for part in reader.read_range(first, min(step, last - first), batch_size=batch).to_batches():
-                    part.validate()
+        sandbox.call(decode_file, f"{place.uri}/{file.path}", roots.table.options, size, (start, end))
     except CorruptError as error:
         return error.flaw()
     return None
+
+
+def decode_file(uri: str, options: dict[str, str] | None, size: int, shares: tuple[float, float]) -> None:
+    with decoding():
+        reader = LanceFileReader(uri, storage_options=options)
+        rows = reader.num_rows()
+        batch = max(1, min(MOST_ROWS, BATCH * rows // size))
+        step = batch * (BUFFER // BATCH)  # this reader has no bound on what it reads ahead
+        last = min(rows, int(shares[1] * rows) + 1)
+        for first in range(int(shares[0] * rows), last, step):
+            for part in reader.read_range(first, min(step, last - first), batch_size=batch).to_batches():
+                part.validate()

@@ -54,6 +54,7 @@ def builder(job: Job, head: Version, name: str) -> Job:
     request.pop("text_format_version", None)  # it keeps its own
     build = Job(request, Within(job.supervisor))
     build.table = head.line.table
+    build.repairs = True
     old = definition.replaced(build, head.ds)
     if old and old.obstacle:
         raise Failure(Outcome.REFUSED, old.obstacle)

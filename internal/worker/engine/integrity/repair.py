@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from lance import LanceOperation
 
 from engine.commit import stub
-from engine.integrity import swap
+from engine.integrity import sandbox, swap
 from engine.integrity.flaws import inspect
 from engine.integrity.place import Folder, Place, place
 from engine.integrity.plan import Plan
@@ -30,7 +30,7 @@ LOCK_WAIT = 60  # seconds
 
 def repair(job: Job) -> Result:
     table, options = place(job.table.uri, job.table.options), options_of(job)
-    with locked(table):
+    with locked(table), sandbox.used(at_once=False):
         record, plan = Record(table, job.request["job_uuid"]), examine(job, options)
         found = report(plan)
         if not plan.needed and not record.content:

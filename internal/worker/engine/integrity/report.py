@@ -18,6 +18,10 @@ class Options(TypedDict, total=False):
     accept: str
 
 
+def reads_data(options: Options) -> bool:
+    return bool(options.get("suspects") or options.get("read_share") or options.get("read_bytes"))
+
+
 class Undone(TypedDict, total=False):
     job_id: int
     mutation: str

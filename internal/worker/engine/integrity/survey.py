@@ -18,7 +18,7 @@ from engine.integrity.lines import Line, Roots, Segment, Version
 from engine.integrity.place import Folder, Place, place
 from engine.integrity.probes import probe
 from engine.integrity.reading import Reader, check_file
-from engine.integrity.report import MOST, Options
+from engine.integrity.report import MOST, Options, reads_data
 from engine.job import Job
 from engine.maintenance.blobs import holds_blobs
 from engine.outcome import Failure, Outcome
@@ -252,7 +252,7 @@ class Survey:
             segments = [s for s in head.segments if s.name == name]
             if name.startswith("__lance") or any(self.damaged(self.files_in(s)) for s in segments):
                 continue
-            if flaw := probe(head.ds, name):
+            if flaw := probe(head, name):
                 blamed = next((s for s in segments if s.folder.path in flaw.detail), segments[0])
                 self.flaws[blamed.folder] = flaw
 
@@ -263,7 +263,7 @@ class Survey:
     def _read(self) -> None:
         """Decode a window of the table's bytes, as if its fragments and index files were one file, and the suspects."""
         suspects = set(self.options.get("suspects", []))
-        if not (suspects or self.options.get("read_share") or self.options.get("read_bytes")):
+        if not reads_data(self.options):
             return
         units = self._units()
         self.bytes_in_all = sum(unit.size for unit in units)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 from typing import cast
 
+from engine.integrity import sandbox
 from engine.integrity.flaws import File
 from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
-from engine.integrity.report import MOST, Finding, Options, Report, counted
+from engine.integrity.report import MOST, Finding, Options, Report, counted, reads_data
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.outcome import Outcome, size
@@ -22,7 +23,9 @@ def options_of(job: Job) -> Options:
 
 
 def verify(job: Job) -> Result:
-    plan = examine(job, options_of(job))
+    options = options_of(job)
+    with sandbox.used(at_once=reads_data(options)):
+        plan = examine(job, options)
     return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": report(plan)}
 
 

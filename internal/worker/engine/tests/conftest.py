@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 
@@ -9,7 +10,7 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.integrity import survey
+from engine.integrity import sandbox, survey
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
 from engine.tests import training
@@ -25,6 +26,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: it is slow, or its subject is Lance's own random training")
+    config.addinivalue_line("markers", "sandboxed: it decodes in a process of its own, as a worker does")
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # as in a worker; the processes of pytest-xdist inherit it
     if config.getoption("short"):
         # Several threads insert into a graph in a random order. The tests themselves fill the processors.
@@ -55,8 +57,11 @@ def few_queries(pytestconfig, monkeypatch) -> None:
 
 
 @pytest.fixture(autouse=True)
-def no_wait_for_writers(monkeypatch) -> None:
+def quick_surveys(request, monkeypatch) -> None:
+    """Wait for no writer, and start no process to decode."""
     monkeypatch.setattr(survey, "QUIET", 0)
+    if not request.node.get_closest_marker("sandboxed"):
+        monkeypatch.setattr(sandbox, "used", lambda **_: contextlib.nullcontext())
 
 
 def rows(count: int, start: int = 0) -> pa.Table:

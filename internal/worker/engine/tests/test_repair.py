@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import json
 import os
 import random
 import shutil
@@ -345,8 +344,10 @@ def test_the_announced_loss_is_the_loss_that_happens(tmp_path, seed):
     options = dice.choice([{}, {}, {"strategy": "rollback"}, {"strategy": "drop-fragments"}])
     report = verify(uri, **options)
     if "obstacle" in report["plan"]:
-        assert options or len(files) <= 3, json.dumps(report)
         options, report = {}, verify(uri)
+    if "obstacle" in report["plan"]:
+        assert not any(data_file(uri, i).exists() for i in range(len(lance.dataset(uri).get_fragments())))
+        return
     repair(uri, **options)
     left = content(uri)
     assert (len(whole - set(left)), len(set(left) - whole), len(left)) == (*loss(report), len(set(left))), report

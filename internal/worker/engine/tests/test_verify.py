@@ -146,6 +146,14 @@ def test_damage_behind_a_whole_footer_is_found_by_reading(uri, kind):
     assert (seen, max(read) <= 1500, len(read) > 3) == (set(name), True, True)
 
 
+@pytest.mark.sandboxed
+def test_bytes_at_which_lance_aborts(uri):
+    file = data_file(uri, 1)
+    file.write_bytes(file.read_bytes().replace(b"ColumnEncoding", b"Column\0ncoding"))
+    (finding,) = verify(uri, read_share=1)["findings"]
+    assert (Path(uri, finding["file"]), "crashes" in finding["detail"]) == (file, True)
+
+
 def test_an_index_that_decodes_but_finds_other_rows(tmp_path):
     uri, other = str(tmp_path / "table"), str(tmp_path / "other")
     for path, numbers in ((uri, range(300)), (other, range(299, -1, -1))):
