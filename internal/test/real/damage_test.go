@@ -15,8 +15,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
-// script runs a Python file of this folder, and returns its output.
-func script(t testing.TB, env []string, name string, args ...string) string {
+// runScript runs a Python file of this folder, and returns its output.
+func runScript(t testing.TB, env []string, name string, args ...string) string {
 	t.Helper()
 	path, err := filepath.Abs(name)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestEachDamage(t *testing.T) {
 				s3 := programs.LaunchS3(t)
 				address, folder, env = s3.Bucket+"/db", filepath.Join(s3.Folder, "db"), append(env, s3.Env()...)
 			}
-			t.Log(script(t, env, "damage.py", programs.Path(t, "lancemaster"), address, folder, seed))
+			t.Log(runScript(t, env, "damage.py", programs.Path(t, "lancemaster"), address, folder, seed))
 		})
 	}
 }
@@ -60,7 +60,7 @@ func costs(b *testing.B, commands ...[]string) []cost {
 	for range 3 {
 		for i, command := range commands {
 			var c cost
-			out := script(b, nil, "verification.py", append([]string{"time"}, command...)...)
+			out := runScript(b, nil, "verification.py", append([]string{"time"}, command...)...)
 			if _, err := fmt.Sscan(out, &c.seconds, &c.megabytes); err != nil {
 				b.Fatal(out, err)
 			}
@@ -79,7 +79,7 @@ func BenchmarkVerify(b *testing.B) {
 	}
 	for _, rows := range []int{scaled(b, 300_000), scaled(b, 3_000_000)} {
 		address := filepath.Join(b.TempDir(), "items.lance")
-		script(b, nil, "verification.py", "make", address, strconv.Itoa(rows))
+		runScript(b, nil, "verification.py", "make", address, strconv.Itoa(rows))
 		verify := []string{program, "verify", address, "--python", python, "--data", b.TempDir()}
 		c := costs(b, verify, []string{program, "scan", address},
 			append(verify[:len(verify):len(verify)], "--read-data"), []string{python, reader, "read", address})
