@@ -6,6 +6,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -26,6 +27,9 @@ func schemaName(t reflect.Type, hint string) string {
 	}
 	if name, ok := releasedNames[t]; ok {
 		return name
+	}
+	if t.PkgPath() == reflect.TypeFor[integrity.Report]().PkgPath() { // its Plan, Step and Report are not those of maintenance
+		return "Integrity" + t.Name()
 	}
 	return huma.DefaultSchemaNamer(t, hint)
 }

@@ -193,7 +193,8 @@ func checkSpec(level int32, s settings.Settings, spec Spec) *refuse.Refusal {
 		return refuse.Invalid("the bounds on partitions and sub-vectors must be positive")
 	}
 	if r := cmp.Or(mutation.CheckLevel(level, spec.Mutation), CheckOlderThan(level, s, spec), CheckEngine(spec),
-		indextype.CheckGoal(level, spec.Mutation, spec.Goal), CheckGoalFits(spec), checkQueries(spec)); r != nil {
+		indextype.CheckGoal(level, spec.Mutation, spec.Goal), CheckGoalFits(spec), checkQueries(spec),
+		spec.Integrity.Check(spec.Mutation), checkUndoes(spec)); r != nil {
 		return r
 	}
 	if spec.Mutation.Builds() {

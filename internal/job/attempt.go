@@ -114,7 +114,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 	r.Result = &Result{
 		Code: c.Code, Reason: outcome.Reason, Message: safetext.Cut(joined(r.Settling, c.Message), safetext.MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
-		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements,
+		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements, Integrity: c.Integrity,
 	}
 	r.Settling, r.InDoubt, r.Spec.Queries = "", false, ""
 }

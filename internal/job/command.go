@@ -2,6 +2,7 @@ package job
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -99,6 +100,8 @@ type Complete struct {
 	Figures Figures       `cbor:"18,keyasint,omitzero" level:"2"`
 
 	Measurements []Measurement `cbor:"19,keyasint,omitzero" level:"2"`
+
+	Integrity *integrity.Report `cbor:"20,keyasint,omitzero" level:"3"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.

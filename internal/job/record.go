@@ -107,7 +107,7 @@ type Spec struct {
 // Undone is what a worker needs to know of the job that an UNDO takes back.
 type Undone struct {
 	Job         ID            `cbor:"1,keyasint" json:"job_id"`
-	Mutation    mutation.Kind `cbor:"2,keyasint" json:"mutation"`
+	Mutation    mutation.Kind `cbor:"2,keyasint,omitzero" json:"mutation"`
 	UUID        string        `cbor:"3,keyasint,omitzero" json:"uuid,omitzero" max:"64"`
 	Index       string        `cbor:"4,keyasint,omitzero" json:"index_name,omitzero"`
 	Version     int64         `cbor:"5,keyasint,omitzero" json:"version,omitzero" doc:"that a build or a drop committed"`
@@ -196,7 +196,15 @@ type Result struct {
 
 	Measurements []Measurement `cbor:"10,keyasint,omitzero" json:"measurements,omitzero" level:"2" doc:"of the index that was built, also if it was not committed, or of those that were checked"`
 
-	Integrity *integrity.Report `cbor:"11,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR, and of a compaction or cleanup that found damage"`
+	Integrity *integrity.Report `cbor:"11,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
+}
+
+// Report returns what a VERIFY or a REPAIR has found, or nil.
+func (r *Record) Report() *integrity.Report {
+	if r.Result == nil {
+		return nil
+	}
+	return r.Result.Integrity
 }
 
 // LateResult is an authenticated report that came after the job was UNKNOWN.

@@ -40,7 +40,11 @@ func TestRequestHash(t *testing.T) {
 			changed.Properties = maps.Clone(base.Properties)
 			changed.Properties["a"] = "x"
 		case reflect.Struct:
-			changed.Origin.Reason = "x"
+			if name == "Integrity" {
+				changed.Integrity.Accept = "x"
+			} else {
+				changed.Origin.Reason = "x"
+			}
 		default:
 			t.Fatalf("no way to change %s", name)
 		}

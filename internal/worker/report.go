@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
@@ -37,6 +38,7 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	if len(end.Measurements) > 0 {
 		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, t.dispatch.StorageOptions))
 	}
+	r.IntegrityJSON = integrityJSON(end.Integrity, t.dispatch.StorageOptions)
 	if end.Version > 0 {
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
 	}
@@ -57,14 +59,32 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 	return string(text)
 }
 
+// maxIntegrity bounds an encoded integrity report, so that the result fits a Thrift message.
+const maxIntegrity = 384 << 10
+
+// integrityJSON returns the engine's integrity report without secrets, or nil if it has none that can be sent.
+func integrityJSON(reported []byte, options map[string]string) *string {
+	r := integrity.Parse(reported, func(text string) string { return redact(text, options) })
+	text, err := json.Marshal(r)
+	if r == nil || err != nil || len(text) > maxIntegrity {
+		return nil
+	}
+	return new(string(text))
+}
+
 // clean takes secrets out of a text that other programs wrote.
 func clean(text string, options map[string]string) string {
+	return safetext.SanitizeMessage(redact(text, options))
+}
+
+// redact masks the values of secret storage options.
+func redact(text string, options map[string]string) string {
 	for key, value := range options {
 		if safetext.SecretKey(key) && value != "" {
 			text = strings.NewReplacer(value, "***", url.QueryEscape(value), "***").Replace(text)
 		}
 	}
-	return safetext.SanitizeMessage(text)
+	return text
 }
 
 // deliver reports a result. It must not get lost while masters restart, so it is tried for long. Once the worker stops,

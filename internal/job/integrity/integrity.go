@@ -108,3 +108,29 @@ type Alternative struct {
 func (r *Report) Has(scopes ...Scope) bool {
 	return r != nil && slices.ContainsFunc(r.Findings, func(f Finding) bool { return slices.Contains(scopes, f.Scope) })
 }
+
+// Damaged reports whether the table has damage that is neither repaired nor recorded as lost.
+func (r *Report) Damaged() bool {
+	if r != nil && r.Repaired { // the findings are those from before the repair
+		return r.Plan != nil && r.Plan.Obstacle != ""
+	}
+	return r.Has(Current, History)
+}
+
+// Repairable reports whether the plan has steps that were not carried out yet.
+func (r *Report) Repairable() bool {
+	return r != nil && !r.Repaired && r.Plan != nil && len(r.Plan.Steps) > 0
+}
+
+// Accepting returns the options of the REPAIR that carries out the plan of a report, which was made with these options.
+// The damaged files are its suspects, so it need not decode the others again.
+func (o Options) Accepting(r *Report) Options {
+	repair := Options{Copy: o.Copy, Strategy: o.Strategy}
+	for _, f := range r.Findings {
+		repair.Suspects = append(repair.Suspects, f.File)
+	}
+	if r.Plan != nil {
+		repair.Accept = r.Plan.ID
+	}
+	return repair
+}

@@ -126,7 +126,7 @@ func (m Kind) Builds() bool { return m.Def().Builds }
 func (m Kind) Upkeep() bool { return m.Def().Idempotent }
 
 // NamesIndex reports whether a job of this kind can be about one index. One that only reads it needs no lock on it.
-func (m Kind) NamesIndex() bool { return m.Def().Lock <= LockIndexOrTable || m.Def().ReadOnly }
+func (m Kind) NamesIndex() bool { return m.Def().Lock <= LockIndexOrTable || m == Check }
 
 // Parse reads the name that String returns.
 func Parse(name string) (Kind, bool) { return enum.Parse(kindNames, name) }

@@ -58,6 +58,9 @@ func checkRequest(p *plan) error {
 	if refusal := cmp.Or(mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
+	if err := takeIntegrity(p); err != nil {
+		return err
+	}
 	if sub.Mutation.Upkeep() {
 		if err := checkUpkeep(p); err != nil {
 			return err

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -239,6 +240,21 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	}
 }
 
+// addIntegrity tells a worker what to verify, repair or undo.
+func addIntegrity(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
+	encoded := func(v any) *string {
+		text, _ := json.Marshal(v) //nolint:errchkjson // admission has checked its numbers
+		return new(string(text))
+	}
+	switch spec.Mutation {
+	case mutation.Verify, mutation.Repair:
+		d.IntegrityJSON = encoded(spec.Integrity)
+	case mutation.Undo:
+		d.UndoesJSON = encoded(spec.Undoes)
+	default:
+	}
+}
+
 func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	rec := inv.Record
 	d := &backend.TLanceIndexJobDispatch{
@@ -264,6 +280,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 	}
 	addGuards(d, inv)
 	addGoal(d, &rec.Spec)
+	addIntegrity(d, &rec.Spec)
 	if rec.Spec.UUID != "" {
 		d.JobUUID = &rec.Spec.UUID
 	}

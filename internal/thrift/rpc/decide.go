@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -115,6 +116,9 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		for _, m := range e.Result.Measurements {
 			c.Measurements = append(c.Measurements, m.AtLevel(level))
 		}
+	}
+	if rec.Dispatch.Settles && level >= mutation.Verify.Def().Level {
+		c.Integrity = e.Result.Integrity
 	}
 	_, err := s.cfg.Journal.Propose(ctx, c)
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -41,6 +42,7 @@ type Result struct {
 	Figures job.Figures       `json:"figures,omitzero"`
 
 	Measurements []job.Measurement `json:"measurements,omitzero"`
+	Integrity    *integrity.Report `json:"integrity,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -82,6 +84,7 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 			Figures:  figuresOf(r.Figures),
 
 			Measurements: measurementsOf(r.GetMeasurementsJSON()),
+			Integrity:    integrity.Parse([]byte(r.GetIntegrityJSON()), nil),
 		},
 	}
 	if outcome := job.WorkerOutcome(r.GetOutcome()); outcome.Known() { // a newer worker's is left to its code

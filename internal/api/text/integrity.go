@@ -1,0 +1,124 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
+)
+
+// Integrity says what a VERIFY or a REPAIR has found, and what the repair does. Lines of one kind follow each other and
+// have the same name. A nil report has no lines.
+func Integrity(r *integrity.Report) []Line {
+	if r == nil {
+		return nil
+	}
+	var l lines
+	l.add(r.Version > 0, "checked", "version %d, with %s", r.Version, Counted(r.Rows, "row"))
+	l.add(r.Version == 0, "checked", "no version has a whole manifest")
+	for _, f := range r.Findings {
+		l.add(true, cmp.Or(scopeNames[f.Scope], "damaged"), "%s", finding(f))
+	}
+	l.add(r.MoreFindings > 0, "not listed", "%s", Counted(r.MoreFindings, "more damaged file"))
+	if r.Plan != nil {
+		l.addPlan(r.Plan, r.Repaired)
+	}
+	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
+	for _, note := range r.Notes {
+		l.add(true, "note", "%s", note)
+	}
+	return l
+}
+
+var scopeNames = map[integrity.Scope]string{integrity.History: "old versions", integrity.Recorded: "known loss"}
+
+func (l *lines) addPlan(p *integrity.Plan, repaired bool) {
+	name := "repair"
+	if repaired {
+		name = "repaired"
+	}
+	for i, step := range p.Steps {
+		if len(p.Steps) > 1 {
+			step.Text = fmt.Sprintf("%d. %s", i+1, step.Text)
+		}
+		l.add(true, name, "%s", step.Text)
+	}
+	l.add(len(p.Steps) > 0, "loss", "%s", Loss(p.Loss))
+	for _, a := range p.Alternatives {
+		l.add(!repaired, "alternative", "--strategy %s: %s (%s)", a.Strategy, a.Text, Loss(a.Loss))
+	}
+	for _, file := range p.Leftovers {
+		l.add(true, "left over", "%s", file)
+	}
+	l.add(p.MoreLeftovers > 0, "left over", "and %s", Counted(p.MoreLeftovers, "more file"))
+	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files")
+	l.add(p.Obstacle != "", "obstacle", "%s", p.Obstacle)
+}
+
+// Loss says what a repair costs.
+func Loss(loss integrity.Loss) string {
+	text := "no row is lost"
+	switch lost := Counted(loss.RowsLost, "row") + " lost"; {
+	case loss.RowsLost == 0:
+	case loss.ReadableRowsLost == 0:
+		text = lost + ", none of them readable now"
+	default:
+		text = fmt.Sprintf("%s, %d of them still readable now", lost, loss.ReadableRowsLost)
+	}
+	if loss.RowsReturned > 0 {
+		text += "; " + Counted(loss.RowsReturned, "deleted or replaced row") + " brought back"
+	}
+	return text
+}
+
+// finding says what is wrong with a file, and which rows and versions that affects.
+func finding(f integrity.Finding) string {
+	text := fmt.Sprintf("%s file %s is %s", f.Kind, f.File, f.Problem)
+	if f.Detail != "" {
+		text += " (" + oneLine(f.Detail) + ")"
+	}
+	var affected []string
+	for _, part := range []string{prefixed("index ", f.Index), affectedRows(f), affectedVersions(f), prefixed("branch ", f.Branch)} {
+		if part != "" {
+			affected = append(affected, part)
+		}
+	}
+	if len(affected) == 0 {
+		return text
+	}
+	return text + "; it affects " + strings.Join(affected, ", ")
+}
+
+func prefixed(what, name string) string {
+	if name == "" {
+		return ""
+	}
+	return what + name
+}
+
+func affectedRows(f integrity.Finding) string {
+	switch rows := Counted(f.Rows, "row"); {
+	case f.Fragment == nil && f.Rows == 0:
+		return ""
+	case f.Fragment == nil:
+		return rows
+	case f.Rows == 0:
+		return fmt.Sprintf("fragment %d", *f.Fragment)
+	case f.FirstRow == nil:
+		return fmt.Sprintf("%s of fragment %d", rows, *f.Fragment)
+	default:
+		return fmt.Sprintf("%s of fragment %d from offset %d", rows, *f.Fragment, *f.FirstRow)
+	}
+}
+
+func affectedVersions(f integrity.Finding) string {
+	switch last := max(f.FirstVersion, f.LastVersion); {
+	case last == 0:
+		return ""
+	case f.FirstVersion == 0 || f.FirstVersion == last:
+		return fmt.Sprintf("version %d", last)
+	default:
+		return fmt.Sprintf("versions %d to %d", f.FirstVersion, last)
+	}
+}

@@ -1,0 +1,84 @@
+package job
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+)
+
+// finalKinds says why jobs of a kind cannot be undone.
+var finalKinds = map[mutation.Kind]string{
+	mutation.Optimize: "it only indexed new rows, in several commits",
+	mutation.Compact:  "a compaction changes no row, and later writes refer to its new fragments",
+	mutation.Cleanup:  "a cleanup deletes files for good",
+	mutation.Undo:     "it is an undo itself",
+}
+
+// Undoable returns what an UNDO of the job is given, or refuses it as far as the record tells. The table may give the
+// worker more reasons.
+func (r *Record) Undoable() (Undone, *refuse.Refusal) {
+	no := func(why, next string) (Undone, *refuse.Refusal) {
+		return Undone{}, refuse.With(refuse.CodeWrongState, fmt.Sprintf("job %d cannot be undone: %s", r.ID, why), ForTable(next, r.Target.DisplayName(), ""))
+	}
+	const byHand = "see the indexes with: lancemaster index list TABLE"
+	kind := r.Spec.Mutation
+	undone := Undone{Job: r.ID, Mutation: kind, UUID: r.Spec.UUID}
+	switch {
+	case kind == mutation.Undo:
+		return no(finalKinds[kind], fmt.Sprintf("to do what job %d did again, submit a new job", r.Spec.Undoes.Job))
+	case finalKinds[kind] != "":
+		return no(finalKinds[kind], "only a build, a rebuild, a drop and a repair can be undone")
+	case kind.Def().ReadOnly:
+		return no("a "+kind.String()+" changes nothing", "only a build, a rebuild, a drop and a repair can be undone")
+	case !r.State.Terminal():
+		return no("it is still "+r.State.String(), fmt.Sprintf("cancel it instead: lancemaster job cancel %d", r.ID))
+	case kind == mutation.Repair && r.mayHaveRepaired():
+		return undone, nil
+	case r.State == StateUnknown:
+		return no("it is not known whether it changed the table", fmt.Sprintf("see: lancemaster job explain %d", r.ID))
+	case r.State != StateCommitted:
+		return no("it has not changed the table", fmt.Sprintf("see how it ended: lancemaster job show %d", r.ID))
+	case r.Result == nil || r.Result.Commit.Version <= 0:
+		return no("its backend did not report which version it committed", byHand)
+	}
+	undone.Index = r.Target.IndexName
+	undone.Version = r.Result.Commit.Version
+	undone.Transaction = r.Result.Commit.Transaction
+	return undone, nil
+}
+
+// mayHaveRepaired reports whether a REPAIR that has ended can have carried out steps. One that was interrupted reports
+// nothing, but leaves its record in the table, by which the worker tells.
+func (r *Record) mayHaveRepaired() bool {
+	if report := r.Report(); r.State == StateCommitted || report != nil && report.Repaired {
+		return true
+	}
+	for _, a := range r.Attempts {
+		switch a.Outcome {
+		case OutcomeNothingToDo, OutcomeStale, OutcomeDamaged, OutcomeRefused: // it ended before its first step
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+func checkUndoes(spec Spec) *refuse.Refusal {
+	u := spec.Undoes
+	switch {
+	case spec.Mutation != mutation.Undo && u != Undone{}:
+		return refuse.Invalid("undo goes with UNDO only")
+	case spec.Mutation != mutation.Undo:
+		return nil
+	case u.Job <= 0:
+		return refuse.Invalid("UNDO needs the job to take back")
+	case u.Mutation == mutation.Repair:
+		return refuse.CheckName("the UUID of the repair", u.UUID)
+	case !u.Mutation.Builds() && u.Mutation != mutation.Drop:
+		return refuse.Invalid("only CREATE, REPLACE, DROP and REPAIR can be undone, not %s", u.Mutation)
+	case u.Version <= 0:
+		return refuse.Invalid("UNDO of %s needs the version that it committed", u.Mutation)
+	}
+	return refuse.CheckName("the index name", u.Index)
+}
