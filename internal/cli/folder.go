@@ -52,8 +52,7 @@ func (f folder) isTable() bool {
 	if !local {
 		return strings.HasSuffix(string(f), lance.Suffix)
 	}
-	_, err := os.Stat(filepath.Join(dir, "_versions"))
-	return err == nil
+	return isFolder(filepath.Join(dir, "_versions")) || isFolder(filepath.Join(dir, "_transactions")) // damage may have taken either
 }
 
 // resolved follows the links in a path.

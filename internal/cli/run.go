@@ -2,10 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
-	"os"
 	"slices"
 	"time"
 
@@ -13,18 +9,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api"
-	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 )
-
-// runLimit is how long a run may take, if nothing else is said.
-const runLimit = 12 * time.Hour
 
 // runOptions are what the command run is told.
 type runOptions struct {
-	local          up
 	flags          ruleFlags
 	edit           rule.Edit // that the flags make
 	flagged        bool      // one of them was given
@@ -32,11 +21,11 @@ type runOptions struct {
 	file           string
 	rules          []rule.Rule // of the file
 	dryRun         bool
-	limit          time.Duration
 }
 
 func (a *cli) runCmd() *cobra.Command {
 	var o runOptions
+	s := &folderSession{cli: a, needs: newJournal, resumes: "the next run goes on from here"}
 	var ruleFlagNames []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "run DIR|URI",
@@ -58,10 +47,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
   lancemaster run s3://lake/db --rules rules.yaml --timeout 50m`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) (err error) {
 		o.flagged = slices.ContainsFunc(ruleFlagNames, cmd.Flags().Changed)
-		if o.limit <= 0 {
-			return usagef("--timeout must be more than 0")
-		}
-		if _, err := jobMemory(o.local.memory); err != nil {
+		if err := s.checkFlags(); err != nil {
 			return err
 		}
 		if o.edit, err = o.flags.read(cmd.Flags()); err != nil {
@@ -72,11 +58,14 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 				return err
 			}
 		}
-		at, err := a.folderArg(args[0])
-		if err != nil {
+		if s.folder, err = a.folderArg(args[0]); err != nil {
 			return err
 		}
-		return (&runner{cli: a, cmd: cmd, runOptions: o, folder: at, began: a.now()}).run(ctx)
+		if o.dryRun {
+			s.needs = previewJournal
+		}
+		r := &runner{folderSession: s, runOptions: o, began: a.now()}
+		return s.run(ctx, s.findMaster, r.work)
 	})
 	a.addRuleFlags(cmd, &o.flags)
 	f := cmd.Flags()
@@ -85,10 +74,9 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	f.StringArrayVar(&o.forget, "forget", nil, "remove the rule for these tables, and do nothing else")
 	f.StringVarP(&o.file, "rules", "f", "", "a file of rules, as for lancemaster apply")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
-	f.DurationVar(&o.limit, "timeout", runLimit, "the time limit; the next run goes on where this one stopped")
-	f.DurationVar(&o.limit, "time-limit", runLimit, "the same as --timeout")
+	s.addFlags(cmd, "the time limit; the next run goes on where this one stopped")
+	f.DurationVar(&s.limit, "time-limit", runLimit, "the same as --timeout")
 	_ = f.MarkHidden("time-limit") // it is there
-	a.localFlags(cmd, &o.local)
 	for _, other := range append(ruleFlagNames, "tables", "rules", "dry-run") {
 		cmd.MarkFlagsMutuallyExclusive("forget", other)
 	}
@@ -97,83 +85,18 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 
 // runner is one run.
 type runner struct {
-	*cli
+	*folderSession
 	runOptions
-	cmd    *cobra.Command
-	folder folder
-	began  time.Time
+	began time.Time
 
-	master    *client.Client
-	catalog   api.Catalog  // that has the folder
-	own       *app.Single  // nil: another process is the master
-	log       *slog.Logger // of that master and its worker
-	scratch   string       // the journal of a preview, where there is none yet
-	stop      context.CancelCauseFunc
 	edits     []rule.Edit // that the flags and the file ask for
 	allTables string      // the pattern of the folder
 	first     bool        // no rule was about the folder before
 	result    runResult
 }
 
-var (
-	errTimeLimit   = errors.New("the time limit has passed")
-	errInterrupted = errors.New("the run was interrupted")
-)
-
-func (r *runner) run(ctx context.Context) (err error) {
-	signals, end := r.stopSignals(r.local)
-	defer end()
-	ctx, r.stop = context.WithCancelCause(ctx)
-	defer r.stop(nil)
-	ctx, cancel := context.WithTimeoutCause(ctx, r.limit, errTimeLimit)
-	defer cancel()
-	go func() {
-		select {
-		case <-signals:
-			r.stop(errInterrupted)
-		case <-ctx.Done():
-		}
-	}()
-	defer r.leave()
-	if err = r.findMaster(ctx); err == nil {
-		err = r.work(ctx)
-	}
-	if err != nil && ctx.Err() != nil {
-		if _, said := errors.AsType[*statusError](err); !said {
-			err = r.stopped(context.Cause(ctx))
-		}
-	}
-	r.stop(nil)
-	if r.own != nil {
-		if failed := (tending{signals: signals, bound: func() time.Duration { return upStop }}).stop(ctx, r.own); err == nil {
-			err = failed
-		}
-	}
-	return err
-}
-
-func (r *runner) leave() {
-	if r.master != nil {
-		r.master.Close()
-	}
-	if r.scratch != "" {
-		_ = os.RemoveAll(r.scratch) // it is in the temporary folder
-	}
-}
-
-// stopped turns why a run has not come to its end into its exit status.
-func (r *runner) stopped(cause error) error {
-	next := "the next run goes on from here"
-	if r.own == nil && r.master != nil {
-		next = "the master goes on with the jobs that it has begun; see: lancemaster status"
-	}
-	if errors.Is(cause, errTimeLimit) {
-		return &statusError{status: exitTimedOut, message: fmt.Sprintf("the time limit of %s has passed", times.Duration(r.limit)), next: next}
-	}
-	return &statusError{status: exitFailed, message: cause.Error(), next: next}
-}
-
 func (r *runner) work(ctx context.Context) error {
+	r.result.Master = r.address
 	if r.own == nil {
 		r.note("the master at %s serves these tables, and does the work", r.result.Master)
 	}
@@ -193,17 +116,4 @@ func (r *runner) work(ctx context.Context) error {
 		return err
 	}
 	return r.end(ctx, r.catchUp(ctx))
-}
-
-// tell shows something to people while the run goes on. Beside JSON, it goes to stderr.
-func (r *runner) tell(people func(*page)) error {
-	p := r.page()
-	people(p)
-	r.finish(p)
-	to := r.Out
-	if r.output == "json" {
-		to = r.Err
-	}
-	_, err := to.Write(p.text.Bytes())
-	return err
 }

@@ -20,7 +20,7 @@ func committedJob(kind mutation.Kind, outcome job.WorkerOutcome, set ...string) 
 }
 
 func firstRunText(jobs ...api.Job) string {
-	r := runner{cli: &cli{now: time.Now}, first: true, result: runResult{Tables: 1, Rules: []rule.Rule{{}}, Jobs: jobs}}
+	r := runner{folderSession: &folderSession{cli: &cli{now: time.Now}}, first: true, result: runResult{Tables: 1, Rules: []rule.Rule{{}}, Jobs: jobs}}
 	r.advise()
 	out := &page{}
 	r.resultText(out)

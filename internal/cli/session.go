@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// runLimit is how long a session may take, if nothing else is said.
+const runLimit = 12 * time.Hour
+
+// journalNeed says what a command needs of a folder's journal, if no master serves the folder.
+type journalNeed int
+
+const (
+	anyJournal     journalNeed = iota // it follows no rule and changes no table, so a temporary one will do
+	previewJournal                    // the same, but it follows the rules that there are
+	newJournal                        // it makes one if there is none
+	oldJournal                        // it is about an earlier job
+)
+
+// folderSession is a command's time with the master of a folder: one that runs already, or else its own.
+type folderSession struct {
+	*cli
+	cmd     *cobra.Command
+	local   up
+	limit   time.Duration
+	needs   journalNeed
+	resumes string // what to do after the session's own master was stopped early
+	folder  folder
+	bare    bool // the folder is a table in an object store, though its name lacks the suffix
+
+	master  *client.Client
+	address string       // of that master, without a password; empty for the session's own
+	catalog api.Catalog  // that has the folder
+	own     *app.Single  // nil: another process is the master
+	log     *slog.Logger // of that master and its worker
+	data    string       // its journal
+	scratch string       // the same, if it is temporary
+	stop    context.CancelCauseFunc
+}
+
+func (s *folderSession) addFlags(cmd *cobra.Command, timeoutHelp string) {
+	s.cmd = cmd
+	cmd.Flags().DurationVar(&s.limit, "timeout", runLimit, timeoutHelp)
+	s.localFlags(cmd, &s.local)
+}
+
+func (s *folderSession) checkFlags() error {
+	if s.limit <= 0 {
+		return usagef("--timeout must be more than 0")
+	}
+	_, err := jobMemory(s.local.memory)
+	return err
+}
+
+func (s *folderSession) isTable() bool { return s.bare || s.folder.isTable() }
+
+var (
+	errTimeLimit   = errors.New("the time limit has passed")
+	errInterrupted = errors.New("the run was interrupted")
+)
+
+// run finds a master and works with it, until the time limit or a signal. Then it stops what it has started.
+func (s *folderSession) run(ctx context.Context, find, work func(context.Context) error) (err error) {
+	signals, end := s.stopSignals(s.local)
+	defer end()
+	ctx, s.stop = context.WithCancelCause(ctx)
+	defer s.stop(nil)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.limit, errTimeLimit)
+	defer cancel()
+	go func() {
+		select {
+		case <-signals:
+			s.stop(errInterrupted)
+		case <-ctx.Done():
+		}
+	}()
+	defer s.leave()
+	if err = find(ctx); err == nil {
+		err = work(ctx)
+	}
+	if err != nil && ctx.Err() != nil {
+		if _, said := errors.AsType[*statusError](err); !said {
+			err = s.stopped(context.Cause(ctx))
+		}
+	}
+	s.stop(nil)
+	if s.own != nil {
+		if failed := (tending{signals: signals, bound: func() time.Duration { return upStop }}).stop(ctx, s.own); err == nil {
+			err = failed
+		}
+	}
+	return err
+}
+
+func (s *folderSession) leave() {
+	if s.master != nil {
+		s.master.Close()
+	}
+	if s.scratch != "" {
+		_ = os.RemoveAll(s.scratch) // it is in the temporary folder
+	}
+}
+
+// stopped turns why a session has not come to its end into its exit status.
+func (s *folderSession) stopped(cause error) error {
+	next := s.resumes
+	if s.own == nil && s.master != nil {
+		next = "the master goes on with the jobs that it has begun; see: lancemaster status"
+	}
+	if errors.Is(cause, errTimeLimit) {
+		return &statusError{status: exitTimedOut, message: fmt.Sprintf("the time limit of %s has passed", times.Duration(s.limit)), next: next}
+	}
+	return &statusError{status: exitFailed, message: cause.Error(), next: next}
+}
+
+// startWorker gives the session's own master a worker.
+func (s *folderSession) startWorker(ctx context.Context) error {
+	o := s.local
+	o.data = s.data
+	w, err := s.localWorker(ctx, o, s.log)
+	if err != nil {
+		return err
+	}
+	return s.own.StartWorker(ctx, w)
+}
+
+// sameMaster returns the flags that give another command the same master and the same worker, each after a space.
+func (s *folderSession) sameMaster() (flags string) {
+	if s.cmd.Flags().Changed("addr") {
+		flags += " --addr " + safetext.Quoted(s.address)
+	}
+	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "data", "python", "job-memory"} {
+		if flag := s.cmd.Flag(name); flag.Changed {
+			flags += " --" + name + " " + safetext.Quoted(flag.Value.String())
+		}
+	}
+	return flags
+}
+
+// tell shows something to people while the session goes on. Beside JSON, it goes to stderr.
+func (s *folderSession) tell(people func(*page)) error {
+	p := s.page()
+	people(p)
+	s.finish(p)
+	to := s.Out
+	if s.output == "json" {
+		to = s.Err
+	}
+	_, err := to.Write(p.text.Bytes())
+	return err
+}
