@@ -161,6 +161,21 @@ func (s *Single) CancelOutdated(ctx context.Context) error {
 	})
 }
 
+// CancelLeftovers cancels the open jobs that rules have ordered, and those that change nothing. Whoever needs one of them
+// orders it again.
+func (s *Single) CancelLeftovers(ctx context.Context) error {
+	header := singleHeader()
+	header.Actor = job.ActorSystem
+	return s.propose(ctx, func(l *job.Live) (commands []job.Command) {
+		for _, r := range l.Jobs() {
+			if (r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly) && !r.State.Terminal() && r.Cancelled == nil {
+				commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the command that ordered it has ended"})
+			}
+		}
+		return commands
+	})
+}
+
 // setUp journals what a first job needs, where it is not there yet. A job that comes while the worker still tests itself
 // is admitted, and waits.
 func (s *Single) setUp(ctx context.Context, tables string) error {

@@ -21,7 +21,7 @@ func (a *cli) indexCheckCmd() *cobra.Command {
 	s, file := submission{Submission: job.Submission{Mutation: mutation.Check}}, ""
 	cmd := a.leaf(&cobra.Command{
 		Use:        "check TABLE [INDEX]",
-		SuggestFor: []string{"verify", "test", "recall"},
+		SuggestFor: []string{"test", "recall"},
 		Short:      "Measure the recall and query time of an index, or of all indexes of a table",
 		Long: `Query an index, or all indexes of a table, whoever built them, and compare with a scan. For a vector index this shows
 recall@10 without and with filters, the error of its distances, and what query options change. A worker reads the

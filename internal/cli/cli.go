@@ -68,14 +68,15 @@ func (a *cli) run(ctx context.Context, args []string) int {
 const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and right, by itself. It builds each index to the recall
 that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
 
-"up" does that for a folder of tables until you stop it. "run" does what is due and exits, for cron or CI. For more
-machines, "serve" runs a master and "worker" a worker. The other commands call a master, and any master will do.
+"up" does that for a folder of tables until you stop it. "run" does what is due and exits, for cron or CI. "verify" and
+"repair" find and repair damaged tables. For more machines, "serve" runs a master and "worker" a worker. The other
+commands call a master, and any master will do.
 
 Output is a table that fits the terminal; -o wide has more columns and cuts nothing; -o json is for
 programs. An error goes to stderr as "lancemaster: CODE: message", and below it "next: what to do".
 
 Exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also use
-3 not committed, 4 unknown, 5 timed out; their help says so.`
+3 not committed, 4 unknown, 5 timed out, 6 damage or wrong rows; their help says so.`
 
 // tasks group the commands in the help. One that is in none is listed last.
 var tasks = []struct {
@@ -85,6 +86,7 @@ var tasks = []struct {
 	{"Get started", []string{"up", "run", "status", "scan"}},
 	{"Build indexes and maintain tables", []string{"index", "table"}},
 	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply"}},
+	{"Find and repair damage", []string{"verify", "repair", "undo"}},
 	{"Follow jobs and find problems", []string{"job", "doctor", "health"}},
 	{"Run a cluster", []string{"serve", "worker", "catalog", "cluster", "settings", "config", "snapshot", "backend"}},
 	{"Control access", []string{"tls", "token"}},

@@ -18,6 +18,7 @@ const (
 	exitUnknown      = 4
 	exitTimedOut     = 5
 	exitWrongRows    = 6 // of a check
+	exitDamaged      = 6 // of verify and repair
 	exitNeedsCare    = 3 // of scan
 )
 

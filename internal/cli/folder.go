@@ -67,6 +67,11 @@ func (f folder) resolved() folder {
 	return f
 }
 
+// has reports whether a table is the folder or lies in it, also by way of a link.
+func (f folder) has(table folder) bool {
+	return uri.Within(string(table), string(f)) || uri.Within(string(table.resolved()), string(f.resolved()))
+}
+
 // parent is false at the top of a disk or a bucket.
 func (f folder) parent() (folder, bool) {
 	above, err := uri.Normalize(string(f[:strings.LastIndexByte(string(f), '/')]))

@@ -60,8 +60,25 @@ func jobCard(out *page, j api.Job) {
 	}
 	c.end()
 	measurements(out, j)
+	jobReport(out, j)
 	if next := afterFailure(j); next != "" {
 		fmt.Fprintf(out, "next: %s\n", next)
+	}
+}
+
+// jobReport shows what a VERIFY or a REPAIR has found.
+func jobReport(out *page, j api.Job) {
+	r := j.Report()
+	if r == nil {
+		return
+	}
+	fmt.Fprintln(out)
+	reportText(out, r)
+	if r.Repairable() {
+		fmt.Fprintf(out, "next: %s\n", repairCommand(text.TableName(j.Target), j.Spec.Integrity, r))
+	}
+	if r.Repaired {
+		fmt.Fprintf(out, "To take it back: lancemaster undo %d\n", j.ID)
 	}
 }
 
@@ -122,7 +139,7 @@ func jobProtocol(out *page, c *card, j api.Job) {
 // afterFailure is the next step for a job that failed, or nothing.
 func afterFailure(j api.Job) string {
 	switch {
-	case !j.Failed():
+	case !j.Failed(), j.Report() != nil: // its report has the next step
 		return ""
 	case j.State == job.StateUnknown:
 		return fmt.Sprintf("see what is known: lancemaster job explain %d", j.ID)

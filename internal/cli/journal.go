@@ -67,16 +67,26 @@ func (a *cli) noteOrigin(data string, f folder) error {
 
 var notPlain = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
+func fileNameOf(f folder) string {
+	return fmt.Sprintf("%.60s-%s", notPlain.ReplaceAllString(string(f), "-"), digest(string(f)))
+}
+
+// stateFolder is where this program keeps a user's state. It is false without a home folder.
+func (a *cli) stateFolder() (string, bool) {
+	state := a.getenv("XDG_STATE_HOME", filepath.Join(a.getenv("HOME", ""), ".local", "state"))
+	return filepath.Join(state, "lancemaster"), filepath.IsAbs(state)
+}
+
 // journalOf returns the data directory for a folder. That of one in an object store is in the user's state folder.
 func (a *cli) journalOf(f folder) (string, error) {
 	if f.onDisk() {
 		return filepath.Join(f.String(), journalFolder), nil
 	}
-	state := a.getenv("XDG_STATE_HOME", filepath.Join(a.getenv("HOME", ""), ".local", "state"))
-	if !filepath.IsAbs(state) {
+	state, ok := a.stateFolder()
+	if !ok {
 		return "", usagef("there is no home folder for the journal of %s; name a folder with --data", f)
 	}
-	data := filepath.Join(state, "lancemaster", fmt.Sprintf("%.60s-%s", notPlain.ReplaceAllString(string(f), "-"), digest(string(f))))
+	data := filepath.Join(state, fileNameOf(f))
 	if noted, ok := readOrigin(data); ok && noted != a.originOf(f) {
 		return "", usagef("the journal of %s was made with another endpoint; if it is the same store, give --data %s, and else a new folder", f, safetext.Quoted(data))
 	}

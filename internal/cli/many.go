@@ -20,7 +20,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -91,34 +90,9 @@ func (b *batch) find(ctx context.Context, arg string) (err error) {
 	if b.Pattern, err = n.Wildcard(ctx, arg); err != nil {
 		return err
 	}
-	pattern, refusal := rule.Check(rule.Rule{Tables: b.Pattern})
-	if refusal != nil {
-		return usagef("%q is no pattern like 'lake/**' or 'lake/logs_*', with ** at most once", arg)
-	}
-	catalog, _, _ := strings.Cut(b.Pattern, "/")
-	list, err := b.c.AllTables(ctx, catalog)
-	if err != nil {
+	if b.Tables, err = matchingTables(ctx, b.c, b.Pattern, arg); err != nil {
 		return err
 	}
-	fits := func(name string) bool { return rule.For([]*rule.Rule{&pattern}, name) != nil }
-	aside := map[string]bool{}
-	for _, s := range list.Skipped {
-		switch aside[s.Table] = true; {
-		case strings.HasSuffix(s.Table, "/"): // the listing has a gap
-			b.Tables = append(b.Tables, tableOutcome{Table: s.Table, Submitted: api.Submitted{Outcome: outcomeRefused, Detail: s.Reason}})
-		case fits(s.Table):
-			b.Tables = append(b.Tables, tableOutcome{Table: s.Table, Submitted: api.Submitted{Outcome: outcomeSkipped, Detail: s.Reason}})
-		}
-	}
-	for _, name := range list.Tables {
-		if name = catalog + "/" + name; fits(name) && !aside[name] {
-			b.Tables = append(b.Tables, tableOutcome{Table: name, Submitted: api.Submitted{Outcome: outcomeNotStarted}})
-		}
-	}
-	if len(b.Tables) == 0 {
-		return &statusError{status: exitFailed, message: "no table fits " + b.Pattern, next: "see their names with: lancemaster catalog tables " + safetext.Quoted(catalog)}
-	}
-	slices.SortFunc(b.Tables, func(x, y tableOutcome) int { return strings.Compare(x.Table, y.Table) })
 	b.catalogs, err = n.Catalogs(ctx)
 	return err
 }

@@ -12,7 +12,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -41,14 +43,15 @@ type folderSession struct {
 	folder  folder
 	bare    bool // the folder is a table in an object store, though its name lacks the suffix
 
-	master  *client.Client
-	address string       // of that master, without a password; empty for the session's own
-	catalog api.Catalog  // that has the folder
-	own     *app.Single  // nil: another process is the master
-	log     *slog.Logger // of that master and its worker
-	data    string       // its journal
-	scratch string       // the same, if it is temporary
-	stop    context.CancelCauseFunc
+	master    *client.Client
+	address   string       // of that master, without a password; empty for the session's own
+	catalog   api.Catalog  // that has the folder
+	own       *app.Single  // nil: another process is the master
+	log       *slog.Logger // of that master and its worker
+	data      string       // its journal
+	scratch   string       // the same, if it is temporary
+	hasWorker bool
+	stop      context.CancelCauseFunc
 }
 
 func (s *folderSession) addFlags(cmd *cobra.Command, timeoutHelp string) {
@@ -129,12 +132,34 @@ func (s *folderSession) stopped(cause error) error {
 // startWorker gives the session's own master a worker.
 func (s *folderSession) startWorker(ctx context.Context) error {
 	o := s.local
-	o.data = s.data
+	o.data, o.readOnly = s.data, s.needs == anyJournal
+	s.hasWorker = true
 	w, err := s.localWorker(ctx, o, s.log)
 	if err != nil {
 		return err
 	}
 	return s.own.StartWorker(ctx, w)
+}
+
+// cancelLeftovers keeps the session's own worker from the maintenance and the checks that an earlier session has left.
+func (s *folderSession) cancelLeftovers(ctx context.Context) error {
+	if s.own == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, upStop)
+	defer cancel()
+	return s.own.CancelLeftovers(ctx)
+}
+
+// findsByFolder reports whether another command needs the folder to find the same master.
+func (s *folderSession) findsByFolder() bool { return s.folder != "" && !s.access.given("addr") }
+
+// nameOf returns a table as another command takes it.
+func (s *folderSession) nameOf(t job.Target) string {
+	if s.findsByFolder() {
+		return folder(t.Locator).String()
+	}
+	return text.TableName(t)
 }
 
 // sameMaster returns the flags that give another command the same master and the same worker, each after a space.

@@ -21,6 +21,8 @@ import (
 // probeTime is how long a master that nobody has named may take to say which folders it serves.
 const probeTime = 15 * time.Second
 
+const otherJournal = "name the folder in which the job ran, as in: lancemaster undo JOB DIR; or its journal with --data, or its master with --addr"
+
 // findMaster connects to the master that serves the folder, or starts one. While another run has the journal, it waits.
 func (s *folderSession) findMaster(ctx context.Context) error {
 	if s.access.given("addr") {
@@ -46,7 +48,7 @@ func (s *folderSession) findMaster(ctx context.Context) error {
 	case first && s.needs == oldJournal:
 		return &statusError{
 			status: exitFailed, message: fmt.Sprintf("%s has no journal, and no master serves it", s.folder),
-			next: "name the folder on which the job ran, its journal with --data, or its master with --addr",
+			next: otherJournal,
 		}
 	case s.needs <= previewJournal && (first || !isWritable(data)):
 		return s.startWithoutJournal(ctx, root)

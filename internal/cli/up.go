@@ -41,6 +41,7 @@ const upMemoryShare = 50
 type up struct {
 	data, listen, python, level string
 	stub, withStdin             bool
+	readOnly                    bool  // the worker takes only jobs that change no table, and so starts faster
 	memory                      int64 // MB
 	slots, shortSlots           int
 }

@@ -38,7 +38,7 @@ func (a *cli) jobWaitCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "wait JOB",
 		Short: "Wait for a job, and exit by its outcome",
-		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.",
+		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.\nAfter a verify or a repair: 6 the table is damaged.",
 		Example: `  lancemaster job wait 7
   lancemaster job wait 7 --timeout 30m`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -87,10 +87,13 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 	if err := a.print(j, func(out *page) {
 		fmt.Fprintf(out, "job %d: %s\n", j.ID, text.Standing(j))
 		measurements(out, j)
+		jobReport(out, j)
 	}); err != nil {
 		return err
 	}
 	switch wrong := text.WrongIndexes(j); {
+	case j.Report().Damaged():
+		return &statusError{status: exitDamaged}
 	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
 		return &statusError{
 			status: exitWrongRows, message: "distances of another scale with " + strings.Join(wrong, ", "),
