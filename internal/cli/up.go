@@ -272,5 +272,6 @@ func (a *cli) localWorker(ctx context.Context, o up, log *slog.Logger) (*worker.
 	}
 	return worker.New(worker.Config{
 		Endpoint: localEndpoint(log), Python: python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare, Slots: o.slots, ShortSlots: o.shortSlots,
+		ReadOnly: o.readOnly,
 	})
 }

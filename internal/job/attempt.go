@@ -223,7 +223,7 @@ func joined(why, message string) string {
 // Short reports whether the job's next or present attempt takes a worker's short slot, and not a build slot.
 func (r *Record) Short() bool {
 	if r.HoldsSlot() {
-		return r.Dispatch.Settle || !r.Spec.Mutation.Builds()
+		return r.Dispatch.Settle || r.Spec.Mutation.Short()
 	}
-	return r.Settling != "" || !r.Spec.Mutation.Builds()
+	return r.Settling != "" || r.Spec.Mutation.Short()
 }

@@ -27,6 +27,12 @@ func act(v *visit) (_ string, _ any, err error) {
 		}
 		api.SetGoal(&s, goal)
 		return v.submit("/jobs", s)
+	case "verify", "repair", "undo":
+		s, err := integrityJob(v, what, ofJob)
+		if err != nil {
+			return "", nil, err
+		}
+		return v.submit("/jobs", s)
 	case "retry":
 		return v.submit(ofJob+"/retry", api.Retry{RequestID: cmp.Or(v.form("request_id"), client.NewRequestID())})
 	case "cancel":
@@ -40,6 +46,33 @@ func act(v *visit) (_ string, _ any, err error) {
 		return "", seeOther(back(v.r)), err
 	}
 	return "", nil, &api.Problem{Status: http.StatusNotFound, Detail: "there is no such action"}
+}
+
+// integrityJob returns the request to verify a table, to carry out the plan of a job, or to undo a job.
+func integrityJob(v *visit, what, ofJob string) (job.Submission, error) {
+	s := job.Submission{Mutation: mutation.Verify, Table: v.form("table"), RequestID: v.form("request_id")}
+	if what == "verify" {
+		if v.form("read_data") != "" {
+			s.Integrity.ReadShare = 1
+		}
+		return s, nil
+	}
+	if v.form("confirmed") == "" {
+		return s, &api.Problem{Status: http.StatusBadRequest, Detail: "nothing was changed; tick the box to confirm"}
+	}
+	j, err := get[api.Job](v, ofJob, nil)
+	switch {
+	case err != nil:
+		return s, err
+	case what == "undo":
+		s.Mutation, s.Undo = mutation.Undo, j.ID
+	case j.Report().Repairable():
+		s.Mutation, s.Integrity = mutation.Repair, j.Spec.Integrity.Accepting(j.Report())
+		s.Table, s.Catalog = j.Target.Locator, j.Target.Catalog
+	default:
+		return s, &api.Problem{Status: http.StatusConflict, Detail: "this job has no plan to carry out; verify the table first"}
+	}
+	return s, nil
 }
 
 // submitted is a new job of which applications will notice something.

@@ -32,6 +32,23 @@ func (d oneJob) refresh() int {
 // Waits reports whether there is something to explain: the job has not ended, or still holds its lock.
 func (d oneJob) Waits() bool { return !d.Job.State.Terminal() || d.Job.FenceHeld }
 
+// Findings are what a VERIFY or a REPAIR has found.
+func (d oneJob) Findings() []text.Line { return text.Integrity(d.Job.Report()) }
+
+// Loss is what the repair that the job has planned would lose, or nothing if there is none to carry out.
+func (d oneJob) Loss() string {
+	if r := d.Job.Report(); r.Repairable() {
+		return text.Loss(r.Plan.Loss)
+	}
+	return ""
+}
+
+// Undoable reports whether the job can be taken back, as far as its record tells.
+func (d oneJob) Undoable() bool {
+	_, refusal := d.Job.Undoable()
+	return refusal == nil
+}
+
 // Proof says how it is known how the job ended.
 func (d oneJob) Proof() string {
 	r := d.Job.Result

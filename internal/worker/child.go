@@ -242,7 +242,7 @@ func (w *Worker) selftest(ctx context.Context) (event, error) {
 	}
 	defer c.end()
 	defer context.AfterFunc(ctx, c.kill)()
-	c.send(map[string]bool{"selftest": true})
+	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly})
 	for e := range c.events {
 		switch {
 		case e.Event != "result":

@@ -230,6 +230,6 @@ func (t *task) died(why error) event {
 }
 
 // short reports whether the job takes a short slot and a warm process.
-func (t *task) short() bool { return t.dispatch.GetSettle() || !t.kind().Builds }
+func (t *task) short() bool { return t.dispatch.GetSettle() || t.kind().Mutation.Short() }
 
 func (t *task) kind() mutation.Def { return mutation.OnWire(int64(t.dispatch.MutationType)).Def() }

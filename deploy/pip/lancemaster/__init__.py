@@ -11,6 +11,7 @@ Each call runs the program lancemaster, so values are written as on its command 
 from importlib import metadata
 
 from lancemaster._client import Client, connect
+from lancemaster._integrity import Verified, repair, undo, verify
 from lancemaster._local import Master, run, up
 from lancemaster._program import Error, Failed, Rule, TimedOut, UsageError
 from lancemaster._results import Gains, IndexGain, Job, Measurement, Plan, Run, Status
@@ -31,7 +32,11 @@ __all__ = [
     "Status",
     "TimedOut",
     "UsageError",
+    "Verified",
     "connect",
+    "repair",
     "run",
+    "undo",
     "up",
+    "verify",
 ]

@@ -43,6 +43,9 @@ class Rule(TypedDict, total=False):
     never: str | Sequence[str]
     oldest_reader: str
     fresh_handles: bool
+    verify: Duration
+    verify_bytes: str | int
+    repair: bool
 
 
 class Error(Exception):
@@ -89,7 +92,7 @@ def flags(**options: object) -> list[str]:
                 words.append(f"{flag}={round(value.total_seconds() * 1000)}ms")
             elif name == "timeout" and isinstance(value, int | float):
                 words.append(f"{flag}={round(value * 1000)}ms")
-            elif name == "max_size" and isinstance(value, int):
+            elif name in ("max_size", "verify_bytes") and isinstance(value, int):
                 words.append(f"{flag}={value}B")
             elif value is not None:
                 words.append(f"{flag}={os.fspath(value) if isinstance(value, os.PathLike) else value}")

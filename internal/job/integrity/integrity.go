@@ -50,7 +50,7 @@ type Scope string
 
 // The scopes, the worst first.
 const (
-	Current  Scope = "current"  // users of the newest version, of a branch or of a tag
+	Current  Scope = "current"  // users of the newest version of the table or of a branch; also any manifest, tag or branch
 	History  Scope = "history"  // only readers of older versions
 	Recorded Scope = "recorded" // the same, and a repair has recorded it as lost
 )
@@ -58,7 +58,7 @@ const (
 // Finding is one damaged file.
 type Finding struct {
 	File         string `cbor:"1,keyasint" json:"file" doc:"its path in the table, or its URI if it is elsewhere"`
-	Kind         string `cbor:"2,keyasint" json:"kind" doc:"manifest, data, blob, deletion, index, transaction, tag, branch or hint"`
+	Kind         string `cbor:"2,keyasint" json:"kind" doc:"manifest, data, blob, deletion, index, transaction, tag or branch"`
 	Problem      string `cbor:"3,keyasint" json:"problem" doc:"missing, empty, truncated, zeroed or corrupt"`
 	Scope        Scope  `cbor:"4,keyasint" json:"scope" enum:"current,history,recorded" doc:"history: only older versions need it; recorded: and a repair has recorded that"`
 	Detail       string `cbor:"5,keyasint,omitzero" json:"detail,omitzero"`
@@ -71,7 +71,7 @@ type Finding struct {
 	LastVersion  int64  `cbor:"12,keyasint,omitzero" json:"last_version,omitzero" doc:"the newest one"`
 }
 
-// Loss is what a repair costs, counted against the newest version with a whole manifest.
+// Loss is what a repair costs. It includes the commits whose manifests are lost, as far as their transactions tell.
 type Loss struct {
 	RowsLost         int64 `cbor:"1,keyasint,omitzero" json:"rows_lost"`
 	ReadableRowsLost int64 `cbor:"2,keyasint,omitzero" json:"readable_rows_lost" doc:"those of rows_lost that can still be read, at least in some columns"`

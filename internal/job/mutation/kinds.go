@@ -122,6 +122,12 @@ func (m Kind) Valid() bool { return m.Def().Name != "" }
 // Builds reports whether m builds an index. Only then a job has a column and a guard.
 func (m Kind) Builds() bool { return m.Def().Builds }
 
+// Short reports whether m takes a short slot and a warm process. A repair may build indexes.
+func (m Kind) Short() bool { return !m.Builds() && m != Repair }
+
+// OnDamage reports whether m works on a table that does not open.
+func (m Kind) OnDamage() bool { return m == Verify || m == Repair || m == Undo }
+
 // Upkeep reports whether m is idempotent, as all maintenance but builds is. Only our workers do such jobs.
 func (m Kind) Upkeep() bool { return m.Def().Idempotent }
 

@@ -1,11 +1,14 @@
 package admission
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // takeIntegrity takes the options of a VERIFY or a REPAIR.
@@ -54,4 +57,46 @@ func (s *Service) takeUndone(p *plan) error {
 		p.sub.Catalog = old.Target.Catalog
 	}
 	return nil
+}
+
+// checkCopy refuses a copy that the caller could not name as a table. A master that shares its disk with its worker takes any.
+func (s *Service) checkCopy(p *plan) error {
+	locator := p.spec.Integrity.Copy
+	var refusal *refuse.Refusal
+	switch {
+	case locator == "":
+	case locator == p.target.Locator:
+		return invalid("name a backup of it", "the copy is the table itself")
+	case p.settings.LocalDatasetsAllowed && s.members() == 1:
+	case uri.Scheme(locator) == "file":
+		return invalid("put it into the table's store", "the copy is a local folder, which may be another one on each worker")
+	default:
+		s.state.Read(func(l *job.Live) { _, refusal = job.FindTable(l, locator, "") })
+	}
+	if refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// integritySnapshot is takeSnapshot for the jobs that must get through to a damaged table. The worker finds its versions
+// itself, so the snapshot only says which of them a cleanup must keep: if the newest manifest is damaged, all.
+func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Dataset, unread error) error {
+	p.target.IndexKey = job.FenceName(p.sub.Mutation, "")
+	p.snapshot = job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest}
+	switch undone := p.spec.Undoes; {
+	case lance.CodeOf(unread) == lance.ManifestDamaged:
+	case unread != nil:
+		return p.unreadable(unread)
+	case undone.Job != 0:
+		p.snapshot.DatasetVersion = max(undone.Version-1, 1)
+	default:
+		p.snapshot.DatasetVersion, p.snapshot.Transaction = d.Version, d.Transaction
+	}
+	if d != nil {
+		if _, err := s.tables.History(ctx, p.target); lance.CodeOf(err) == lance.ManifestDamaged {
+			d = nil // an older manifest is damaged, so only the rule says who reads the table
+		}
+	}
+	return s.guardReaders(ctx, p, d)
 }

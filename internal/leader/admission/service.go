@@ -240,7 +240,7 @@ type plan struct {
 // says why there is nothing to do.
 func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error) {
 	find := func(p *plan) error { return s.findTable(ctx, p) }
-	for _, step := range []func(*plan) error{checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.checkLocal} {
+	for _, step := range []func(*plan) error{checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.checkLocal, s.checkCopy} {
 		if err := step(p); err != nil {
 			return "", err
 		}

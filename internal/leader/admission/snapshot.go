@@ -33,6 +33,9 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		return "", s.guardReaders(ctx, p, nil)
 	}
 	d, err := s.tables.Open(ctx, p.target)
+	if p.sub.Mutation.OnDamage() {
+		return "", s.integritySnapshot(ctx, p, d, err)
+	}
 	if err != nil {
 		return "", p.unreadable(err)
 	}
@@ -197,7 +200,7 @@ func DatasetRefusal(err error) error {
 	case lance.DatasetMissing:
 		r.Code, r.Next = refuse.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
 	case lance.ManifestDamaged:
-		r.Code, r.Next = refuse.CodeDatasetDamaged, "see whether a Lance client can open the table; if not, restore it"
+		r.Code, r.Next = refuse.CodeDatasetDamaged, "see what is damaged, and how to repair it: lancemaster verify TABLE"
 	case lance.NotLocal:
 		r.Code, r.Next = refuse.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
 	case lance.Unsupported, lance.Unreadable:
