@@ -84,7 +84,7 @@ func (v *verification) repairedText(out *page) {
 		case t.State == stateDamaged && !r.Repaired:
 			fmt.Fprintf(out, "\n%s: %s\n", t.Table, cmp.Or(t.Message, "not repaired"))
 			reportText(out, r)
-		case r.Repaired:
+		case r != nil && r.Repaired:
 			repairText(out, t)
 		default:
 			fmt.Fprintf(out, "\n%s: the repair has not finished\n", t.Table)

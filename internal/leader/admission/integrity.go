@@ -52,10 +52,11 @@ func (s *Service) takeUndone(p *plan) error {
 	if p.spec.Undoes, refusal = old.Undoable(); refusal != nil {
 		return refusal
 	}
-	if p.sub.Table == "" {
-		p.sub.Table = old.Target.Locator
-		p.sub.Catalog = old.Target.Catalog
+	if p.sub.Table != "" && p.sub.Table != old.Target.Locator && p.sub.Table != old.Target.DisplayName() {
+		return invalid("leave the table out", "job %d was on another table, %s", old.ID, old.Target.DisplayName())
 	}
+	p.sub.Table = old.Target.Locator
+	p.sub.Catalog = old.Target.Catalog
 	return nil
 }
 

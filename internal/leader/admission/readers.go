@@ -86,6 +86,9 @@ func written(p *plan, d *lance.Dataset) (types []indextype.Type) {
 	if !p.spec.Mutation.Upkeep() {
 		return []indextype.Type{p.spec.IndexType}
 	}
+	if p.spec.Mutation.OnDamage() { // the worker judges each index that it rebuilds
+		return nil
+	}
 	for _, x := range d.Indexes {
 		if p.spec.Mutation == mutation.Compact || x.Name == p.target.IndexName {
 			types = append(types, x.Type)

@@ -100,7 +100,10 @@ func mayWrite(w *job.WorkerInfo) bool {
 	if _, err := fmt.Sscanf(w.Engine, "pylance %d", &major); err != nil {
 		return true
 	}
-	onlyChecks := slices.Equal(w.Mutations, []string{mutation.Check.String()})
+	onlyChecks := len(w.Mutations) > 0 && !slices.ContainsFunc(w.Mutations, func(name string) bool {
+		kind, _ := mutation.Parse(name)
+		return !kind.Def().ReadOnly
+	})
 	return !onlyChecks && readers.Lance(major+1, 0) > readers.CurrentLance
 }
 
