@@ -22,8 +22,8 @@ func (a *cli) repairCmd() *cobra.Command {
 		Use:        "repair TABLES",
 		SuggestFor: []string{"fix", "recover"},
 		Short:      "Repair damaged tables, in the way that loses least",
-		Long: `Repair damaged tables, in the way that loses least. It verifies them, shows the plan with the rows that would be lost, and
-asks whether to go on; a script gives --yes. If the loss is another by then, it changes nothing.
+		Long: `Repair damaged tables, in the way that loses least. It verifies them, shows the plan with the rows that would be lost,
+and asks whether to go on; a script gives --yes. If the loss is another by then, it changes nothing.
 
 It sets damaged manifests aside, rebuilds damaged indexes, and takes damaged data files from --from or from an older
 version. Where rows cannot be brought back, it rolls back to the newest whole version, or drops the damaged fragments;

@@ -91,14 +91,6 @@ func (r *runner) catchUp(ctx context.Context) error {
 	}
 }
 
-func (r *runner) startWorker(ctx context.Context) error {
-	w, err := r.localWorker(ctx, r.local, r.log)
-	if err != nil {
-		return err
-	}
-	return r.own.StartWorker(ctx, w)
-}
-
 // take notes an answer, and shows the jobs that have ended.
 func (r *runner) take(b api.Backlog) error {
 	res := &r.result
@@ -115,19 +107,45 @@ func (r *runner) take(b api.Backlog) error {
 			res.tally.Add(&j.Record)
 			res.noteWarnings(j)
 			if blames(j) {
-				res.Failed++
 				fmt.Fprintf(out, "%s: job %d, %s, failed: %s\n", text.TableName(j.Target), j.ID, strings.ToLower(j.Spec.Mutation.String()), text.Happened(j))
 			} else {
 				fmt.Fprintf(out, "%s: %s (%s)\n", text.TableName(j.Target), text.Happened(j), text.Duration(text.Took(j, out.now)))
 			}
 			caveatsText(out, j)
+			repairText(out, j)
 		}
 	})
+}
+
+// repairText says what a repair has cost, since nobody was asked.
+func repairText(out *page, j api.Job) {
+	r := j.Report()
+	if r == nil || !r.Repaired {
+		return
+	}
+	for _, line := range text.Integrity(r) {
+		if slices.Contains([]string{"loss", "left over", "record"}, line.Name) {
+			out.item("%s: %s", line.Name, line.Value)
+		}
+	}
 }
 
 // blames reports whether a job makes the run fail. A compaction that lost against the application's own writes does not.
 func blames(j api.Job) bool {
 	return j.Failed() && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
+}
+
+// countFailed leaves out the jobs that met damage which a later one has repaired.
+func countFailed(jobs []api.Job) (failed int) {
+	repaired := map[string]bool{}
+	for _, j := range slices.Backward(jobs) {
+		table := j.Target.Locator
+		repaired[table] = repaired[table] || j.Spec.Mutation == mutation.Repair && j.WentWell()
+		if blames(j) && (!repaired[table] || j.Result.Outcome != job.OutcomeDamaged) {
+			failed++
+		}
+	}
+	return failed
 }
 
 // end prints the result, also of a run that was cut short, and makes it the exit status.
@@ -148,6 +166,12 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	}
 	r.countUnruled(ctx)
 	r.advise()
+	res.Failed = countFailed(res.Jobs)
+	for i, t := range res.Attention {
+		if r.own != nil { // once this master has stopped, only its path finds a table
+			res.Attention[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String()))
+		}
+	}
 	res.Next, _ = r.nextRuns()
 	res.Gains, res.Seconds = res.tally.Gains(), r.now().Sub(r.began).Round(time.Millisecond).Seconds()
 	switch err := r.print(res, r.resultText); {

@@ -139,16 +139,7 @@ func (r *runner) protectCommand(u rule.Unprotected) string {
 
 // command is the start of another run on the same folder, with the same master and the same worker.
 func (r *runner) command() string {
-	command := "lancemaster run " + safetext.Quoted(r.folder.String())
-	if r.cmd.Flags().Changed("addr") {
-		command += " --addr " + safetext.Quoted(r.result.Master) // which has no password
-	}
-	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "data", "python", "job-memory"} {
-		if flag := r.cmd.Flag(name); flag.Changed {
-			command += " --" + name + " " + safetext.Quoted(flag.Value.String())
-		}
-	}
-	return command
+	return "lancemaster run " + safetext.Quoted(r.folder.String()) + r.sameMaster()
 }
 
 // preview plans all rules of the folder, also those that no edit touches.

@@ -140,7 +140,11 @@ func (s *scan) add(found lance.Found) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if found.Err != nil {
-		s.found.Failures = append(s.found.Failures, scanFailure{address, found.Err.Error()})
+		why := found.Err.Error()
+		if lance.CodeOf(found.Err) == lance.ManifestDamaged {
+			why += "; repair it with: " + job.RepairCommand(address)
+		}
+		s.found.Failures = append(s.found.Failures, scanFailure{address, why})
 		return
 	}
 	if found.Aside != "" {

@@ -13,9 +13,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-const tablesHelp = `TABLES is the folder of a table, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes, as '~/tables/logs_*'.
-The command finds or starts a master as lancemaster run does, but makes no rule and starts no maintenance. With a master
-that runs, TABLES may also be CATALOG/NAME, or a pattern like 'lake/**'.`
+const tablesHelp = `TABLES is the folder of a table, a folder of tables, a URI such as s3://lake/db, or a pattern in quotes, as
+'~/tables/logs_*'. The command finds or starts a master as lancemaster run does, but makes no rule and starts no
+maintenance. With a master that runs, TABLES may also be CATALOG/NAME, or a pattern like 'lake/**'.`
 
 // selection is the tables that an argument stands for. None of them is read, as they may be damaged.
 type selection struct {

@@ -55,6 +55,7 @@ func tableHealth(out *page, v report.TableHealth) {
 	if v.OldestReader != 0 {
 		c.add("oldest reader", v.OldestReader.String())
 	}
+	c.add("verified", verifiedText(out, v))
 	for _, p := range v.Problems {
 		c.add("problem", p)
 	}
@@ -69,6 +70,18 @@ func tableHealth(out *page, v report.TableHealth) {
 	}
 	c.add("rule", v.Rule)
 	c.end()
+}
+
+// verifiedText says when a table was last verified and when it will be again, or nothing if it never was.
+func verifiedText(out *page, v report.TableHealth) string {
+	if v.Verified == nil {
+		return ""
+	}
+	said := fmt.Sprintf("%s ago, job %d", out.age(v.Verified.At), v.Verified.Job)
+	if v.VerifyAt.Time().After(out.now) {
+		said += "; again in " + out.age(v.VerifyAt)
+	}
+	return said
 }
 
 // nextLines says what will be done for a table, or why nothing is.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -111,8 +110,8 @@ func (s *folderSession) undoneText(out *page, old, undo api.Job) {
 		return
 	}
 	table := s.nameOf(old.Target)
-	fmt.Fprintf(out, "%s: job %d (%s) is undone: %s\n", table, old.ID, strings.TrimSpace(old.Spec.Mutation.String()+" "+old.Target.IndexName), text.Happened(undo))
+	fmt.Fprintf(out, "%s: %s\n", table, text.Happened(undo))
 	if old.Spec.Mutation == mutation.Repair {
-		fmt.Fprintf(out, "The table has its damage again. To see it: lancemaster verify %s%s\n", safetext.Quoted(table), s.sameMaster())
+		fmt.Fprintf(out, "To see the damage: lancemaster verify %s%s\n", safetext.Quoted(table), s.sameMaster())
 	}
 }

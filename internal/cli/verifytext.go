@@ -85,7 +85,7 @@ func (v *verification) repairedText(out *page) {
 			fmt.Fprintf(out, "\n%s: %s\n", t.Table, cmp.Or(t.Message, "not repaired"))
 			reportText(out, r)
 		case r != nil && r.Repaired:
-			repairText(out, t)
+			repairCard(out, t)
 		default:
 			fmt.Fprintf(out, "\n%s: the repair has not finished\n", t.Table)
 		}
@@ -102,7 +102,7 @@ func (v *verification) repairedText(out *page) {
 	v.summaryText(out)
 }
 
-func repairText(out *page, t *checkedTable) {
+func repairCard(out *page, t *checkedTable) {
 	how := "repaired"
 	if t.State == stateDamaged {
 		how = "repaired in part"

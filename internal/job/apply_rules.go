@@ -59,8 +59,9 @@ func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
 		if refusal != nil {
 			return Change{}, refusal
 		}
-		if !r.Allows(mutation.Check) { // an older master would refuse the word
-			if refusal := mutation.CheckLevel(v.Cluster().Level, mutation.Check); refusal != nil {
+		for _, word := range r.Never { // an older master would refuse a kind that it does not know
+			kind, _ := mutation.Parse(word)
+			if refusal := mutation.CheckLevel(v.Cluster().Level, kind); refusal != nil {
 				return Change{}, refusal
 			}
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // noteEnd has the status of a table follow a job that a command has ended. A table gets one from maintenance, or with
-// its first measurement.
+// the first job whose result a rule must know.
 func (c *Change) noteEnd(v View) {
 	if len(c.Jobs) == 0 || v.Cluster().Level < 2 {
 		return
@@ -25,11 +25,20 @@ func (c *Change) noteEnd(v View) {
 	r = clone(r)
 	r.Spec.Queries = old.Spec.Queries // the ended job has dropped them
 	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
-		if stored.Status != nil || r.Creator == ActorSystem || r.Result != nil && r.WentWell() && len(r.Result.Measurements) > 0 {
-			stored.Status = stored.Status.After(r, v.Settings().UpkeepInterval)
-			stored.Timeline = stored.Timeline.after(r, stored.Status)
+		if stored.Status == nil && r.Creator != ActorSystem && !r.informsRules() {
+			return
 		}
+		status := stored.Status.After(r, v.Settings().UpkeepInterval)
+		if r.hasUndone() {
+			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
+		}
+		stored.Status = new(withinLevel(*status, v.Cluster().Level))
+		stored.Timeline = stored.Timeline.after(r, stored.Status)
 	})
+}
+
+func (r *Record) informsRules() bool {
+	return r.Result != nil && (r.WentWell() && len(r.Result.Measurements) > 0 || r.Result.Integrity != nil || r.hasUndone())
 }
 
 // After returns the status once a job has ended on the table. interval is the first wait after a failure.
@@ -39,6 +48,8 @@ func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus 
 		return s.Next()
 	}
 	s.charge(r)
+	s.noteIntegrity(r)
+	s.release(r)
 	switch {
 	case r.WentWell():
 		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)

@@ -94,14 +94,21 @@ func OldestReader(recent []Writer, rule *rule.Rule) (oldest readers.LanceVersion
 
 // countCreation keeps SafetyFacts.Creations current when a job has ended.
 func (c *Change) countCreation(v View, r *Record) {
-	m := r.Spec.Mutation
-	if v.Cluster().Level < 2 || r.State != StateCommitted || m != mutation.Create && m != mutation.Drop ||
+	m, key := r.Spec.Mutation, r.Target.IndexKey
+	if undoes := r.Spec.Undoes; undoes.Mutation == mutation.Create {
+		m, key = mutation.Drop, indextype.NormalizeName(undoes.Index)
+	}
+	if v.Cluster().Level < 2 || r.State != StateCommitted || m != mutation.Create && m != mutation.Drop && m != mutation.Repair ||
 		RuleOf(v.Rules(), v.Catalogs(), r.Target) == nil {
 		return
 	}
 	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
 		f := &stored.Facts
-		now := Creation{Key: r.Target.IndexKey, At: r.UpdatedAt}
+		if m == mutation.Repair { // an index may have gone with the versions that were lost
+			f.Creations = nil
+			return
+		}
+		now := Creation{Key: key, At: r.UpdatedAt}
 		var list []Creation
 		for _, old := range f.Creations {
 			if old.Key == now.Key {

@@ -40,6 +40,10 @@ type PlannerStatus struct {
 	GoneAt times.Millis `cbor:"8,keyasint,omitzero" json:"-"`
 	// ReadsPaidAt is when CheckBudget has made up for what the checks of maintenance have read.
 	ReadsPaidAt times.Millis `cbor:"9,keyasint,omitzero" json:"-"`
+
+	Integrity IntegrityStatus `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
+	// Holds are what people have undone, the oldest first. The list is replaced, never changed.
+	Holds []Hold `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
 }
 
 // IndexStatus is that of one index. It is kept while the index exists, or a rule asks for one on its column.
@@ -214,6 +218,7 @@ func (s *PlannerStatus) Next() *PlannerStatus {
 	s.Indexes = nilIfEmpty(s.Indexes)
 	s.Backoffs = nilIfEmpty(s.Backoffs)
 	s.Charges = nilIfEmpty(s.Charges)
+	s.Holds = nilIfEmpty(s.Holds)
 	return s
 }
 

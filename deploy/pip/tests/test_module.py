@@ -39,6 +39,20 @@ def test_a_run_is_previewed_done_and_reported(tmp_path):
         lancemaster.run(tmp_path, keep_versions=7)
 
 
+def test_a_damaged_table_is_verified_repaired_and_damaged_again(tmp_path):
+    table = tmp_path / "items.lance"
+    for _ in range(2):
+        write(table, 100)
+    min(table.glob("_versions/*.manifest")).write_bytes(b"")
+    (found,) = lancemaster.verify(tmp_path, read_data=True)
+    assert (found.state, found.findings[0]["problem"], found.rows_lost) == ("damaged", "empty", 100)
+    assert lancemaster.repair(tmp_path)[0].state == "damaged"
+    (repaired,) = lancemaster.repair(tmp_path, yes=True)
+    assert (repaired.state, lance.dataset(table).count_rows()) == ("repaired", 100)
+    assert lancemaster.undo(repaired.job, tmp_path).state == "COMMITTED"
+    assert lancemaster.verify(tmp_path)[0].state == "damaged"
+
+
 def test_a_master_beside_an_application(tmp_path):
     table = tmp_path / "items.lance"
     write(table, 1000)

@@ -112,7 +112,7 @@ var examples = map[string]string{
 	"filters":      "indexes: [{column: vector, filters: [tenant]}]",
 	"filter":       "indexes: [{column: vector, filters: [tenant]}]",
 	"max_size":     "indexes: [{column: vector, max_size: 500MB}]",
-	"never":        "never: [WORK, ...], with any of optimize, replace, compact, cleanup and check",
+	"never":        "never: [WORK, ...], with any of optimize, replace, compact, cleanup, check and verify",
 }
 
 // example shows how a field is written, or is empty.

@@ -36,7 +36,7 @@ func (r *reader) field(p pair, name string, t reflect.Type) (stored string, v an
 		rule := rule.Rule{Hours: n.Value}
 		err = rule.Respell()
 		v = rule.Hours
-	case single && name == "max_size":
+	case single && (name == "max_size" || name == "verify_bytes"):
 		v, err = size(p)
 	default:
 		v, err = r.read(n, t, name)

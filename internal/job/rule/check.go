@@ -21,6 +21,7 @@ const (
 	MaxIndexes = 64
 	maxText    = 16 << 10 // bytes of one rule; its history holds two
 	minLag     = times.Duration(10 * time.Second)
+	minVerify  = times.Duration(time.Minute)
 )
 
 // Check returns a rule in its stored spelling, or says what is wrong with it.
@@ -59,12 +60,15 @@ func (r *Rule) checkHours(of string) *refuse.Refusal {
 	return nil
 }
 
+// forbiddable are the kinds of jobs that never may list.
+var forbiddable = []string{"optimize", "replace", "compact", "cleanup", "check", "verify"}
+
 // checkNever checks the forbidden work, and stores it in one spelling.
 func (r *Rule) checkNever(of string) *refuse.Refusal {
 	for i, word := range r.Never {
 		m, ok := mutation.Parse(safetext.Upper(word))
-		if !ok || !m.Upkeep() && m != mutation.Replace {
-			return refuse.Invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP and CHECK can be left out", of, safetext.Clipped(word))
+		if !ok || !slices.Contains(forbiddable, safetext.Lower(m.String())) {
+			return refuse.Invalid("%s never does %+q; only OPTIMIZE, REPLACE, COMPACT, CLEANUP, CHECK and VERIFY can be left out", of, safetext.Clipped(word))
 		}
 		r.Never[i] = m.String()
 	}

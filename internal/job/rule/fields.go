@@ -142,11 +142,58 @@ var fields = []Field{
 		},
 	},
 	{
+		Name:     "verify",
+		Label:    "Verify every",
+		Help:     "how often each table is checked for damaged files",
+		Default:  "7d",
+		Example:  "1d",
+		stored:   single(func(r *Rule) *times.Duration { return &r.Verify }),
+		parse:    func(r *Rule, text string) error { return parseDuration(&r.Verify, text) },
+		format:   func(r *Rule) string { return r.Verify.InDays() },
+		describe: func(r *Rule) []string { return []string{"verified every " + r.Verify.InDays()} },
+		check: func(r *Rule, of string) *refuse.Refusal {
+			if r.Verify < minVerify {
+				return refuse.Invalid("%s verifies every %s; the least is %s", of, r.Verify, minVerify)
+			}
+			return nil
+		},
+	},
+	{
+		Name:     "verify_bytes",
+		Label:    "Bytes to verify",
+		Help:     "how much of a table each verification decodes; the next one goes on from there",
+		Default:  "1GB",
+		Example:  "10GB",
+		stored:   single(func(r *Rule) *int64 { return &r.VerifyBytes }),
+		parse:    func(r *Rule, text string) error { return parseSize(&r.VerifyBytes, text) },
+		format:   func(r *Rule) string { return value.FormatSize(r.VerifyBytes) },
+		describe: func(r *Rule) []string { return []string{value.FormatSize(r.VerifyBytes) + " decoded per verification"} },
+		check: func(r *Rule, of string) *refuse.Refusal {
+			if r.VerifyBytes < 0 {
+				return refuse.Invalid("%s has a negative number", of)
+			}
+			return nil
+		},
+	},
+	{
+		Name:     "repair",
+		Kind:     Switch,
+		Label:    "Repair",
+		Help:     "repair damage without asking, if that loses no readable row",
+		Default:  "only when asked",
+		Choices:  []string{"automatically"},
+		Example:  "true",
+		stored:   single(func(r *Rule) *bool { return &r.Repair }),
+		parse:    func(r *Rule, text string) error { return parseBool(&r.Repair, text) },
+		format:   func(*Rule) string { return "true" },
+		describe: func(*Rule) []string { return []string{"automatic repair"} },
+	},
+	{
 		Name:    "never",
 		Kind:    List,
 		Label:   "Never do automatically",
 		Help:    "what is not done by itself",
-		Choices: []string{"optimize", "replace", "compact", "cleanup", "check"},
+		Choices: forbiddable,
 		Example: "[compact, cleanup]",
 		stored:  list(func(r *Rule) *[]string { return &r.Never }, func(a, b string) bool { return a == b }),
 		parse: func(r *Rule, text string) error {
@@ -173,6 +220,11 @@ func parseDuration(to *times.Duration, text string) error {
 
 func parseBool(to *bool, text string) (err error) {
 	*to, err = value.Bool(text)
+	return err
+}
+
+func parseSize(to *int64, text string) (err error) {
+	*to, err = value.Size(text)
 	return err
 }
 

@@ -16,6 +16,9 @@ import (
 const (
 	defaultLag  = times.Duration(time.Hour)
 	defaultKeep = times.Duration(7 * times.Day)
+
+	defaultVerify      = times.Duration(7 * times.Day)
+	defaultVerifyBytes = 1_000_000_000
 )
 
 // Rule says how the tables under a pattern are to be. What it leaves out has a good default. Each field
@@ -29,9 +32,13 @@ type Rule struct {
 	RowsShare    float64              `cbor:"11,keyasint,omitzero" json:"rows_share,omitzero" level:"2" doc:"in place of rows: their share of the table, above 0 and at most 1; rows also takes it, as 5%"`
 	KeepVersions times.Duration       `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
 	Hours        string               `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, as 22:00-06:00 in UTC, or 22:00-06:00 Europe/Berlin; default: always"`
-	Never        []string             `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP or CHECK"`
+	Never        []string             `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP, CHECK or VERIFY"`
 	OldestReader readers.LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
 	FreshHandles bool                 `cbor:"12,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"applications refresh their open handles, so cleanup need not keep the last version that they wrote"`
+
+	Verify      times.Duration `cbor:"13,keyasint,omitzero" json:"verify,omitzero" level:"3" doc:"how often each table is checked for damaged files; default: 7d"`
+	VerifyBytes int64          `cbor:"14,keyasint,omitzero" json:"verify_bytes,omitzero" level:"3" minimum:"0" doc:"how many bytes each such verification decodes; the next one goes on from there; default: 1 GB"`
+	Repair      bool           `cbor:"15,keyasint,omitzero" json:"repair,omitzero" level:"3" doc:"repair damage without asking, if that loses no readable row"`
 
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
@@ -42,6 +49,12 @@ func (r *Rule) MaxLag() time.Duration { return time.Duration(cmp.Or(r.Lag, defau
 
 // Keeps is how long old versions are kept.
 func (r *Rule) Keeps() times.Duration { return cmp.Or(r.KeepVersions, defaultKeep) }
+
+// VerifyEvery is the time between two routine verifications of a table.
+func (r *Rule) VerifyEvery() times.Duration { return cmp.Or(r.Verify, defaultVerify) }
+
+// VerifyBudget is how many bytes a routine verification decodes.
+func (r *Rule) VerifyBudget() int64 { return cmp.Or(r.VerifyBytes, defaultVerifyBytes) }
 
 // Allows reports whether the rule lets a mutation happen by itself.
 func (r *Rule) Allows(m mutation.Kind) bool { return !slices.Contains(r.Never, m.String()) }

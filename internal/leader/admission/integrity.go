@@ -94,7 +94,14 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 	default:
 		p.snapshot.DatasetVersion, p.snapshot.Transaction = d.Version, d.Transaction
 	}
-	if d != nil {
+	if p.sub.Mutation != mutation.Undo { // damage that only decoding found must not be overlooked
+		stored, err := s.state.TableRecord(p.target.TableKey())
+		if err != nil {
+			return err
+		}
+		p.spec.Integrity.Suspects = stored.PlannerStatus().WithSuspects(p.spec.Integrity.Suspects)
+	}
+	if d != nil && p.sub.Mutation != mutation.Verify {
 		if _, err := s.tables.History(ctx, p.target); lance.CodeOf(err) == lance.ManifestDamaged {
 			d = nil // an older manifest is damaged, so only the rule says who reads the table
 		}

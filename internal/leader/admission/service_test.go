@@ -334,7 +334,7 @@ func TestRefusalsLeaveNothingBehind(t *testing.T) {
 		"if_exists on CREATE":      {typed(func(s *job.Submission) { s.IfExists = true }), refuse.CodeInvalid, "DROP only"},
 		"if_not_exists on REPLACE": {typed(func(s *job.Submission) { s.IfNotExists, s.Mutation = true, mutation.Replace }), refuse.CodeInvalid, "CREATE only"},
 		"type on DROP":             {typed(func(s *job.Submission) { s.Mutation = mutation.Drop }), refuse.CodeInvalid, "DROP takes no"},
-		"unknown mutation":         {typed(func(s *job.Submission) { s.Mutation = 9 }), refuse.CodeInvalid, "CREATE, REPLACE, DROP"},
+		"unknown mutation":         {typed(func(s *job.Submission) { s.Mutation = 99 }), refuse.CodeInvalid, "CREATE, REPLACE, DROP"},
 		"existing name": {typed(func(s *job.Submission) {
 			s.Table, s.IndexName = dataset(t, "indexed.lance"), "VEC_IVFPQ"
 		}), refuse.CodeIndexExists, "Vec_IvfPq"},

@@ -29,6 +29,9 @@ func (p *planner) build() (list []Chore) {
 	for _, name := range p.extra {
 		add(p.rebuild(rule.Index{Name: name, Column: p.index(name).Column}, p.quality(name).Target != 0))
 	}
+	for i := range list {
+		list[i].HoldBack(p.status)
+	}
 	return list
 }
 

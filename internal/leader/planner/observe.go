@@ -35,7 +35,9 @@ func (p *planner) observe() {
 		}
 	}
 	p.observeCompaction(&s.Compaction)
-	s.Backoffs = slices.DeleteFunc(s.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
+	p.observeSymptom(p.Loss.String())
+	p.observeHolds()
+	s.Backoffs = p.currentBackoffs()
 	p.observeRejections()
 	if !p.SparedSince.IsZero() { // so that cleanup is repeated, also if the job ends without a commit
 		s.CleanedBefore = min(s.CleanedBefore, times.MillisOf(times.Earlier(p.SparedSince, p.Written)))
@@ -47,6 +49,10 @@ func (p *planner) observe() {
 func (p *planner) keeps(x job.IndexStatus) bool {
 	_, there := p.health(x.Name)
 	return there || slices.ContainsFunc(p.missing, func(m missing) bool { return m.former == x.Name })
+}
+
+func (p *planner) currentBackoffs() []job.Backoff {
+	return slices.DeleteFunc(p.status.Backoffs, func(b job.Backoff) bool { return b.TriedAt < p.reconfigured() })
 }
 
 // reconfigured is when something last happened after which earlier failures prove nothing.

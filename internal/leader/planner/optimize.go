@@ -18,7 +18,7 @@ const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metri
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
 // failure each goes its own way; also beside one that older workers would ruin. builds are those of the same plan.
 func (p *planner) optimize(builds []Chore) (list []Chore) {
-	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
+	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || p.damage() != "" || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
 	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
 		return b.Mutation == mutation.Optimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
 	})

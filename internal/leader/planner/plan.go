@@ -53,6 +53,8 @@ type Evidence struct {
 	SparedSince time.Time
 	// NoChecks says that there are workers, and none of them measures indexes.
 	NoChecks bool
+	// NoVerify is the same for verifying and repairing tables.
+	NoVerify bool
 	// CatchUp is when somebody asked for all that is pending, or zero. Then each task that only waits for its turn is due, once.
 	CatchUp time.Time
 }
@@ -65,7 +67,10 @@ type Plan struct {
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
 	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
+	Damage       string // Blocked, if a verification has found it
 	OldestReader readers.LanceVersion
+	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
+	VerifyAt time.Time
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -110,21 +115,30 @@ func For(in Input) Plan {
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
 	}
-	if out.Status = in.Status; !reflect.DeepEqual(p.status.Next(), in.Status.Clone().Next()) {
-		out.Status, out.Transition = p.status, true
-	}
+	out.Damage = p.damage()
+	out.VerifyAt = p.nextVerification()
+	out.Status, out.Transition = p.nextStatus()
 	return out
+}
+
+// nextStatus returns that of the input, unless the plan has changed it.
+func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
+	if reflect.DeepEqual(p.status.Next(), p.Status.Clone().Next()) {
+		return p.Status, false
+	}
+	return p.status, true
 }
 
 func (p *planner) tasks() []Chore {
 	builds := p.build()
 	list := slices.Concat(p.compact(), builds, p.optimize(builds))
-	if cleanup, overdue := p.cleanup(); overdue {
-		list = slices.Concat(cleanup, list) // or it would never have its turn while workers are busy
+	cleanup, overdue := p.cleanup()
+	cleanup = append(p.verify(cleanup), cleanup...)
+	if overdue {
+		list = slices.Concat(cleanup, list, p.measure(builds)) // or it would never have its turn while workers are busy
 	} else {
-		list = append(list, cleanup...)
+		list = slices.Concat(list, cleanup, p.measure(builds))
 	}
-	list = append(list, p.measure(builds)...)
 	if p.blocked() != "" {
 		list = p.despiteDamage(list)
 	}
@@ -144,7 +158,14 @@ func (p *planner) tasks() []Chore {
 			p.schedule(c)
 		}
 	}
-	return list
+	first := p.againstDamage()
+	if len(first) > 0 && first[0].Mutation == mutation.Verify { // one at a time; the next plan has the other, if it is still due
+		list = slices.DeleteFunc(list, func(c Chore) bool { return c.Mutation == mutation.Verify })
+	}
+	for i := range first {
+		p.schedule(&first[i])
+	}
+	return append(first, list...)
 }
 
 // schedule puts a task off while it backs off, and until the hours of the rule.
@@ -169,7 +190,9 @@ func (p *planner) schedule(c *Chore) {
 			c.Wrong, c.Waits = true, b.Message
 		}
 	}
-	c.notBefore(p.Rule.Opens(c.At.Time()), "work may begin in the hours "+p.Rule.HoursText())
+	if !c.AnyHour {
+		c.notBefore(p.Rule.Opens(c.At.Time()), "work may begin in the hours "+p.Rule.HoursText())
+	}
 	if c.Due(p.Now) && !c.Wrong {
 		c.Waits = ""
 	}

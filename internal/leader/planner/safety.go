@@ -16,7 +16,9 @@ import (
 )
 
 // blocked says what a person has to repair.
-func (p *planner) blocked() string { return cmp.Or(p.contradiction(), Lost(p.Loss, p.Table, p.report)) }
+func (p *planner) blocked() string {
+	return cmp.Or(p.damage(), p.contradiction(), Lost(p.Loss, p.Table, p.report))
+}
 
 // Lost says which files a table has lost and what to do, or nothing.
 func Lost(loss lance.Loss, table string, report health.Report) string {
@@ -24,6 +26,9 @@ func Lost(loss lance.Loss, table string, report health.Report) string {
 		if loss.Files == 0 && len(loss.Indexes) > 0 && x.Name == loss.Indexes[0] {
 			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)
 		}
+	}
+	if loss.Files > 0 {
+		return loss.String() + ", with: " + job.RepairCommand(table)
 	}
 	return loss.String()
 }
@@ -37,13 +42,14 @@ func (p *planner) contradiction() string {
 	return ""
 }
 
-// despiteDamage returns the tasks that go on: if only some indexes have lost files, the others stay fresh.
+// despiteDamage returns the tasks that go on: if no rows are affected, the whole indexes stay fresh.
 func (p *planner) despiteDamage(tasks []Chore) []Chore {
-	if p.contradiction() != "" || p.Loss.Files > 0 {
+	found := cmp.Or(p.status.Integrity.Last.Damage, &job.Damage{})
+	if p.contradiction() != "" || p.Loss.Files > 0 || found.Rows {
 		return nil
 	}
 	return slices.DeleteFunc(tasks, func(c Chore) bool {
-		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index)
+		return c.Mutation != mutation.Optimize || slices.Contains(p.Loss.Indexes, c.Index) || slices.Contains(found.Indexes, c.Index)
 	})
 }
 

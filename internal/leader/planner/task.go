@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
@@ -28,10 +29,14 @@ type Chore struct {
 
 	Rows      int64          `json:"-"` // that wait for it
 	OlderThan times.Duration `json:"-"` // of a cleanup
+	AnyHour   bool           `json:"-"` // it may begin outside of the rule's hours
 
-	build *rule.Index    // the definition of what it builds
-	kind  indextype.Type // that a new index gets
-	scope scope
+	exclusive bool // no other task begins while it is due
+
+	options integrity.Options // of a verification or a repair
+	build   *rule.Index       // the definition of what it builds
+	kind    indextype.Type    // that a new index gets
+	scope   scope
 }
 
 // scope says whether an optimize may be done by a job on all indexes.
@@ -72,7 +77,7 @@ func (c *Chore) notBefore(at time.Time, why string) {
 func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
-		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)},
+		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Integrity: c.options,
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""
@@ -86,9 +91,16 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 }
 
 // Candidates returns the tasks that are due, the best first. Before the first of several optimizes stands one of all
-// indexes, which costs a single job.
+// indexes, which costs a single job. A cleanup waits for the result of a verification. One that keeps failing does not hold it
+// up, since the worker checks the table, too.
 func Candidates(tasks []Chore, now time.Time) []Chore {
 	due := slices.DeleteFunc(slices.Clone(tasks), func(c Chore) bool { return !c.Due(now) })
+	if len(due) > 0 && due[0].exclusive {
+		return due[:1]
+	}
+	if slices.ContainsFunc(due, func(c Chore) bool { return c.Mutation == mutation.Verify }) {
+		due = slices.DeleteFunc(due, func(c Chore) bool { return c.Mutation == mutation.Cleanup })
+	}
 	first, all := -1, Chore{Mutation: mutation.Optimize}
 	var reasons []string
 	for i, c := range due {

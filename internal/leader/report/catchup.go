@@ -62,7 +62,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	switch {
 	case t.attention() > 0, t.lowRecall() && !t.due(now):
 		trouble = t.Health(d, now).Trouble()
-		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Error: trouble})
+		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Locator: t.Locator, Error: trouble})
 		if t.Failed != "" {
 			return
 		}
@@ -88,9 +88,9 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	}
 }
 
-// isPutOff reports whether a person would miss a task. The next cleanup and the next check are always ahead.
+// isPutOff reports whether a person would miss a task. The next cleanup and the next checks are always ahead.
 func isPutOff(c planner.Chore, now time.Time) bool {
-	return !c.Due(now) && c.Mutation != mutation.Check && (c.Mutation != mutation.Cleanup || c.Waits != "")
+	return !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }
 
 // rank puts cleanups last: on a first run every table has one that waits, and they would crowd out what slows searches.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -27,7 +28,7 @@ type TableHealth struct {
 	Next         []planner.Chore         `json:"next" doc:"what will be done, in this order"`
 	Blocked      string                  `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
 	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do"`
+	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do, and what the rule does not redo after an undo"`
 	OldestReader readers.LanceVersion    `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
 	Done         *job.TableRecord        `json:"done,omitempty" doc:"what maintenance has done"`
 	Status       *job.PlannerStatus      `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
@@ -41,6 +42,9 @@ type TableHealth struct {
 	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
 	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
 	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
+
+	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
+	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`
 }
 
 // Having returns the tables that have a condition.
@@ -105,6 +109,11 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	if t.Rule != nil {
 		v.Rule = t.Rule.Tables
 		v.Status = d.Status
+		v.VerifyAt = times.MillisOf(o.VerifyAt)
+		v.Notes = v.unsaidHolds()
+	}
+	if status := d.Record.PlannerStatus(); status != nil && status.Integrity.Last.At != 0 {
+		v.Verified = &status.Integrity.Last
 	}
 	for _, p := range o.Problems {
 		v.Problems = append(v.Problems, p.Text+t.advice(p))
@@ -121,6 +130,17 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		v.Notes = append(v.Notes, "somebody else "+what+", last seen "+times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))+" ago")
 	}
 	return v
+}
+
+// unsaidHolds names those that no task and no damage does.
+func (v TableHealth) unsaidHolds() (notes []string) {
+	for _, h := range v.Status.Clone().Holds {
+		text := planner.HoldText(h)
+		if !strings.Contains(v.Blocked, text) && !slices.ContainsFunc(v.Next, func(c planner.Chore) bool { return c.Waits == text }) {
+			notes = append(notes, text)
+		}
+	}
+	return notes
 }
 
 // advice is the next step against a problem that no task is about.

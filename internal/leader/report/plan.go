@@ -42,6 +42,8 @@ type PlannedJob struct {
 type UnreadTable struct {
 	Table string `json:"table"`
 	Error string `json:"error"`
+
+	Locator string `json:"locator,omitzero" doc:"of a table that needs attention after a run"`
 }
 
 // LostProtection is a protection that tables have today, and would not have under changed rules.

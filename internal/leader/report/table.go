@@ -30,6 +30,8 @@ type Outlook struct {
 	Quality      []planner.IndexQuality
 	Tasks        []planner.Chore
 	Blocked      string
+	Damage       string
+	VerifyAt     time.Time
 	OldestReader readers.LanceVersion
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
@@ -39,6 +41,7 @@ type Outlook struct {
 func OutlookOf(p planner.Plan) Outlook {
 	o := Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
+		Damage: p.Damage, VerifyAt: p.VerifyAt,
 	}
 	for _, x := range p.Status.Clone().Indexes {
 		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(p.AppManaged, x.Name) && (o.StaleSince.IsZero() || x.StaleSince.Time().Before(o.StaleSince)) {

@@ -202,7 +202,7 @@ func (c *catchUp) waitsFor(t *table) bool {
 	switch {
 	case t.planned.Before(c.began), t.poll == pollPlanning, t.tasks == tasksSubmitting:
 		return true
-	case t.Failed != "", t.putOff >= mostPutOff: // the report says so
+	case t.Failed != "" && t.unreachable, t.putOff >= mostPutOff: // the report says so
 		return false
 	}
 	soon := c.began.Add(nearlyDue)

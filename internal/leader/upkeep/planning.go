@@ -71,10 +71,16 @@ func (v *visit) recall(t *table) {
 }
 
 // reconcile plans a table, and journals its status if that has changed. Before any task is ordered, the table is inspected
-// for what could make it harmful.
+// for what could make it harmful. For a table whose newest manifest is damaged, it returns both that error and a plan.
 func (v *visit) reconcile() (*planner.Plan, error) {
 	previous := v.cache
+	if v.events.ended == rewindingJob {
+		v.forget()
+	}
 	err := v.open()
+	if lance.CodeOf(err) == lance.ManifestDamaged {
+		return v.reconcileUnopened(err)
+	}
 	if lance.CodeOf(err) == lance.DatasetMissing && v.places.level >= 2 {
 		_ = v.run.noteGone(v.target.TableKey(), v.input.Record) // else the sweep does
 	}
@@ -93,8 +99,38 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 		plan = v.plan()
 	}
 	v.noticeOthers(previous, plan)
-	return &plan, v.store(plan, due)
+	if err := v.store(plan, due); err != nil {
+		return nil, err
+	}
+	return &plan, nil
 }
+
+func (v *visit) reconcileUnopened(damaged error) (*planner.Plan, error) {
+	plan := v.planUnopened(damaged)
+	if plan.Transition {
+		v.revision = plan.Status.Rev()
+		if err := v.run.save(v.table, v.target.TableKey(), v.places.level, job.NoteTable{Status: plan.Status}); err != nil {
+			return nil, err
+		}
+	}
+	return &plan, withCure(damaged, plan)
+}
+
+// withCure gives the error of a table that does not open its next step, with what is known of the damage.
+func withCure(damaged error, plan planner.Plan) error {
+	return &lance.Error{Code: lance.ManifestDamaged, Reason: damaged.Error(), Next: plan.Blocked}
+}
+
+// failure says why a table could not be read and, if it is damaged, what to do.
+func failure(err error) string {
+	if next := lance.NextOf(err); next != "" && lance.CodeOf(err) == lance.ManifestDamaged {
+		return err.Error() + "; " + next
+	}
+	return err.Error()
+}
+
+// forget drops what was cached of the table's versions, whose numbers will be used again.
+func (v *visit) forget() { v.cache = cache{Evidence: planner.Evidence{ChangedAt: v.ChangedAt}} }
 
 // open reads the status, and then the manifest. In this order, a job that ends in between shows in the revision.
 func (v *visit) open() (err error) {
@@ -125,7 +161,7 @@ func (v *visit) open() (err error) {
 func (v *visit) take(d *lance.Dataset) {
 	now := v.cfg.Now()
 	if d.Version < v.version || d.Version == v.version && !d.Stored.Equal(v.stored) { // it was created again
-		v.cache = cache{Evidence: planner.Evidence{ChangedAt: v.ChangedAt}}
+		v.forget()
 	}
 	if d.Timestamp.Before(now) {
 		v.Written = d.Timestamp
@@ -145,12 +181,21 @@ func (v *visit) take(d *lance.Dataset) {
 	v.read = now
 }
 
-func (v *visit) plan() planner.Plan {
-	v.NoChecks = v.fleet.noChecks()
+func (v *visit) plan() planner.Plan { return planner.For(v.planInput()) }
+
+func (v *visit) planUnopened(damaged error) planner.Plan {
+	v.forget()
+	v.read = v.cfg.Now()
+	v.CatalogChanged = v.places.catalog(v.target.Catalog).UpdatedAt
+	return planner.ForUnopened(v.planInput(), damaged.Error())
+}
+
+func (v *visit) planInput() planner.Input {
+	v.fleet.tell(&v.Evidence)
 	v.input.Evidence = v.Evidence
 	v.input.Now = v.read
 	v.input.CatchUp = v.catchUp
-	return planner.For(v.input)
+	return v.input
 }
 
 // store journals a transition. While an optimize is under way it waits: the job's end credits the indexes with their rows,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -74,18 +75,21 @@ func (v *visit) poll() (*planner.Plan, error) {
 }
 
 // expired reports whether an unchanged table needs a new plan: a task has become due, the workers are others, or it was not
-// read for long.
+// read for long, or did not open.
 func (v *visit) expired() bool {
 	every := readEvery
 	if local(v.target.Locator) {
 		every = readLocally
 	}
-	return v.began.Sub(v.read) >= every || v.NoChecks != v.fleet.noChecks() || v.auditDue(false) || !nextTask(&v.before, v.read).After(v.began)
+	return v.version == 0 || v.began.Sub(v.read) >= every || v.fleet.differs(&v.Evidence) || v.auditDue(false) || !nextTask(&v.before, v.read).After(v.began)
 }
 
 // nextTask is when the first task becomes due that was not at a time.
 func nextTask(o *report.Outlook, after time.Time) time.Time {
 	next := never
+	if o.VerifyAt.After(after) {
+		next = o.VerifyAt
+	}
 	for _, c := range o.Tasks {
 		if !c.Stuck && !c.Due(after) {
 			next = times.Earlier(next, c.At.Time())
@@ -121,10 +125,14 @@ func (v *visit) written(version int64) (time.Time, error) {
 // polled takes in what a poll has found.
 func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 	now := r.cfg.Now()
+	t.unreachable = false
 	switch {
 	case refuse.Is(err, refuse.CodeRevisionMismatch): // a job has ended meanwhile
 		t.events.restore(v.events)
 		r.hurry(t)
+	case err != nil && plan != nil:
+		t.planned = v.began
+		r.unopened(t, v, plan, err, now)
 	case err != nil:
 		t.planned = v.began
 		r.pollFailed(t, v, err, now)
@@ -163,12 +171,34 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 	}
 }
 
+// unopened takes in the plan for a table whose newest manifest is damaged. Reports keep its last figures.
+func (r *run) unopened(t *table, v *visit, plan *planner.Plan, err error, now time.Time) {
+	r.noteFailure(t, err)
+	r.setAbsent(t, false)
+	t.cache = v.cache
+	t.Outlook.Tasks = plan.Tasks
+	t.Outlook.VerifyAt = time.Time{}
+	t.Outlook.Revision = v.revision
+	t.ready = planner.Candidates(plan.Tasks, v.read)
+	r.pollBy(t, times.Earlier(now.Add(t.retryPause()), nextTask(&t.Outlook, v.read)))
+	t.faults++
+	r.offer(t)
+}
+
+func (r *run) noteFailure(t *table, err error) {
+	if !strings.HasPrefix(t.Failed, err.Error()) {
+		r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
+	}
+	t.Failed = failure(err)
+}
+
+func (t *table) retryPause() time.Duration {
+	return min(soonestPoll<<min(t.faults, 10), max(t.Rule.MaxLag()/2, soonestPoll), latestPoll)
+}
+
 func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 	if lance.CodeOf(err) != lance.DatasetMissing {
-		if t.Failed != err.Error() {
-			r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
-		}
-		t.Failed = err.Error()
+		r.noteFailure(t, err)
 	} else {
 		if !t.absent {
 			t.faults = 0
@@ -183,11 +213,12 @@ func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
 		return
 	}
 	t.events.restore(v.events)
+	t.unreachable = true
 	t.pollAt = never
 	t.ready = nil
 	t.DueSince = time.Time{}
 	t.events.plan = planOutdated // and no longer urgent
-	r.refresh(t, now.Add(min(soonestPoll<<min(t.faults, 10), max(t.Rule.MaxLag()/2, soonestPoll), latestPoll)))
+	r.refresh(t, now.Add(t.retryPause()))
 	t.faults++
 }
 

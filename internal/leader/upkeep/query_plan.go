@@ -145,7 +145,7 @@ func (s *Service) namesIn(ctx context.Context, p places, c *catalog.Catalog) (na
 // expense orders mutations by what they cost. Drops come first, since they take something away.
 func expense(m mutation.Kind) int {
 	return slices.Index([]mutation.Kind{
-		mutation.Cleanup, mutation.Check, mutation.Optimize, mutation.Compact, mutation.Create, mutation.Replace, mutation.Drop,
+		mutation.Cleanup, mutation.Verify, mutation.Check, mutation.Optimize, mutation.Compact, mutation.Create, mutation.Replace, mutation.Repair, mutation.Drop,
 	}, m)
 }
 
@@ -162,7 +162,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 			v.catchUp = ask.catchUp
 			plan, err := v.preview(len(found) <= fewTables)
 			if err == nil && ask.prune {
-				plan.Tasks = append(plan.Tasks, s.drops(v, plan.Prunable)...)
+				plan.Tasks = append(plan.Tasks, s.drops(v, plan)...)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -171,7 +171,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 				columns[rule] = cmp.Or(columns[rule], &coverage{})
 				columns[rule].add(v.mismatch)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
-				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Error: err.Error()})
+				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Error: failure(err)})
 			}
 			return nil
 		})
@@ -209,6 +209,9 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 func (v *visit) preview(thorough bool) (planner.Plan, error) {
 	v.cfg.State.Read(func(l *job.Live) { v.fleet = v.countFleet(l, v.began) })
 	err := v.open()
+	if lance.CodeOf(err) == lance.ManifestDamaged {
+		return planner.Plan{}, withCure(err, v.planUnopened(err))
+	}
 	if err == nil {
 		err = v.inspect(thorough, thorough)
 	}
@@ -235,10 +238,10 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 }
 
 // drops are the tasks that prune a table's indexes.
-func (s *Service) drops(v *visit, indexes []string) (list []planner.Chore) {
+func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Chore) {
 	target := v.target
 	s.cfg.State.Read(func(l *job.Live) {
-		for _, name := range indexes {
+		for _, name := range plan.Prunable {
 			c := planner.Chore{Mutation: mutation.Drop, Index: name, Text: "drop index " + name + ", which the rule does not name"}
 			c.Warn(v.input.Manifest)
 			target.IndexName = name
@@ -247,6 +250,7 @@ func (s *Service) drops(v *visit, indexes []string) (list []planner.Chore) {
 				c.Stuck = true
 				c.Waits = refusal.Message // a drop on its way, mostly
 			}
+			c.HoldBack(plan.Status)
 			list = append(list, c)
 		}
 	})

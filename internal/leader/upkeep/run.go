@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -129,8 +130,11 @@ func (r *run) released(rec *job.Record, ended bool) {
 	t.Unused = unusedAfter(t.Unused, rec)
 	t.events.ended = max(t.events.ended, routineJob)
 	if reshapes(rec.Spec.Mutation) {
-		t.events.ended = reshapingJob
+		t.events.ended = max(t.events.ended, reshapingJob)
 	}
-	t.events.suspect = t.events.suspect || !rec.WentWell() && rec.Cancelled == nil
+	if m := rec.Spec.Mutation; m == mutation.Repair || m == mutation.Undo {
+		t.events.ended = rewindingJob
+	}
+	t.events.suspect = t.events.suspect || !rec.WentWell() && rec.Cancelled == nil || t.events.ended == rewindingJob
 	r.hurry(t)
 }

@@ -113,10 +113,11 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 // order starts to submit the first of a table's tasks that has a slot, and that no lock is in the way of.
 func (r *run) order(t *table, l *job.Live, room *room, now time.Time) bool {
 	target := job.TargetIn(r.places.catalogs, t.Locator)
+	anyHour := slices.ContainsFunc(t.ready, func(c planner.Chore) bool { return c.AnyHour })
 	switch {
 	case r.cfg.OnDemand && r.catchingUp(t).IsZero():
 		return false
-	case t.Rule.Opens(now).After(now), t.cache.NoChecks != room.fleet.noChecks(): // it was planned for other workers
+	case !anyHour && t.Rule.Opens(now).After(now), room.fleet.differs(&t.cache.Evidence):
 		r.refresh(t, now)
 		return false
 	case room.waiting[t.catalog.name] >= room.mayWait:

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // slotKind is what a job needs of a worker.
@@ -19,7 +20,7 @@ const (
 )
 
 func slotFor(m mutation.Kind) slotKind {
-	if m.Builds() {
+	if !m.Short() {
 		return buildSlot
 	}
 	return shortSlot
@@ -35,10 +36,21 @@ type fleet struct {
 	shared  int // of workers that have one limit for both kinds
 	workers map[job.BackendID]bool
 	checks  bool // one of them measures indexes
+	verify  bool // one of them verifies and repairs
 }
 
-// noChecks is false without workers: one that is about to come will most likely measure indexes.
-func (f fleet) noChecks() bool { return len(f.workers) > 0 && !f.checks }
+// tell notes what no worker can do. Without workers that is nothing: one that is about to come will most likely do it all.
+func (f fleet) tell(e *planner.Evidence) {
+	e.NoChecks = len(f.workers) > 0 && !f.checks
+	e.NoVerify = len(f.workers) > 0 && !f.verify
+}
+
+// differs reports whether a plan was made for workers that can do other things.
+func (f fleet) differs(planned *planner.Evidence) bool {
+	var now planner.Evidence
+	f.tell(&now)
+	return now.NoChecks != planned.NoChecks || now.NoVerify != planned.NoVerify
+}
 
 // countFleet asks for the heartbeat of each worker, so its answer is used for a second.
 func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
@@ -50,6 +62,7 @@ func (s *Service) countFleet(l *job.Live, now time.Time) fleet {
 		}
 		f.workers[b.ID] = true
 		f.checks = f.checks || status.Worker != nil && slices.Contains(status.Worker.Mutations, mutation.Check.String())
+		f.verify = f.verify || status.Worker != nil && slices.Contains(status.Worker.Mutations, mutation.Verify.String())
 		if limits := dispatch.LimitsOf(b, status.Worker, l.Settings()); limits.Short == 0 {
 			f.shared += limits.Slots
 		} else {

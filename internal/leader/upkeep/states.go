@@ -43,8 +43,9 @@ type endedJobs uint8
 
 const (
 	noJob        endedJobs = iota
-	routineJob             // an optimize or a check
+	routineJob             // an optimize, or one that only reads
 	reshapingJob           // any other, which gets points in the timeline
+	rewindingJob           // a repair or an undo, which may also have changed which versions there are
 )
 
 // events are what has happened since a poll last began.

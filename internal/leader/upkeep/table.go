@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -37,6 +38,8 @@ type table struct {
 	faults  int // failed polls in a row
 	cache   cache
 	planned time.Time // when the last poll began that has ended with a plan, or failed
+	// unreachable says that the last poll has ended without a plan. One for a damaged manifest fails, too, but has a plan.
+	unreachable bool
 
 	tasks  taskState
 	ready  []planner.Chore // due when it was planned, and not yet submitted
@@ -71,7 +74,9 @@ type segment struct {
 	definition *lance.Definition // nil: not read
 }
 
-func (t *table) lost() string { return planner.Lost(t.cache.Loss, t.Name, t.Outlook.Report) }
+func (t *table) lost() string {
+	return cmp.Or(t.Outlook.Damage, planner.Lost(t.cache.Loss, t.Name, t.Outlook.Report))
+}
 
 // place is where its name puts it, and so where its rule looks for it.
 func (t *table) place() string { return lance.Table{Locator: t.Locator, Alias: t.alias}.Place() }

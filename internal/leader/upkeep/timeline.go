@@ -26,10 +26,10 @@ func (v *visit) worthKeeping(p job.Point, transition bool, due []planner.Chore) 
 		return transition
 	}
 	before := !v.wasDue && slices.ContainsFunc(due, func(c planner.Chore) bool { return reshapes(c.Mutation) })
-	return !p.Like(last) && (transition || before || v.events.ended == reshapingJob || v.read.Sub(last.At.Time()) >= pointEvery)
+	return !p.Like(last) && (transition || before || v.events.ended >= reshapingJob || v.read.Sub(last.At.Time()) >= pointEvery)
 }
 
-func reshapes(m mutation.Kind) bool { return m != mutation.Optimize && m != mutation.Check }
+func reshapes(m mutation.Kind) bool { return m != mutation.Optimize && !m.Def().ReadOnly }
 
 // unusedAfter follows the unused bytes of a table from one audit to the next.
 func unusedAfter(unused int64, ended *job.Record) int64 {

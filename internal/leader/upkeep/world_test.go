@@ -49,6 +49,7 @@ type world struct {
 	unrefreshed bool                   // refreshes never end
 	hollow      string                 // an index that never covers anything
 	engine      *engine                // measures indexes; nil: the worker is one that does not
+	verifier    *verifier              // verifies and repairs; likewise
 
 	mu         sync.Mutex
 	state      *jobtest.State
@@ -111,6 +112,9 @@ func (w *world) restart() {
 			info := &job.WorkerInfo{Slots: slots + w.more, ShortSlots: w.short}
 			if w.engine != nil {
 				info.Mutations = []string{mutation.Check.String()}
+			}
+			if w.verifier != nil {
+				info.Mutations = append(info.Mutations, mutation.Verify.String())
 			}
 			return backends.Status{Alive: true, Worker: info}, true
 		},
@@ -251,6 +255,9 @@ func (w *world) Examine(ctx context.Context, t job.Target) (*lance.Dataset, erro
 	d := w.tables[t.Locator]
 	if d == nil {
 		return nil, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator}
+	}
+	if w.verifier != nil && w.verifier.unopened() {
+		return nil, &lance.Error{Code: lance.ManifestDamaged, Dataset: t.Locator, Reason: "the file is empty"}
 	}
 	seen := *d
 	seen.Fragments, seen.Indexes = slices.Clone(d.Fragments), slices.Clone(d.Indexes)

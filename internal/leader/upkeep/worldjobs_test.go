@@ -58,6 +58,17 @@ func (w *world) work(id job.ID) {
 		code = job.CodeResourceRejected
 	}
 	end := job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: "told", Proof: job.ProofChildReaped, Work: done}
+	var verified bool
+	w.locked(func() { verified = w.verifier != nil && w.verifier.do(w, rec, &end) })
+	if !verified {
+		w.carryOut(rec, before, &end)
+	}
+	w.report(end)
+}
+
+// carryOut changes the table as a job does, and says so in its end.
+func (w *world) carryOut(rec *job.Record, before *lance.Dataset, end *job.Complete) {
+	code, done := end.Code, end.Work
 	var said job.WorkerOutcome
 	w.locked(func() {
 		if said = w.said; w.engine != nil && code == job.CodeNativeOK && w.state.Cluster().Level > 1 {
@@ -76,6 +87,12 @@ func (w *world) work(id job.ID) {
 			end.Outcome = said
 		}
 	})
+}
+
+// report ends a job, and refreshes its table.
+func (w *world) report(end job.Complete) {
+	id := end.Identity.Job
+	var took time.Duration
 	w.locked(func() { took = w.reporting })
 	if took > 0 {
 		await.Pass(took)
@@ -84,7 +101,7 @@ func (w *world) work(id job.ID) {
 	refreshed := true
 	w.locked(func() { w.done, refreshed = append(w.done, w.state.Job(id)), !w.unrefreshed })
 	for _, c := range []job.Command{job.RefreshStart{Header: w.head(job.ActorSystem), Job: id}, job.RefreshFinish{Header: w.head(job.ActorSystem), Job: id, Attempt: 1, Evidence: "none"}} {
-		rec, _ = w.Job(id)
+		rec, _ := w.Job(id)
 		if !rec.HoldsFence() || !refreshed {
 			return
 		}

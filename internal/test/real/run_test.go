@@ -87,7 +87,7 @@ func (tb *table) runOnDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := tb.launchRun(nil, "--keep-versions", "1s")
-	if r := resultOf(t, p, 3); len(r.Jobs) > 0 || !strings.Contains(p.Out(), "is missing or truncated") {
+	if r := resultOf(t, p, 3); len(r.Jobs) != 1 || !r.Jobs[0].Report().Damaged() || !strings.Contains(p.Out(), "lancemaster repair") {
 		t.Errorf("on a damaged table: %s", p.Out())
 	}
 }

@@ -1,0 +1,161 @@
+package planner
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+const (
+	// A damaged table is verified again, since a person may have restored its files: sooner if something has changed.
+	verifyDamaged, verifyChanged = 24 * time.Hour, time.Hour
+	// verifiedFor is the least time for which a verification lets cleanups go ahead, however short the retention.
+	verifiedFor = time.Hour
+)
+
+// ForUnopened returns the plan for a table whose newest manifest is damaged, and so is missing from the input. Nobody can use
+// such a table, so its tasks do not wait for the rule's hours.
+func ForUnopened(in Input, symptom string) Plan {
+	p := &planner{Input: in, status: in.Status.Clone()}
+	p.observeSymptom(symptom)
+	p.observeHolds()
+	p.status.Backoffs = p.currentBackoffs()
+	out := Plan{Damage: p.damage(), Tasks: p.againstDamage()}
+	out.Blocked = cmp.Or(out.Damage, "repair it with: "+job.RepairCommand(p.Table))
+	for i := range out.Tasks {
+		out.Tasks[i].AnyHour = true
+		p.schedule(&out.Tasks[i])
+	}
+	out.Status, out.Transition = p.nextStatus()
+	return out
+}
+
+// verifies reports whether there are workers that verify and repair.
+func (p *planner) verifies() bool { return p.Level >= mutation.Verify.Def().Level && !p.NoVerify }
+
+// observeSymptom calls for a verification when the damage that the master sees by itself has changed.
+func (p *planner) observeSymptom(symptom string) {
+	st := &p.status.Integrity
+	symptom = safetext.Cut(symptom, safetext.MaxMessage)
+	if !p.verifies() || symptom == st.Symptom {
+		return
+	}
+	st.Symptom = symptom
+	switch {
+	case symptom != "":
+		st.Question(times.MillisOf(p.Now), "the table looks damaged")
+	case st.Last.Damage != nil:
+		st.Question(times.MillisOf(p.Now), "the table no longer looks damaged")
+	}
+}
+
+// damage says what the last verification found and what to do, or nothing.
+func (p *planner) damage() string {
+	found := p.status.Integrity.Last.Damage
+	if found == nil {
+		return ""
+	}
+	var why string
+	switch hold := p.status.HoldOn(""); {
+	case !p.Rule.Repair:
+	case hold != nil:
+		why = "; " + HoldText(*hold)
+	case !found.Automatic:
+		why = "; the rule cannot repair that without your decision"
+	}
+	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table)
+}
+
+// againstDamage returns the task for a table that is damaged or may be: a verification, or the repair that follows it. A rule
+// that repairs needs this verification, also if it forbids the routine ones.
+func (p *planner) againstDamage() []Chore {
+	st := p.status.Integrity
+	if !p.verifies() || !p.Rule.Allows(mutation.Verify) && !p.Rule.Repair {
+		return nil
+	}
+	c := Chore{Mutation: mutation.Verify, Text: "verify the table", Rows: max(p.report.Rows, 0), options: integrity.Options{Suspects: st.Suspects}}
+	found := st.Last.Damage
+	switch {
+	case st.Doubt.Since != 0:
+		c.Reason = st.Doubt.Reason
+		if st.Doubt.ReadAll {
+			c.options.ReadShare = 1
+		}
+	case found != nil && found.Automatic && p.Rule.Repair && p.status.HoldOn("") == nil:
+		c.Mutation = mutation.Repair
+		c.Text = "repair the table"
+		c.Reason = found.Text
+	case found != nil || st.Symptom != "":
+		last, pause := st.Last.At.Time(), verifyDamaged
+		if found == nil || p.Written.After(last) {
+			pause = verifyChanged
+		}
+		c.Text = "verify the table again"
+		c.Reason = "its files may have been restored"
+		c.At = times.MillisOf(p.paced(last, pause))
+	case p.Rule.Repair && st.Last.At.Time().Before(p.CatchUp) && p.writtenByOthers():
+		c.Reason = "the table was written, and a crash can damage files without changing their size"
+		c.exclusive = true
+	default:
+		return nil
+	}
+	return []Chore{c}
+}
+
+// writtenByOthers reports whether the table was written after its last verification, and after our last job.
+func (p *planner) writtenByOthers() bool {
+	seen := p.status.Integrity.Last.At
+	for _, m := range p.Record.RecordedTimeline().Marks {
+		seen = max(seen, m.At)
+	}
+	return p.status.Integrity.Last.At == 0 || times.MillisOf(p.Written) > seen
+}
+
+// nextVerification is when the routine one is due, or zero. The default waits for one interval, so that a first run only
+// does what was asked for.
+func (p *planner) nextVerification() time.Time {
+	if !p.verifies() || !p.Rule.Allows(mutation.Verify) || p.blocked() != "" {
+		return time.Time{}
+	}
+	last := p.status.Integrity.ReadAt.Time()
+	switch {
+	case !last.IsZero():
+	case p.Rule.Verify != 0:
+		return p.Now
+	case p.Manifest.Version == 1:
+		last = times.Later(p.Rule.UpdatedAt.Time(), p.Written)
+	default:
+		last = times.Later(p.Rule.UpdatedAt.Time(), cmp.Or(p.FirstWritten, p.Record.SafetyFacts().RetainedSince.Time()))
+	}
+	return cmp.Or(last, p.Now).Add(time.Duration(p.Rule.VerifyEvery()))
+}
+
+// verify returns the verification that is due for a table that is not known to be damaged. cleanup is that of the same plan.
+func (p *planner) verify(cleanup []Chore) []Chore {
+	st := p.status.Integrity
+	c := Chore{Mutation: mutation.Verify, Text: "verify the table"}
+	switch next := p.nextVerification(); {
+	case next.IsZero(), st.Doubt.Since != 0:
+		return nil
+	case !next.After(p.Now):
+		c.Reason = "the rule verifies it every " + p.Rule.VerifyEvery().InDays()
+		c.options = integrity.Options{ReadBytes: p.Rule.VerifyBudget(), ReadFrom: st.ReadNext}
+	case len(cleanup) > 0 && cleanup[0].Due(p.Now) && !p.keepsVerified(cleanup[0]):
+		c.Reason = "a cleanup is about to delete versions that a repair could need"
+	default:
+		return nil
+	}
+	return []Chore{c}
+}
+
+// keepsVerified reports whether the version that was last verified outlives a cleanup. Then a repair can go back to it, so a
+// busy table needs one verification for each retention period, and not one for each cleanup.
+func (p *planner) keepsVerified(cleanup Chore) bool {
+	verified := p.status.Integrity.Last.At.Time()
+	return p.Written.Before(verified) || p.Now.Sub(verified) < max(time.Duration(cleanup.OlderThan), verifiedFor)
+}
