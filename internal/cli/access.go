@@ -45,9 +45,9 @@ func (x access) source(flag string) string {
 	return variable
 }
 
-// given reports whether a flag was given, itself or by its variable.
-func (x access) given(flag string) bool {
-	return x.flags == nil || x.flags.Changed(flag) || x.source(flag) != "--"+flag
+// namesMaster reports whether --addr was given, itself or by its variable.
+func (x access) namesMaster() bool {
+	return x.flags == nil || x.flags.Changed("addr") || x.source("addr") != "--addr"
 }
 
 // token returns the caller's token: of the file that a flag names, else of the environment. Nothing that is said of a token

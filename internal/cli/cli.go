@@ -310,7 +310,7 @@ func (a *cli) connect() (*client.Client, error) {
 	if cfg.TLS, err = a.access.tls(); err != nil {
 		return nil, err
 	}
-	if a.addr == defaultAddress && !a.access.given("addr") {
+	if a.addr == defaultAddress && !a.access.namesMaster() {
 		cfg.Addresses[0] = compat.DefaultAddress(context.Background(), defaultAddress, config.FormerAdminListen, cfg.TLS)
 	}
 	return client.New(cfg)

@@ -31,7 +31,7 @@ func (s *selection) findMaster(ctx context.Context) (err error) {
 	if s.arg, err = api.LocalPath(s.arg); err != nil {
 		return err
 	}
-	if s.access.given("addr") {
+	if s.access.namesMaster() {
 		s.master, err = s.dial()
 		return err
 	}

@@ -152,7 +152,7 @@ func (s *folderSession) cancelLeftovers(ctx context.Context) error {
 }
 
 // findsByFolder reports whether another command needs the folder to find the same master.
-func (s *folderSession) findsByFolder() bool { return s.folder != "" && !s.access.given("addr") }
+func (s *folderSession) findsByFolder() bool { return s.folder != "" && !s.access.namesMaster() }
 
 // nameOf returns a table as another command takes it.
 func (s *folderSession) nameOf(t job.Target) string {

@@ -23,9 +23,9 @@ const probeTime = 15 * time.Second
 
 const otherJournal = "name the folder in which the job ran, as in: lancemaster undo JOB DIR; or its journal with --data, or its master with --addr"
 
-// findMaster connects to the master that serves the folder, or starts one. While another run has the journal, it waits.
+// findMaster connects to the master that serves the folder, or starts one.
 func (s *folderSession) findMaster(ctx context.Context) error {
-	if s.access.given("addr") {
+	if s.access.namesMaster() {
 		return s.useNamedMaster(ctx)
 	}
 	root, data, err := s.journal()
@@ -53,6 +53,11 @@ func (s *folderSession) findMaster(ctx context.Context) error {
 	case s.needs <= previewJournal && (first || !isWritable(data)):
 		return s.startWithoutJournal(ctx, root)
 	}
+	return s.awaitJournal(ctx, root, data)
+}
+
+// awaitJournal starts the session's own master once no other run has the journal.
+func (s *folderSession) awaitJournal(ctx context.Context, root folder, data string) error {
 	for said := false; ; said = true {
 		err := s.startMaster(ctx, root, data) // which waits a moment for the lock
 		if _, busy := errors.AsType[*datadir.InUseError](err); !busy || ctx.Err() != nil {

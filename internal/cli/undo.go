@@ -53,7 +53,7 @@ func (s *folderSession) findMasterOfJob(ctx context.Context, given []string) (er
 		err = s.enter(ctx, given[0])
 	case s.local.data != "":
 		return usagef("--data needs the folder of the journal's tables, too: give it after the job")
-	case s.access.given("addr"), listens(ctx, defaultAddress):
+	case s.access.namesMaster(), listens(ctx, defaultAddress):
 		s.master, err = s.dial()
 		return err
 	default:

@@ -106,7 +106,7 @@ func (v *verification) prepare(arg string) (err error) {
 	if v.options.Copy, err = scanLocator(path); err != nil {
 		return err
 	}
-	if dir, local := uri.LocalPath(v.options.Copy); local && !v.access.given("addr") && !isFolder(dir) {
+	if dir, local := uri.LocalPath(v.options.Copy); local && !v.access.namesMaster() && !isFolder(dir) {
 		return usagef("--from: there is no folder %s; name the folder of the table's copy", dir)
 	}
 	return nil

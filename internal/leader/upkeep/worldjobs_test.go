@@ -91,7 +91,7 @@ func (w *world) carryOut(rec *job.Record, before *lance.Dataset, end *job.Comple
 
 // report ends a job, and refreshes its table.
 func (w *world) report(end job.Complete) {
-	id := end.Identity.Job
+	id := end.Job
 	var took time.Duration
 	w.locked(func() { took = w.reporting })
 	if took > 0 {
