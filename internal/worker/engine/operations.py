@@ -81,14 +81,15 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
 
 def perform(job: Job, operation: Operation) -> Result:
     """Run the job's operation, with the precautions that keep the application's own writes working."""
-    if operation.read_only and not job.request.get("settle"):
-        if not operation.on_damage:
-            readers.check_segments(job, job.table.open())
+    if operation.read_only and not operation.on_damage and not job.request.get("settle"):
+        readers.check_segments(job, job.table.open())
         return operation.run(job)
     if not compatibility.may_write():
         wanted = compatibility.pylance()
         why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}; install that"
         raise Failure(Outcome.FAILED, why, retry=True)
+    if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
+        return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.get("settle"):
             return settle(job)

@@ -12,7 +12,7 @@ from lance.fragment import DeletionFile, FragmentMetadata
 from engine.integrity.lines import Version
 from engine.job import Job
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, manifest
+from engine.safety import autocleanup, manifest, readers
 
 LAST_FRAGMENT = 11  # the field of a Manifest with the highest id that was ever used
 HEADROOM = 1000  # fragment ids that writers may take before the commit
@@ -68,6 +68,8 @@ def commit(job: Job, head: Version, operation: LanceOperation.BaseOperation, uid
     """Commit on top of a version, or raise a conflict."""
     table = head.line.table
     autocleanup.check(job, table.open())
+    if not isinstance(operation, LanceOperation.CreateIndex):  # that may drop the very index that pylance cannot read
+        readers.check_segments(job, job.table.open())
     tx = Transaction(head.number, operation, uuid=uid)
     restores = isinstance(operation, LanceOperation.Restore)
     if restores and table.open().version != head.number:
