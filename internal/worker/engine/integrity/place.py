@@ -5,15 +5,19 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import re
 import shutil
 import tempfile
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import quote
+
+from lance.file import LanceFileSession
 
 from engine.outcome import Failure, Outcome
 from engine.safety import disk, durability
-from engine.table import Table
+from engine.table import Files, Table
 
 
 def place(uri: str, options: dict[str, str] | None) -> Place:
@@ -28,19 +32,29 @@ class Place:
         self.uri = uri
         self._table = Table(uri, options)
 
+    def _at(self, path: str) -> tuple[Files, str]:
+        """Lance escapes a path again, as that of a branch with a slash in its name. It takes a URI as it is."""
+        if re.fullmatch(r"[\w./-]*", path, re.ASCII):
+            return self._table.files, path
+        return Files(LanceFileSession(f"{self.uri}/{quote(path)}", storage_options=self._table.options), ""), ""
+
     def under(self, folder: str) -> list[str]:
-        return self._table.bounded(lambda: self._table.files.under(folder))
+        files, inner = self._at(folder)
+        found = self._table.bounded(lambda: files.under(inner))
+        return found if inner == folder else [f"{folder}/{path}" for path in found]
 
     def size(self, path: str) -> int | None:
+        files, inner = self._at(path)
         try:
-            return self._table.files.size(path)
+            return files.size(inner)
         except (OSError, RuntimeError, ValueError):
-            if self._table.files.contains(path):
+            if files.contains(inner):
                 raise
         return None
 
     def read(self, path: str, offset: int, length: int) -> bytes:
-        return self._table.files.read(path, offset, length) if length else b""
+        files, inner = self._at(path)
+        return files.read(inner, offset, length) if length else b""
 
     def content(self, path: str) -> bytes | None:
         size = self.size(path)
@@ -53,11 +67,13 @@ class Place:
             file = Path(folder, "file")
             file.touch()
             if self.size(path):
-                self._table.files.download(path, file)
+                files, inner = self._at(path)
+                files.download(inner, file)
             yield file
 
     def put(self, path: str, source: Path) -> None:
-        self._table.files.upload(source, path)
+        files, inner = self._at(path)
+        files.upload(source, inner)
 
     def write(self, path: str, content: bytes) -> None:
         with tempfile.NamedTemporaryFile() as file:
@@ -70,7 +86,8 @@ class Place:
             self.put(to, file)
 
     def remove(self, path: str) -> None:
-        self._table.files.delete(path)
+        files, inner = self._at(path)
+        files.delete(inner)
 
 
 class Folder(Place):
