@@ -68,9 +68,7 @@ func (v *verification) repair(ctx context.Context, yes bool) error {
 	for _, t := range v.inState(stateDamaged) {
 		if t.Report.Repairable() {
 			planned = append(planned, t)
-			loss.RowsLost += t.Report.Plan.Loss.RowsLost
-			loss.ReadableRowsLost += t.Report.Plan.Loss.ReadableRowsLost
-			loss.RowsReturned += t.Report.Plan.Loss.RowsReturned
+			loss = loss.Plus(t.Report.Plan.Loss)
 		}
 	}
 	if err != nil || len(planned) == 0 {

@@ -34,6 +34,7 @@ class Verified:
     findings: list[JSON]  # the damaged files
     steps: list[str]  # of its repair
     rows_lost: int  # by that repair
+    unknown_commits: int  # lost, too, with rows that cannot be counted; then `rows_lost` is a lower bound
     job: int | None  # of a repair: what `undo` takes
     raw: JSON = field(repr=False)
 
@@ -41,8 +42,17 @@ class Verified:
     def of(cls, t: JSON) -> Verified:
         report = t.get("report", {})
         plan = report.get("plan", {})
-        steps, lost = [step["text"] for step in plan.get("steps", [])], plan.get("loss", {}).get("rows_lost", 0)
-        return cls(t["table"], t["state"], report.get("findings", []), steps, lost, t.get("job_id"), t)
+        loss = plan.get("loss", {})
+        return cls(
+            table=t["table"],
+            state=t["state"],
+            findings=report.get("findings", []),
+            steps=[step["text"] for step in plan.get("steps", [])],
+            rows_lost=loss.get("rows_lost", 0),
+            unknown_commits=loss.get("unknown_commits", 0),
+            job=t.get("job_id"),
+            raw=t,
+        )
 
 
 def check(words: list[str], tables: Folder, env: Mapping[str, str] | None) -> list[Verified]:

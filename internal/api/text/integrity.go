@@ -58,18 +58,29 @@ func (l *lines) addPlan(p *integrity.Plan, repaired bool) {
 
 // Loss says what a repair costs.
 func Loss(loss integrity.Loss) string {
-	text := "no row is lost"
-	switch lost := Counted(loss.RowsLost, "row") + " lost"; {
-	case loss.RowsLost == 0:
-	case loss.ReadableRowsLost == 0:
-		text = lost + ", none of them readable now"
-	default:
-		text = fmt.Sprintf("%s, %d of them still readable now", lost, loss.ReadableRowsLost)
+	rows := func(n int64, what string) string {
+		if loss.UnknownCommits > 0 {
+			return "at least " + Counted(n, what)
+		}
+		return Counted(n, what)
+	}
+	var parts []string
+	switch lost := rows(loss.RowsLost, "row") + " lost"; {
+	case loss.ReadableRowsLost > 0:
+		parts = append(parts, fmt.Sprintf("%s, %d of them still readable now", lost, loss.ReadableRowsLost))
+	case loss.RowsLost > 0:
+		parts = append(parts, lost+", none of them readable now")
+	case loss.UnknownCommits == 0:
+		parts = append(parts, "no row is lost")
 	}
 	if loss.RowsReturned > 0 {
-		text += "; " + Counted(loss.RowsReturned, "deleted or replaced row") + " brought back"
+		parts = append(parts, rows(loss.RowsReturned, "deleted or replaced row")+" brought back")
 	}
-	return text
+	if loss.UnknownCommits > 0 {
+		parts = append(parts, "the changes of "+Counted(loss.UnknownCommits, "unreadable commit")+
+			" are lost and cannot be counted: rows added there are gone, and rows deleted there come back")
+	}
+	return strings.Join(parts, "; ")
 }
 
 // finding says what is wrong with a file, and which rows and versions that affects.

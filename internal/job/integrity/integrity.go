@@ -76,6 +76,16 @@ type Loss struct {
 	RowsLost         int64 `cbor:"1,keyasint,omitzero" json:"rows_lost"`
 	ReadableRowsLost int64 `cbor:"2,keyasint,omitzero" json:"readable_rows_lost" doc:"those of rows_lost that can still be read, at least in some columns"`
 	RowsReturned     int64 `cbor:"3,keyasint,omitzero" json:"rows_returned" doc:"deleted or replaced rows that come back"`
+	UnknownCommits   int64 `cbor:"4,keyasint,omitzero" json:"unknown_commits,omitzero" doc:"lost commits whose transactions cannot be read; their rows are not counted, so the other figures are lower bounds"`
+}
+
+// Plus returns the loss of two repairs.
+func (l Loss) Plus(other Loss) Loss {
+	l.RowsLost += other.RowsLost
+	l.ReadableRowsLost += other.ReadableRowsLost
+	l.RowsReturned += other.RowsReturned
+	l.UnknownCommits += other.UnknownCommits
+	return l
 }
 
 // Plan is a repair. It may have both steps and an obstacle: then the steps repair a part of the damage.

@@ -1,0 +1,25 @@
+package text_test
+
+import (
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
+)
+
+func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
+	const uncounted = " are lost and cannot be counted: rows added there are gone, and rows deleted there come back"
+	known := integrity.Loss{RowsLost: 5, ReadableRowsLost: 2, RowsReturned: 1}
+	unknown := integrity.Loss{UnknownCommits: 1}
+	for loss, want := range map[integrity.Loss]string{
+		{}:      "no row is lost",
+		known:   "5 rows lost, 2 of them still readable now; 1 deleted or replaced row brought back",
+		unknown: "the changes of 1 unreadable commit" + uncounted,
+		unknown.Plus(known).Plus(unknown): "at least 5 rows lost, 2 of them still readable now; at least 1 deleted or replaced row brought back; " +
+			"the changes of 2 unreadable commits" + uncounted,
+	} {
+		if got := text.Loss(loss); got != want {
+			t.Errorf("%+v: %s", loss, got)
+		}
+	}
+}
