@@ -29,40 +29,36 @@ const (
 	oldestWorker = 13
 )
 
-// History adds the versions that are new to a table's history.
+// History adds the versions that are new to a table's history. It skips damaged manifests.
 func (r *Reader) History(ctx context.Context, locator string, options map[string]string, h History) (History, error) {
 	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (History, error) {
-		list, err := listManifests(ctx, in, historyDepth)
-		if err != nil || len(list) == 0 {
+		all, err := listManifests(ctx, in, historyDepth)
+		if err != nil || len(all) == 0 {
 			return h, err
 		}
-		newest := list[len(list)-1]
+		newest := all[len(all)-1]
 		if newest.modified.Before(h.through) { // another table was moved here
 			h = History{}
 		}
-		list = slices.DeleteFunc(list, func(m manifest) bool { return m.modified.Before(h.through) })
+		list := slices.DeleteFunc(slices.Clone(all), func(m manifest) bool { return m.modified.Before(h.through) })
 		finder := newBuildFinder()
 		for _, m := range list {
 			finder.known[m.version] = m.version <= h.Version && m.modified.Equal(h.through)
 		}
 		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
 		h.Version = newest.version
+		opens := false
 		err = eachOutline(ctx, in, sample(list, historySamples), false, func(o *outline) {
 			finder.add(o)
-			at := o.millis()
+			o.addTo(&h)
 			if o.version == newest.version {
 				h.AutoCleanup = o.autoCleanup
-			}
-			if o.version == 1 {
-				h.Created = at
-			}
-			if o.version == 1 || o.operation == opOverwrite {
-				h.Overwritten = max(h.Overwritten, at)
-			}
-			if o.writer != 0 && !o.mayBeOurs() {
-				h.Writers = append(h.Writers, job.Writer{Version: o.writer, At: at})
+				opens = true
 			}
 		})
+		if err == nil && !opens {
+			err = addNewestWhole(ctx, in, all, &h)
+		}
 		if err == nil {
 			err = eachOutline(ctx, in, finder.skipped(list), false, finder.add)
 		}
@@ -72,6 +68,35 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)
 		return h, err
 	})
+}
+
+func (o *outline) addTo(h *History) {
+	at := o.millis()
+	if o.version == 1 {
+		h.Created = at
+	}
+	if o.version == 1 || o.operation == opOverwrite {
+		h.Overwritten = max(h.Overwritten, at)
+	}
+	if o.writer != 0 && !o.mayBeOurs() {
+		h.Writers = append(h.Writers, job.Writer{Version: o.writer, At: at})
+	}
+}
+
+// addNewestWhole takes in the version that counts once a repair has set the damaged manifests after it aside.
+func addNewestWhole(ctx context.Context, in folder, list []manifest, h *History) error {
+	for _, m := range slices.Backward(list) {
+		o, err := readOutline(ctx, in, m.entry, false)
+		if err != nil && CodeOf(err) != ManifestDamaged {
+			return err
+		}
+		if o != nil {
+			o.addTo(h)
+			h.AutoCleanup = o.autoCleanup
+			break
+		}
+	}
+	return nil
 }
 
 // mayBeOurs reports whether a worker could have made the commit. Lance lets a compaction carry no mark of its author.

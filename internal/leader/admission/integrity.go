@@ -81,7 +81,8 @@ func (s *Service) checkCopy(p *plan) error {
 }
 
 // integritySnapshot is takeSnapshot for the jobs that must get through to a damaged table. The worker finds its versions
-// itself, so the snapshot only says which of them a cleanup must keep: if the newest manifest is damaged, all.
+// itself, so the snapshot only says which of them a cleanup must keep. A repair may take rows from any version, so
+// it needs all, and so does its undo.
 func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Dataset, unread error) error {
 	p.target.IndexKey = job.FenceName(p.sub.Mutation, "")
 	p.snapshot = job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest}
@@ -89,6 +90,7 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 	case lance.CodeOf(unread) == lance.ManifestDamaged:
 	case unread != nil:
 		return p.unreadable(unread)
+	case p.sub.Mutation == mutation.Repair, undone.Mutation == mutation.Repair:
 	case undone.Job != 0:
 		p.snapshot.DatasetVersion = max(undone.Version-1, 1)
 	default:
@@ -100,11 +102,6 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 			return err
 		}
 		p.spec.Integrity.Suspects = stored.PlannerStatus().WithSuspects(p.spec.Integrity.Suspects)
-	}
-	if d != nil && p.sub.Mutation != mutation.Verify {
-		if _, err := s.tables.History(ctx, p.target); lance.CodeOf(err) == lance.ManifestDamaged {
-			d = nil // an older manifest is damaged, so only the rule says who reads the table
-		}
 	}
 	return s.guardReaders(ctx, p, d)
 }

@@ -1,6 +1,9 @@
 package admission_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -9,7 +12,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
 func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
@@ -43,4 +48,103 @@ func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
 			t.Errorf("%s: %+v, %v", kind, out.Job, err)
 		}
 	}
+}
+
+// CheckCommit is the guard of clones.
+func (c *cluster) CheckCommit(context.Context, job.Target, bool) error { return c.cloned }
+
+func emptyManifests(t *testing.T, table string, versions ...int) {
+	t.Helper()
+	for _, version := range versions {
+		if err := os.WriteFile(filepath.Join(table, "_versions", fmt.Sprint(version, ".manifest")), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func repairOf(table string) job.Submission {
+	return job.Submission{Actor: "alice", Mutation: mutation.Repair, Catalog: "local", Table: table}
+}
+
+func TestARepairKnowsTheOldestReaderDespiteDamagedManifests(t *testing.T) {
+	for name, test := range map[string]struct {
+		empty      []int
+		remembered bool
+	}{
+		"the newest":   {empty: []int{3}},
+		"an older one": {empty: []int{2}},
+		"all":          {empty: []int{1, 2, 3}, remembered: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
+			if err := os.CopyFS(table, os.DirFS(dataset(t, "v1names.lance"))); err != nil {
+				t.Fatal(err)
+			}
+			emptyManifests(t, table, test.empty...)
+			want := readers.Lance(8, 0) // wrote the fixture
+			if test.remembered {
+				want = readers.Lance(3, 0)
+				target := job.TargetIn(c.Catalogs(), "file://"+table)
+				c.must(job.NoteTable{
+					Header: job.Header{At: 1, Actor: job.ActorSystem}, Store: target.Store, Locator: target.Locator,
+					SetWriters: true, Writers: []job.Writer{{Version: want, At: 1}},
+				})
+			}
+			out, err := c.service.Submit(t.Context(), repairOf(table))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := out.Job.Spec.OldestReader; got != want {
+				t.Errorf("the oldest reader is %q, want %s", got, want)
+			}
+		})
+	}
+}
+
+func TestARepairIsGuardedAgainstAutoCleanupDespiteDamagedManifests(t *testing.T) {
+	c, table := newCluster(t), filepath.Join(t.TempDir(), "items.lance")
+	pylance.Run(t, "-c", `import sys, lance, pyarrow
+ds = lance.write_dataset(pyarrow.table({"id": [1]}), sys.argv[1], enable_v2_manifest_paths=False)
+ds.update_config({"lance.auto_cleanup.interval": "20", "lance.auto_cleanup.older_than": "1h"})`, table)
+	emptyManifests(t, table, 3, 4)
+	c.cloned = errors.New("a clone uses it")
+	if _, err := c.service.Submit(t.Context(), repairOf(table)); !errors.Is(err, c.cloned) {
+		t.Fatalf("beside a clone: %v", err)
+	}
+	c.cloned = nil
+	if out, err := c.service.Submit(t.Context(), repairOf(table)); err != nil || out.Job.Spec.KeepSince == 0 {
+		t.Errorf("it keeps no version for open handles: %+v, %v", out.Job, err)
+	}
+}
+
+func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
+	c, table := newCluster(t), dataset(t, "v1names.lance")
+	head := job.Header{At: 5000, Actor: "test"}
+	admit := func(s job.Submission) *job.Record {
+		t.Helper()
+		out, err := c.service.Submit(t.Context(), s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out.Job
+	}
+	expectKept := func(beside string, from int64) {
+		t.Helper()
+		cleanup := admit(job.Submission{Actor: "alice", Mutation: mutation.Cleanup, Catalog: "local", Table: table})
+		if got := cleanup.Snapshot.DatasetVersion; got != from {
+			t.Errorf("beside %s, a cleanup keeps the versions from %d, want %d", beside, got, from)
+		}
+		c.must(job.Cancel{Header: head, Job: cleanup.ID, Expected: cleanup.Revision})
+	}
+	c.must(job.AddBackend{Header: head, Worker: true, Address: job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}})
+	repair := admit(repairOf(table))
+	expectKept("a repair", 1)
+	c.must(job.MarkRunning{Header: head, Job: repair.ID, Expected: repair.Revision, Backend: 1, ProcessEpoch: 7, InvocationID: "i", SecretHash: job.Hash{1}, DeadlineAt: 9000})
+	c.must(job.Complete{
+		Header: head, Identity: c.Job(repair.ID).Identity(), Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Proof: job.ProofChildReaped,
+		Commit: job.Commit{Version: 3, Transaction: "tx"}, Integrity: &integrity.Report{Repaired: true},
+	})
+	expectKept("no job", 3)
+	admit(job.Submission{Actor: "alice", Mutation: mutation.Undo, Undo: repair.ID})
+	expectKept("an undo", 1)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
-// dataset is nil if this master cannot read it.
+// dataset is nil if this master cannot read it, or if its newest manifest is damaged; then the whole ones tell its history.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
 	// Other backends write with a Lance of their own, of which nothing was measured.
 	if p.spec.Mutation.Def().ReadOnly || p.onlyOthers && !p.spec.Mutation.Upkeep() {
@@ -24,7 +24,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 	}
 	rule := s.ruleOf(p)
 	var writers []job.Writer
-	if d != nil {
+	if p.snapshot.Source == job.SnapshotManifest {
 		history, err := s.tables.History(ctx, p.target)
 		if err != nil {
 			return DatasetRefusal(err)

@@ -36,6 +36,7 @@ type cluster struct {
 	reading func() // called while a dataset is opened, when set
 	fails   error  // answer of the journal, when set
 	behind  func() // what this master has not applied yet, when set
+	cloned  error  // answer of the guard of clones, when set
 }
 
 func (c *cluster) catchUp(context.Context) error {
@@ -73,7 +74,7 @@ func newClusterAt(t *testing.T, level int32) *cluster {
 		return datasets.Open(ctx, table)
 	}
 	now := func() time.Time { return time.UnixMilli(5000).UTC() }
-	c.service = admission.New(state{c.State}, c, reader{datasets, open}, nil, now, func() int { return c.members }, c.catchUp)
+	c.service = admission.New(state{c.State}, c, reader{datasets, open}, c, now, func() int { return c.members }, c.catchUp)
 	c.set("admission.enabled", "true")
 	c.set("local_datasets.allowed", "true")
 	c.catalog(catalog.Catalog{Name: "local", Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
