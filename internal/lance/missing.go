@@ -24,14 +24,13 @@ type Loss struct {
 	Unsized int64
 }
 
-// String says what is missing, or nothing; of data files, also what to do.
+// String says what is missing, or nothing.
 func (l Loss) String() string {
-	const cure = "restore from a backup, or go back to a version that is whole"
 	switch {
 	case l.Files == 1:
-		return fmt.Sprintf("the file %q is missing or truncated; %s", l.Example, cure)
+		return fmt.Sprintf("the file %q is missing or truncated", l.Example)
 	case l.Files > 1:
-		return fmt.Sprintf("%d files are missing or truncated, such as %q; %s", l.Files, l.Example, cure)
+		return fmt.Sprintf("%d files are missing or truncated, such as %q", l.Files, l.Example)
 	case len(l.Indexes) > 0:
 		return fmt.Sprintf("files of index %s are missing or empty", clip(l.Indexes[0]))
 	}

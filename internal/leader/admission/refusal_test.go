@@ -18,7 +18,7 @@ func TestDatasetRefusal(t *testing.T) {
 		next string
 	}{
 		lance.DatasetMissing:    {refuse.CodeDatasetMissing, "catalog tables"},
-		lance.ManifestDamaged:   {refuse.CodeDatasetDamaged, "lancemaster verify"},
+		lance.ManifestDamaged:   {refuse.CodeDatasetDamaged, "lancemaster repair"},
 		lance.NotLocal:          {refuse.CodeDatasetUnreadable, "--schema-contract"},
 		lance.Unsupported:       {refuse.CodeDatasetUnreadable, "--schema-contract"},
 		lance.Unreadable:        {refuse.CodeDatasetUnreadable, "may read"},

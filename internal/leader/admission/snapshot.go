@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -200,7 +201,7 @@ func DatasetRefusal(err error) error {
 	case lance.DatasetMissing:
 		r.Code, r.Next = refuse.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
 	case lance.ManifestDamaged:
-		r.Code, r.Next = refuse.CodeDatasetDamaged, "see what is damaged, and how to repair it: lancemaster verify TABLE"
+		r.Code, r.Next = refuse.CodeDatasetDamaged, "repair it with: "+job.RepairCommand(tableOf(err))
 	case lance.NotLocal:
 		r.Code, r.Next = refuse.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
 	case lance.Unsupported, lance.Unreadable:
@@ -216,4 +217,12 @@ func DatasetRefusal(err error) error {
 		r.Next = next
 	}
 	return r
+}
+
+// tableOf returns the table of an error of package lance, as a command takes it.
+func tableOf(err error) string {
+	if e, ok := errors.AsType[*lance.Error](err); ok && e.Dataset != "" {
+		return e.Dataset
+	}
+	return "TABLE"
 }

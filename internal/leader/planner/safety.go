@@ -27,10 +27,10 @@ func Lost(loss lance.Loss, table string, report health.Report) string {
 			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)
 		}
 	}
-	if loss.Files > 0 {
-		return loss.String() + ", with: " + job.RepairCommand(table)
+	if loss.String() == "" {
+		return ""
 	}
-	return loss.String()
+	return loss.String() + "; repair it with: " + job.RepairCommand(table)
 }
 
 func (p *planner) contradiction() string {

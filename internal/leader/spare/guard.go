@@ -69,7 +69,7 @@ func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh
 		return spared, err
 	}
 	if loss.Files > 0 { // an old version may be all that is left of those rows
-		return spared, errors.New(loss.String())
+		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()))
 	}
 	if spared.From, err = g.neededByJobs(table, at); err != nil {
 		return spared, err

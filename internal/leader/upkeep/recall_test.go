@@ -236,7 +236,7 @@ func TestAPreviewNamesWhatBlocksATable(t *testing.T) {
 		w.fill(20)
 		w.foreign(indextype.IVFSQ)
 		for says, loss := range map[string]lance.Loss{
-			"restore from a backup": {Files: 1, Example: "data/a.lance"},
+			"lancemaster repair lake/t":                                      {Files: 1, Example: "data/a.lance"},
 			"rebuild it with: lancemaster index create lake/t vec --replace": {Indexes: []string{"vec_idx"}},
 		} {
 			w.loss = loss

@@ -88,7 +88,7 @@ func TestAQuietTableShowsItsMissingFiles(t *testing.T) {
 		lost := lance.Loss{Files: 1, Example: "data/a.lance"}
 		expect := func(when string, loss lance.Loss) {
 			t.Helper()
-			if v := w.worst(); v.Blocked != loss.String()+", with: lancemaster repair lake/t" {
+			if v := w.worst(); v.Blocked != loss.String()+"; repair it with: lancemaster repair lake/t" {
 				t.Errorf("%s the table is %+v", when, v)
 			}
 			w.locked(func() { w.loss = lance.Loss{} })
