@@ -207,6 +207,13 @@ func (r *Record) Report() *integrity.Report {
 	return r.Result.Integrity
 }
 
+// LeftDamage reports whether a VERIFY has found damage, or a REPAIR has left some. A repair can meet an obstacle that its
+// plan did not foresee.
+func (r *Record) LeftDamage() bool {
+	report := r.Report()
+	return report.Damaged() || report != nil && r.Result.Outcome == OutcomeDamaged
+}
+
 // LateResult is an authenticated report that came after the job was UNKNOWN.
 type LateResult struct {
 	Code             ResultCode   `cbor:"1,keyasint" json:"code"`

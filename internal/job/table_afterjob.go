@@ -51,7 +51,7 @@ func (s *PlannerStatus) After(r *Record, interval time.Duration) *PlannerStatus 
 	s.noteIntegrity(r)
 	s.release(r)
 	switch {
-	case r.WentWell():
+	case r.WentWell() && !r.lacksReport(): // without one, the same task is due again at once
 		s.clearBackoff(r.Spec.Mutation, r.Target.IndexName)
 		s.succeeded(r)
 	case r.Creator == ActorSystem:
@@ -89,6 +89,8 @@ func (s *PlannerStatus) failed(r *Record, interval time.Duration) {
 	case r.Cancelled != nil:
 		b.Cause = CauseCancelled
 		b.Message = fmt.Sprintf("%s cancelled job %d", r.Cancelled.Actor, r.ID)
+	case r.lacksReport():
+		b.Message = fmt.Sprintf("the worker has sent no report of job %d", r.ID)
 	case r.Result.Outcome == OutcomeRejected:
 		b.Cause = CauseRejected
 	case r.Result.Outcome.Permanent():

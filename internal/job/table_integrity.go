@@ -145,6 +145,18 @@ func (s *PlannerStatus) repaired(r *Record, report *integrity.Report) {
 	}
 }
 
+// FoundNewDamage reports whether a job has found damaged files that were not yet among its suspects. Those that only
+// older versions need do not count.
+func (r *Record) FoundNewDamage() bool {
+	return r.LeftDamage() && slices.ContainsFunc(damagedFiles(r.Report()), func(file string) bool { return !slices.Contains(r.Spec.Integrity.Suspects, file) })
+}
+
+// lacksReport reports whether a VERIFY or a REPAIR went well, but its report is missing or could not be parsed.
+func (r *Record) lacksReport() bool {
+	m := r.Spec.Mutation
+	return (m == mutation.Verify || m == mutation.Repair) && r.WentWell() && r.Report() == nil
+}
+
 func currentFindings(report *integrity.Report) []integrity.Finding {
 	return slices.DeleteFunc(slices.Clone(report.Findings), func(f integrity.Finding) bool { return f.Scope != integrity.Current })
 }

@@ -69,6 +69,19 @@ func TestRoutineVerificationsReadAllDataInTurn(t *testing.T) {
 	})
 }
 
+func TestAVerificationWithoutAReportBacksOff(t *testing.T) {
+	play(t, func(w *world) {
+		verifying(w).silent = true
+		w.fill(2)
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}, Verify: times.Duration(day)})
+		w.wait(hour)
+		if len(w.done) > 10 {
+			t.Errorf("%d jobs in an hour", len(w.done))
+		}
+		w.expectTrouble("no report")
+	})
+}
+
 func TestACleanupKeepsAVerifiedVersion(t *testing.T) {
 	play(t, func(w *world) {
 		verifying(w)

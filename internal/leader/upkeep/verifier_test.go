@@ -14,6 +14,7 @@ import (
 type verifier struct {
 	damage    []integrity.Finding // one that is corrupt is found only by decoding
 	automatic bool
+	silent    bool                // its verifications have no report
 	aside     []integrity.Finding // what the last repair has cured
 	asked     []integrity.Options // of each verification
 }
@@ -47,6 +48,7 @@ func (v *verifier) do(w *world, rec *job.Record, end *job.Complete) bool {
 	}
 	outcome := job.OutcomeDone
 	switch m := rec.Spec.Mutation; {
+	case m == mutation.Verify && v.silent:
 	case m == mutation.Verify:
 		v.asked = append(v.asked, asked)
 		report.ReadNext = asked.ReadFrom + asked.ReadBytes

@@ -49,6 +49,9 @@ func Result(d *Dispatch, outcome job.WorkerOutcome, figures map[string]int64) *R
 	r.Outcome, r.Figures, r.SanitizedMessage = new(string(outcome)), figures, new("simulated: "+string(outcome))
 	r.MayRetry = new(outcome == job.OutcomeUnreachable || outcome == job.OutcomeConflict ||
 		outcome == job.OutcomeFailed || outcome == job.OutcomeUnknown)
+	if d.IntegrityJSON != nil && (outcome == job.OutcomeDone || outcome == job.OutcomeNothingToDo) {
+		r.IntegrityJSON = new("{}") // no damage
+	}
 	return r
 }
 
