@@ -34,7 +34,7 @@ type jobID struct {
 
 func (s *Server) registerJobs() {
 	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: job.RoleSubmit, access: writes,
-		summary: "Create, replace, drop or check an index, or maintain a table", lost: repeatSubmit}, s.submit)
+		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, or undo a job", lost: repeatSubmit}, s.submit)
 	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: job.RoleRead, access: reads,
 		summary: "List jobs, the newest first"}, s.listJobs)
 	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: job.RoleRead, access: reads,
@@ -55,7 +55,7 @@ func (s *Server) registerJobs() {
 
 // JobOf is a record as the API shows it, without what only heartbeats and settings tell.
 func JobOf(rec *job.Record) Job {
-	return Job{Record: *rec, FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open()}
+	return Job{Record: *rec, FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open(), Damaged: rec.LeftDamage()}
 }
 
 // view shows a record.

@@ -23,6 +23,7 @@ type Job struct {
 	Progress *job.Progress `json:"progress,omitempty"`
 
 	Targets map[string]float64 `json:"targets,omitzero" doc:"of a CHECK: the recall targets that the measured indexes have now"`
+	Damaged bool               `json:"damaged,omitzero" doc:"a VERIFY has found damage, or a REPAIR has left some; result.integrity has the report"`
 }
 
 // Jobs is one page of jobs, the newest first.

@@ -176,5 +176,9 @@ func refreshOnce(registry *refresh.Registry) release.Refresher {
 // describe says how a job ended, for who gets messages.
 func describe(rec *job.Record) (sentence string, details any) {
 	j := api.JobOf(rec)
-	return text.Change(j) + ": " + text.Ended(j), j
+	sentence = text.Change(j) + ": " + text.Ended(j)
+	if j.Damaged {
+		sentence += ". Repair it with: " + job.RepairCommand(text.TableName(j.Target))
+	}
+	return sentence, j
 }

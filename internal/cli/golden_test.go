@@ -18,6 +18,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
@@ -175,10 +176,12 @@ func (w *eventful) Write(p []byte) (int, error) {
 //	run JOB                     a job is sent to backend 1
 //	end JOB CODE [PROOF]        its backend reports
 //	measured JOB OUTCOME JSON   its worker reports these measurements
+//	reports JOB OUTCOME NAME    it is sent, and its worker answers with that report of testdata/reports.json
 //	late JOB CODE               the same, too late
 //	lose JOB, expire JOB        its worker is lost; its time is over
 //	refresh JOB [FAILURE]       the metadata is refreshed, or not
 //	tables NAME...              copies of one table, in DIR/db
+//	crash NAME                  the newest manifest of one of them is empty
 //	env NAME=VALUE, file NAME TEXT (it is DIR/NAME), types LINE, eof (of the terminal), screen COLUMNS
 func (s *session) happen(t *testing.T, what string) {
 	t.Helper()
@@ -211,6 +214,11 @@ func (s *session) happen(t *testing.T, what string) {
 		for name := range strings.FieldsSeq(rest) {
 			copyWhole(t, "indexed.lance", filepath.Join(s.dir, "db", name+".lance"))
 		}
+	case "crash":
+		s.happen(t, "file db/"+first+".lance/_versions/18446744073709551610.manifest")
+	case "reports":
+		s.onJob(t, "run", id, "")
+		s.onJob(t, verb, id, second)
 	case "members":
 		s.master.Status = threeMasters()
 	case "file":
@@ -265,6 +273,11 @@ func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {
 		}
 		c.Code = c.Outcome.Code()
 		m.Must(t, c)
+	case "reports":
+		outcome := job.WorkerOutcome(word)
+		m.Must(t, job.Complete{
+			Header: reporter, Identity: identity, Outcome: outcome, Code: outcome.Code(), Proof: proof, Message: "as it said", Integrity: reportNamed(t, proved),
+		})
 	case "lose":
 		m.Must(t, job.Complete{Header: head, Identity: identity, Code: job.CodeNoTrustedResult, Proof: proof, Message: "worker 1 did not answer for 30s", MayRetry: true})
 	case "expire":
@@ -277,6 +290,19 @@ func (s *session) onJob(t *testing.T, verb string, id job.ID, how string) {
 	default:
 		t.Fatalf("unknown directive %q", verb)
 	}
+}
+
+func reportNamed(t *testing.T, name string) *integrity.Report {
+	t.Helper()
+	var reports map[string]*integrity.Report
+	data, err := os.ReadFile("testdata/reports.json")
+	if err == nil {
+		err = json.Unmarshal(data, &reports)
+	}
+	if err != nil || reports[name] == nil {
+		t.Fatalf("there is no report %q: %v", name, err)
+	}
+	return reports[name]
 }
 
 // repository is the folder of this repository.

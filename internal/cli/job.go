@@ -48,7 +48,8 @@ func (a *cli) jobListCmd() *cobra.Command {
 		Short: "List jobs, with how long each took and what happened",
 		Long: `List jobs: those that need an operator first, then the unfinished ones, then the newest. TOOK is the time that workers
 spent on a job. NOTHING_TO_DO is a NOT_COMMITTED job that found no work, and DONE a COMMITTED check, which changes
-nothing. -o wide adds why each job was ordered, and the details of the protocol.
+nothing. DAMAGED is a COMMITTED verify that found damage. -o wide adds why each job was ordered, and the details of
+the protocol.
 
 A job is listed when it meets all the conditions given. --state failed lists the jobs that ended without success and
 were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, or how long ago, like 24h.`,

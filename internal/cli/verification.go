@@ -205,12 +205,14 @@ func (v *verification) take(t *checkedTable, o *order) {
 	}
 	t.Next = ""
 	switch failure := o.failure(); {
-	case report.Damaged():
+	case o.job != nil && o.job.LeftDamage():
 		t.State = stateDamaged
 		if report.Repairable() {
 			t.Next = repairCommand(t.Table, v.options, report) + v.sameMaster()
 		}
-		if o.job.Result.Outcome == job.OutcomeStale {
+		if report.Repaired {
+			t.Message = text.Happened(*o.job)
+		} else if o.job.Result.Outcome == job.OutcomeStale {
 			t.Message = "nothing was changed: the table is no longer as it was, and the repair would now have another loss"
 		}
 	case failure != nil:

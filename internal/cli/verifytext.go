@@ -84,7 +84,7 @@ func (v *verification) repairedText(out *page) {
 		case t.State == stateDamaged && !r.Repaired:
 			fmt.Fprintf(out, "\n%s: %s\n", t.Table, cmp.Or(t.Message, "not repaired"))
 			reportText(out, r)
-		case r != nil && r.Repaired:
+		case r != nil && r.Repaired && t.State != stateFailed:
 			repairCard(out, t)
 		default:
 			fmt.Fprintf(out, "\n%s: the repair has not finished\n", t.Table)
@@ -111,7 +111,7 @@ func repairCard(out *page, t *checkedTable) {
 	c := newCard(out)
 	if plan := t.Report.Plan; plan != nil {
 		c.add("loss", text.Loss(plan.Loss))
-		c.add("still damaged", plan.Obstacle)
+		c.add("still damaged", cmp.Or(plan.Obstacle, t.Message))
 	}
 	if t.Report.Record != "" {
 		c.addf("record", "%s, with all that was set aside", t.Report.Record)

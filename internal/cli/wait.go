@@ -92,7 +92,7 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 		return err
 	}
 	switch wrong := text.WrongIndexes(j); {
-	case j.Report().Damaged():
+	case j.LeftDamage():
 		return &statusError{status: exitDamaged}
 	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
 		return &statusError{

@@ -91,7 +91,7 @@ func Happened(j api.Job) string {
 		return done(j)
 	case len(j.LateResults) > 0:
 		return "a result came too late to count: " + j.LateResults[len(j.LateResults)-1].Code.Meaning()
-	case r.Outcome == job.OutcomeDamaged: // its message begins with a long URI
+	case r.Outcome == job.OutcomeDamaged && r.Integrity == nil: // its message begins with a long URI
 		return "unreadable file: " + oneLine(strings.ReplaceAll(r.Message, j.Target.Locator+"/", ""))
 	}
 	return oneLine(r.Cause())

@@ -86,7 +86,7 @@ func Loss(loss integrity.Loss) string {
 // finding says what is wrong with a file, and which rows and versions that affects.
 func finding(f integrity.Finding) string {
 	text := fmt.Sprintf("%s file %s is %s", f.Kind, f.File, f.Problem)
-	if f.Detail != "" {
+	if f.Detail != "" && f.Detail != "it is "+f.Problem {
 		text += " (" + oneLine(f.Detail) + ")"
 	}
 	var affected []string

@@ -19,6 +19,9 @@ func Change(j api.Job) string {
 	if j.Target.IndexName == "" {
 		text = fmt.Sprintf("%s %s", j.Spec.Mutation, TableName(j.Target))
 	}
+	if undone := j.Spec.Undoes; undone.Job != 0 {
+		text += fmt.Sprintf(": the %s of job %d", undone.Mutation, undone.Job)
+	}
 	if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
 	}
@@ -125,6 +128,9 @@ func Noop(j api.Job) bool {
 func State(j api.Job) string {
 	if Noop(j) {
 		return "NOTHING_TO_DO"
+	}
+	if Checked(j) && j.LeftDamage() {
+		return "DAMAGED"
 	}
 	if Checked(j) {
 		return "DONE"

@@ -57,6 +57,13 @@ const (
 // one that is UNKNOWN.
 const Outcome Code = "OUTCOME"
 
+// What a job has found out about damage to its table, or done about it.
+const (
+	TableDamaged  Code = "TABLE_DAMAGED"
+	TableRepaired Code = "TABLE_REPAIRED"
+	JobUndone     Code = "JOB_UNDONE"
+)
+
 // Closed says that the job waits for nothing and holds nothing.
 const Closed Code = "CLOSED"
 

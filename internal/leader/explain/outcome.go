@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
 // outcome says how a job ended, on whose request, and on what evidence. For an UNKNOWN job unknown does that, and says
@@ -14,11 +15,31 @@ func (x *explanation) outcome() {
 		return
 	}
 	next := ""
-	if x.rec.Failed() && x.rec.CheckRetry() == nil && x.rec.Result.Outcome != job.OutcomeRejected {
+	if x.rec.Failed() && x.rec.CheckRetry() == nil && x.rec.Result.Outcome != job.OutcomeRejected && x.rec.Report() == nil {
 		next = fmt.Sprintf("once the cause is fixed: lancemaster job retry %d", x.rec.ID)
 	}
 	x.say(Outcome, next, "%s", x.ended())
 	x.resultCodes()
+	x.integrity()
+}
+
+// integrity says what an ended job means for a damaged table, and what follows from an undo.
+func (x *explanation) integrity() {
+	rec, repair := x.rec, job.RepairCommand(x.rec.Target.DisplayName())
+	if report := rec.Report(); report != nil && report.Repaired {
+		x.say(TableRepaired, fmt.Sprintf("to take it back: lancemaster undo %d", rec.ID), "what the repair has set aside is in the table's folder %s", report.Record)
+	}
+	switch undone := rec.Spec.Undoes; {
+	case rec.LeftDamage():
+		x.say(TableDamaged, fmt.Sprintf("see the files with: lancemaster job show %d; repair them with: %s", rec.ID, repair), "the table had damaged files when the job ended")
+	case rec.Result.Outcome == job.OutcomeDamaged:
+		x.say(TableDamaged, "repair it with: "+repair+" --read-data", "a file of the table could not be read")
+	case undone.Job == 0, !rec.WentWell():
+	case undone.Mutation == mutation.Repair:
+		x.say(JobUndone, "to repair it again: "+repair, "the repair of job %d is undone, which brought the damage back; a rule does not redo it", undone.Job)
+	default:
+		x.say(JobUndone, "", "job %d on index %s is undone; a rule does not redo it", undone.Job, undone.Index)
+	}
 }
 
 // ended puts a job's result into words; none where it has no result.

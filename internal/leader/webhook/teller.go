@@ -193,7 +193,7 @@ func (t *teller) tellJob(ctx context.Context, e job.Event) error {
 	if err != nil {
 		return err
 	}
-	if rec == nil || rec.Creator == job.ActorSystem && e.To != job.StateUnknown && (rec.Result == nil || rec.Result.Outcome != job.OutcomeRejected) {
+	if rec == nil || rec.Creator == job.ActorSystem && e.To != job.StateUnknown && !remarkable(rec) {
 		return nil // removed since, or everyday upkeep: it counts if a table falls behind
 	}
 	text, details := t.cfg.Describe(rec)
@@ -205,6 +205,15 @@ func (t *teller) tellJob(ctx context.Context, e job.Event) error {
 	}
 	t.sent[e.Job] = true
 	return nil
+}
+
+// remarkable reports whether people must hear of a job that maintenance has ordered. A damaged table is verified again and
+// again, so only new damage counts.
+func remarkable(rec *job.Record) bool {
+	if found := rec.Report(); found != nil {
+		return found.Repaired || rec.FoundNewDamage()
+	}
+	return rec.Result != nil && rec.Result.Outcome == job.OutcomeRejected
 }
 
 // tellTables tells once a minute what has become worse since.

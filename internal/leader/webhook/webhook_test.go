@@ -19,6 +19,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -428,4 +429,24 @@ func TestMessage(t *testing.T) {
 			t.Errorf("got %+v", m)
 		}
 	})
+}
+
+func TestMaintenanceTellsOfNewDamageAndOfRepairs(t *testing.T) {
+	damage := []integrity.Finding{{File: "data/a.lance", Scope: integrity.Current}}
+	for name, c := range map[string]struct {
+		report   integrity.Report
+		suspects []string
+		told     bool
+	}{
+		"no damage":    {},
+		"new damage":   {report: integrity.Report{Findings: damage}, told: true},
+		"known damage": {report: integrity.Report{Findings: damage}, suspects: []string{"data/a.lance"}},
+		"old versions": {report: integrity.Report{Findings: []integrity.Finding{{File: "data/b.lance", Scope: integrity.History}}}},
+		"a repair":     {report: integrity.Report{Findings: damage, Repaired: true}, suspects: []string{"data/a.lance"}, told: true},
+	} {
+		rec := &job.Record{Spec: job.Spec{Integrity: integrity.Options{Suspects: c.suspects}}, Result: &job.Result{Integrity: &c.report}}
+		if remarkable(rec) != c.told {
+			t.Errorf("%s: told is %t", name, !c.told)
+		}
+	}
 }
