@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -42,6 +43,9 @@ func (d oneJob) Loss() string {
 	}
 	return ""
 }
+
+// IsRepair reports whether to undo the job brings damage back.
+func (d oneJob) IsRepair() bool { return d.Job.Spec.Mutation == mutation.Repair }
 
 // Undoable reports whether the job can be taken back, as far as its record tells.
 func (d oneJob) Undoable() bool {

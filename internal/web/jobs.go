@@ -108,7 +108,7 @@ func badgeOf(j api.Job) badge {
 		return badge{"", "nothing to do"}
 	case text.Checked(j) && len(text.WrongIndexes(j)) > 0:
 		return badge{"bad", text.Fault(j)}
-	case j.Report().Damaged():
+	case j.LeftDamage():
 		return badge{"bad", "damaged"}
 	case j.State == job.StateCommitted:
 		return badge{"good", lower(text.State(j))}

@@ -29,6 +29,8 @@ type table struct {
 	Jobs    jobList
 	Under   *rule.Rule // the rule that counts, or nil
 	NoGoal  goalFields
+	// Examined is the newest job with a report on damage, or nil. Unlike Verified, it is also known if the table does not open.
+	Examined *api.Job
 }
 
 // index is one of a table's indexes.
@@ -108,6 +110,9 @@ func tablePage(v *visit) (string, any, error) {
 	jobs, err := get[api.Jobs](v, "/jobs", url.Values{"table": {name}, "limit": {"100"}})
 	if unread != nil && (err != nil || len(jobs.Jobs) == 0 && d.Unread.Status == http.StatusNotFound) {
 		return "", nil, unread
+	}
+	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil }); i >= 0 {
+		d.Examined = &jobs.Jobs[i]
 	}
 	rows := folded(jobs.Jobs)
 	d.Jobs = jobList{Rows: rows[:min(len(rows), tableJobs)], OfOneTable: true}

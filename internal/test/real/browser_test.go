@@ -3,9 +3,11 @@
 package real
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -132,6 +134,28 @@ func browseForTrouble(t *testing.T) {
 		"home": "/", "tables": "/tables", "table": "/tables/local/shop/products", "unreadable": "/tables/local/shop/returns", "jobs": "/jobs",
 		"job": "/jobs/3", "rules": "/rules", "rule": "/rules/edit?tables=local/shop/*",
 	})
+	repairAfterCrash(b, folder)
+}
+
+// Somebody verifies a table whose newest manifest is empty, repairs it, and takes that back.
+func repairAfterCrash(b *tab, folder string) {
+	const tick = `document.querySelector("[name=confirmed]").checked = true`
+	second := filepath.Join(folder, "scratch/experiment.lance/_versions/18446744073709551613.manifest")
+	crashed := time.Now().Add(-time.Hour) // a new file may still be written
+	if err := errors.Join(os.WriteFile(second, nil, 0o644), os.Chtimes(second, crashed, crashed)); err != nil {
+		b.t.Fatal(err)
+	}
+	b.open("/tables/local/scratch/experiment")
+	b.submit("/do/verify", "", "")
+	b.says("I accept this plan")
+	b.lookAt("verified")
+	b.holds(tick)
+	b.submit("/do/repair", "", "")
+	b.says("Bring the damage back")
+	b.lookAt("repaired")
+	b.holds(tick)
+	b.submit("/do/undo", "", "")
+	b.says("has its damage again")
 }
 
 func absolute(t *testing.T, path string) string {
