@@ -20,6 +20,7 @@ from engine import faults
 from engine.job import Job
 from engine.outcome import Failure, Outcome, brief
 from engine.protocol import Result
+from engine.safety import manifest
 
 PAUSES: tuple[float, ...] = (1, 5, 20)  # seconds before the same commit is sent again
 
@@ -72,7 +73,11 @@ class Guard:
 
     def segments(self, ds: LanceDataset) -> list[Index]:
         name = self.job.index
-        return [stub(s.uuid, name) for d in ds.describe_indices() if d.name == name for s in d.segments]
+        seen = [s.uuid for d in ds.describe_indices() if d.name == name for s in d.segments]
+        # pylance ignores the damaged vector index of an old writer.
+        stored = manifest.segments(self.table, ds) if self.job.damaged else {}
+        ignored = [uid for uid in self.job.damaged if stored.get(uid) == name and uid not in seen]
+        return [stub(uid, name) for uid in seen + ignored]
 
     def gone(self, ds: LanceDataset, commits: dict[int, Transaction]) -> int:
         """Find a version without the index, or return 0."""

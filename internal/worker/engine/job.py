@@ -33,7 +33,7 @@ class Job:
         self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False
-        self.repairs = False  # it replaces an index that is known to be damaged
+        self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
 
     def count(self, **more: int) -> None:
         """Add to the figures. The supervisor hears of it at once, since the process may be killed before its result."""

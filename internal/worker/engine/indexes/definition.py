@@ -14,7 +14,7 @@ from lance.file import LanceFileSession
 from lance.indices import IndexConfig
 
 from engine import damage
-from engine.indexes.kinds import STREAMING
+from engine.indexes.kinds import KINDS, STREAMING
 from engine.job import Job
 from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome
 from engine.protocol import Request
@@ -63,6 +63,7 @@ NO_WORDS = ("ngram", "code", "auto")  # tokenizers that have their own defaults 
 TEXT_FORMAT_3 = {"base_tokenizer": "code", "block_size": 256, "document_granularity": "list_element"}
 PQ_BITS = 8
 PARTITION_LENGTHS = 3  # the field of Lance's protobuf message IVF
+CODE_COLUMNS = {"flat": "IVF_FLAT", "__pq_code": "IVF_PQ", "__sq_code": "IVF_SQ"}  # of auxiliary.idx
 
 
 # Lance builds an uncommitted JSON index, but pylance's list of such types lacks it. The self-test shows if this works.
@@ -112,6 +113,11 @@ def is_vector(index_type: str) -> bool:
     return index_type.startswith("IVF")
 
 
+def is_filter(index_type: str) -> bool:
+    """Say whether queries give the same answers without such an index."""
+    return index_type in KINDS and not is_vector(index_type) and index_type not in ("INVERTED", "MINHASHLSH")
+
+
 def type_of(index: IndexDescription) -> str:
     return str(index.index_type).upper().replace("LABELLIST", "LABEL_LIST")
 
@@ -150,17 +156,25 @@ def read_vector(old: Definition, job: Job, ds: LanceDataset, index: IndexDescrip
         graph = largest.get("sub_index", {}).get("params", {})
         old.parameters |= {key: graph[key] for key in GRAPH if key in graph}
         old.partitions = largest.get("num_partitions", 0)
-    old.partitions = old.partitions or partitions_in_files(job, index)
+    old.partitions = old.partitions or in_vector_files(job, old.name, index.segments[0].uuid).partitions
 
 
-def partitions_in_files(job: Job, index: IndexDescription) -> int:
-    """Count the partitions of a damaged index. Each of its two files lists them."""
-    for name in ("index.idx", "auxiliary.idx"):
-        with unless_damaged(job, index.name), contextlib.suppress(LookupError):
-            reader = job.table.files.reader(f"_indices/{index.segments[0].uuid}/{name}")
-            ivf = reader.read_global_buffer(int((reader.metadata().schema.metadata or {})[b"lance:ivf"]))
-            return len(manifest.numbers(dict(manifest.fields(ivf))[PARTITION_LENGTHS]))
-    return 0
+def in_vector_files(job: Job, name: str, segment: str) -> Definition:
+    """Read what the whole files of a damaged vector index say. Without index.idx, nothing shows that it had a graph."""
+    old = Definition(name, "")
+    for file in ("auxiliary.idx", "index.idx"):
+        with unless_damaged(job, name), contextlib.suppress(LookupError):
+            reader = job.table.files.reader(f"_indices/{segment}/{file}")
+            schema = reader.metadata().schema
+            said = {key.decode(): value.decode() for key, value in (schema.metadata or {}).items()}
+            ivf = reader.read_global_buffer(int(said["lance:ivf"]))
+            old.partitions = len(manifest.numbers(dict(manifest.fields(ivf))[PARTITION_LENGTHS]))
+            said |= json.loads(said.get("lance:index", "{}"))
+            old.parameters["metric"] = said["distance_type"]
+            old.type = said.get("type") or CODE_COLUMNS[schema.names[1]]
+            codes = json.loads(json.loads(said["storage_metadata"])[0])
+            old.parameters |= {"num_bits": codes["nbits"], "num_sub_vectors": codes["num_sub_vectors"]}
+    return old
 
 
 def read_scalar(old: Definition, job: Job, ds: LanceDataset, index: IndexDescription) -> None:
@@ -209,7 +223,7 @@ def unless_damaged(job: Job, index: str) -> Iterator[None]:
     try:
         yield
     except BaseException as error:  # a panic in Lance is no Exception
-        known = job.repairs and not re.search(f"{DENIED}|{UNREACHABLE}", str(error))
+        known = job.damaged and not re.search(f"{DENIED}|{UNREACHABLE}", str(error))
         if not known and "not found" not in str(error).lower() and not damage.find(job.table, index, error):
             raise
 

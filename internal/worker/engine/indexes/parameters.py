@@ -50,6 +50,8 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
         raise Failure(Outcome.UNSUPPORTED, f"column {job.request['column_name']!r} has no GeoArrow extension type")
     if kind.partition and "num_partitions" not in found:
         found |= definition.partitioning(old, name, rows, kind.partition, job.request.get("max_num_partitions", 4096))
+        if job.damaged and old and 0 < old.partitions <= rows:  # the application's nprobes is meant for these
+            found["num_partitions"] = old.partitions
     if "num_sub_vectors" in kind.properties and "num_sub_vectors" not in found:
         found["num_sub_vectors"] = sub_vectors(job, ds, step=2 if found.get("num_bits") == HALF_BYTE else 1)
     return found

@@ -28,7 +28,10 @@ CACHE = 64 << 20  # bytes of metadata, and of indexes
 KEPT = 8  # open versions
 # Fields of Lance's protobuf messages.
 TRANSACTION_FILE, WRITER, TRANSACTION_SECTIONS = 12, 13, (21, 23)  # of Manifest
-COVERAGE, BASE, FILES = 5, 9, 10  # of IndexMetadata
+FIELDS, COVERAGE, DETAILS, BASE, FILES = 2, 5, 6, 9, 10  # of IndexMetadata
+REUSE_INDEX, EXTERNAL = b"FragmentReuseIndexDetails", 2  # a kind of details, and its field that names a file
+# What Lance says of a manifest that is a valid message, but makes no sense.
+SENSELESS = r"LanceError\(Schema\)|unknown cookie value"
 
 
 class Roots:
@@ -62,8 +65,17 @@ class Segment:
 
     name: str
     folder: File
+    fields: tuple[int, ...]
     fragments: frozenset[int]
     listed: tuple[File, ...]  # old writers list none
+
+    @property
+    def id(self) -> str:
+        return self.folder.path.rpartition("/")[2]
+
+    @property
+    def is_system(self) -> bool:
+        return self.name.startswith("__lance")
 
 
 @dataclass(frozen=True)
@@ -95,6 +107,10 @@ class Version:
         }
         indexes = section(content, self._top.get(manifest.INDEX_SECTION))
         self.segments = [self._segment(entry) for number, entry in manifest.fields(indexes) if number == 1]
+        paths = [file.path for f in self.fragments.values() for file in f.files]
+        paths += [file.path for segment in self.segments for file in segment.listed]
+        if re.search(r"[\x00-\x1f]", "".join(paths) + self._top.get(TRANSACTION_FILE, b"").decode()):
+            raise CorruptError("the name of a file in it is overwritten")
 
     def _locate(self, base: int | None, folder: str, name: str) -> tuple[str, str]:
         if base is None:
@@ -107,13 +123,15 @@ class Version:
         found = dict(fields)
         uid = uuid.UUID(bytes=dict(manifest.fields(found[manifest.SEGMENT_ID]))[1])
         root, folder = self._locate(found.get(BASE), "_indices/", str(uid))
-        listed = [dict(manifest.fields(value)) for number, value in fields if number == FILES]
+        entries = [dict(manifest.fields(value)) for number, value in fields if number == FILES]
+        sizes = {entry[1]: entry.get(2, 0) for entry in entries} or external_details(found.get(DETAILS, b""))
         covered = bitmap(found[COVERAGE]) if found.get(COVERAGE) else []
         return Segment(
             found.get(manifest.SEGMENT_NAME, b"").decode(),
             File(root, folder, "index"),
+            tuple(manifest.numbers(found.get(FIELDS, b""))),
             frozenset(covered),
-            tuple(File(root, f"{folder}/{file[1].decode()}", "index", file.get(2, 0)) for file in listed),
+            tuple(File(root, f"{folder}/{name.decode()}", "index", size) for name, size in sizes.items()),
         )
 
     def data_files(self, fragment: FragmentMetadata) -> list[File]:
@@ -126,7 +144,7 @@ class Version:
         if not deletions or not path:
             return None
         at = self._locate(deletions.base_id, "_deletions/", path.removeprefix("_deletions/"))
-        return File(*at, "deletion", rows=deletions.num_deleted_rows)
+        return File(*at, "deletion", rows=deletions.num_deleted_rows, of_rows=fragment.physical_rows)
 
     def files_of(self, fragment: FragmentMetadata) -> list[File]:
         return [*self.data_files(fragment), *filter(None, [self.deletion_file(fragment)])]
@@ -196,7 +214,7 @@ class Line:
             raise CorruptError("it is missing")
         check_format(self.manifests[number].path, content)
         try:
-            with decoding(only=f"{UNDECODABLE}|was not found"):  # Lance reads other files, too
+            with decoding(only=f"{UNDECODABLE}|{SENSELESS}|was not found"):  # Lance reads other files, too
                 ds = self.locate(number).open(self._session)
             with decoding():
                 if ds.version != number:
@@ -227,6 +245,14 @@ class Line:
             return number >= last or (version is not None and version.needs(file, fragment))
 
         return self.whole[bisect.bisect_left(self.whole, True, hi=self.whole.index(last), key=needs)]
+
+
+def external_details(details: bytes) -> dict[bytes, int]:
+    """Return the file, with its size, in which a large fragment reuse index keeps its details."""
+    packed = dict(manifest.fields(details))  # a protobuf Any
+    content = dict(manifest.fields(packed.get(2, b""))) if packed.get(1, b"").endswith(REUSE_INDEX) else {}
+    file = dict(manifest.fields(content.get(EXTERNAL, b"")))  # its path, offset and size
+    return {file[1]: file.get(2, 0) + file.get(3, 0)} if file else {}
 
 
 def inline_transaction(content: bytes, fields: dict[int, Any]) -> bytes:

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, replace
 
-from engine.integrity import rebuild, record, spares, tail
+from engine.indexes.definition import is_filter
+from engine.integrity import rebuild, spares, tail
 from engine.integrity.flaws import File, inspect
 from engine.integrity.lines import HINT, Line, Version
+from engine.integrity.record import Past
 from engine.integrity.report import MOST, Loss, counted, some
 from engine.integrity.rows import Rows, Way
 from engine.integrity.survey import Survey, of
-from engine.outcome import Failure, Outcome
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
 
@@ -23,6 +24,7 @@ class Step:
     text: str
     risk: bool = False  # it loses something, so it is a part of what a person accepts
     automatic: bool = True
+    goal: str = ""  # what is accepted, if the text changes while the step is carried out
 
 
 class Plan:
@@ -38,9 +40,11 @@ class Plan:
         self.spares = spares.find(survey)
         self.aside: list[str] = []  # paths, in the order in which they go
         self.ways: list[tuple[Version, Way]] = []
-        self.indexes: list[tuple[Version, str, bool]] = []  # and whether it can be rebuilt
-        self.lost: list[str] = []
-        self._recorded = record.lost(survey.roots.own) if survey.flaws else set()
+        self.indexes: list[rebuild.Damaged] = []
+        self.lost: list[str] = []  # this and the next two are for the record
+        self.crashed: list[str] = []
+        self.abandoned: list[str] = []
+        self._past = Past.of(survey.roots.own) if survey.flaws else Past()
 
         self._restore()
         for line in survey.lines:
@@ -54,19 +58,20 @@ class Plan:
     def scope(self, file: File) -> str:
         if self.survey.uses[file].current:
             return CURRENT
-        return RECORDED if self.survey.roots.name(file) in self._recorded and file not in self.spares else HISTORY
+        return RECORDED if self.survey.roots.name(file) in self._past.lost and file not in self.spares else HISTORY
 
     @property
     def needed(self) -> bool:
         return any(self.scope(file) != RECORDED for file in self.survey.flaws)
 
     @property
-    def risks(self) -> list[str]:
-        return [step.text for step in self.steps if step.risk]
+    def risks(self) -> dict[str, str]:
+        """Return the text of each step that loses something, by its goal."""
+        return {step.goal or step.text: step.text for step in self.steps if step.risk}
 
     @property
     def id(self) -> str:
-        return hashlib.sha256("\n".join(self.risks).encode()).hexdigest()[:16]
+        return hashlib.sha256("\n".join(self.risks.values()).encode()).hexdigest()[:16]
 
     @property
     def automatic(self) -> bool:
@@ -129,24 +134,28 @@ class Plan:
 
     def _set_aside_newest(self, head: Version, numbers: list[int]) -> None:
         commits = max(numbers) - head.number
-        found = tail.after(self.survey, head, commits)
+        found = tail.after(self.survey, head, commits, self._past.abandoned)
         text = f"set aside {versions(numbers)}{of(head.line)}, so that version {head.number} counts"
-        if found.unknown < commits:
-            text += f", which {'at least ' if found.unknown and found.loss.rows_lost else ''}{found.loss}"
-        if found.unknown:
+        unknown = found.loss.unknown_commits
+        if not unknown or found.loss.rows_lost or found.loss.rows_returned:
+            text += f", which {'at least ' if unknown and found.loss.rows_lost else ''}{found.loss}"
+        if unknown:
             text += (
-                f"; what {counted(found.unknown, 'commit')} changed is not known: "
-                "rows that were written then are lost, and rows that were deleted then come back"
+                f"; what {counted(unknown, 'commit')} changed cannot be counted: "
+                "rows and columns that were written then are lost, and those that were deleted then come back"
             )
         # A cleanup may have left only a far older version. And Lance may still read a manifest that has its footer.
         footer = any(self.survey.flaws[head.line.manifests[number]].decoded for number in numbers)
-        self.steps.append(Step("set_aside", text, risk=True, automatic=commits == len(numbers) and not footer))
+        automatic = commits == len(numbers) and not footer
+        goal = f"let version {head.number}{of(head.line)} count"
+        self.steps.append(Step("set_aside", text, risk=True, automatic=automatic, goal=goal))
+        self.abandoned += found.transactions + found.leftovers
         self.loss += found.loss
         self.leftovers += found.leftovers
 
     def _mend_rows(self, head: Version) -> bool:
         """Plan the commit that makes a version readable. Say whether it will be."""
-        rows, wanted = Rows(self.survey, head, set(self.spares)), self.survey.options.get("strategy")
+        rows, wanted = Rows(self.survey, head, set(self.spares), self._past), self.survey.options.get("strategy")
         if not rows.damage:
             return True
         if foreign := {file.root for files in rows.damage.values() for file in files} - {self.survey.roots.own.uri}:
@@ -161,7 +170,8 @@ class Plan:
             )
             return False
         harmless = not (way.loss.readable_rows_lost or way.settled_rows or way.changes_values)
-        automatic = not way.strategy or (harmless and rows.crashed())
+        automatic = not way.strategy or (harmless and rows.crashed)
+        self.crashed += [file.path for file in rows.lost_files if rows.crashed]
         self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
         self.ways.append((head, way))
         self.loss += way.loss
@@ -169,22 +179,22 @@ class Plan:
 
     def _mend_indexes(self, head: Version) -> None:
         survey = self.survey
-        damaged = {s.name for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.spares.keys()}
-        for name in sorted(damaged):
-            if name.startswith("__lance"):
-                self.obstacles.append(f"only Lance can write {name}; restore its files with --from COPY")
+        damaged = [s for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.spares.keys()]
+        if system := [s.name for s in damaged if s.is_system]:  # the others cannot be read without it
+            self.obstacles.append(f"only Lance can write {system[0]}; restore its files with --from COPY")
+            return
+        for name in sorted({s.name for s in damaged}):
+            index, what = rebuild.assess(survey.job, head, name), f"the index {name}{of(head.line)}"
+            index = replace(index, obstacle=index.obstacle or self._past.unbuildable.get(index.segments[0], ""))
+            self.indexes.append(index)
+            if not index.obstacle:
+                self.steps.append(Step("rebuild_index", f"rebuild {what}"))
                 continue
-            try:
-                rebuild.builder(survey.job, head, name)
-            except Failure as failure:
-                if failure.outcome != Outcome.REFUSED:
-                    raise
-                text = f"drop the index {name}{of(head.line)}, which cannot be rebuilt as it was ({failure}); "
-                self.steps.append(Step("drop_index", f"{text}create it again", risk=True, automatic=False))
-                self.indexes.append((head, name, False))
-            else:
-                self.steps.append(Step("rebuild_index", f"rebuild the index {name}{of(head.line)}"))
-                self.indexes.append((head, name, True))
+            # Without its index, a text search fails, and a vector search has another default metric.
+            text = (
+                f"drop {what}, which cannot be rebuilt as it was ({index.obstacle}); create it again in the application"
+            )
+            self.steps.append(Step("drop_index", text, risk=True, automatic=is_filter(index.type), goal=f"drop {what}"))
 
     def _record(self) -> None:
         files = [file for file in self.survey.flaws if file not in self.spares and self.scope(file) == HISTORY]
@@ -197,11 +207,11 @@ class Plan:
         found = {
             "id": self.id,
             "automatic": self.automatic,
-            "loss": asdict(self.loss),
+            "loss": self.loss.report(),
             "strategy": next((way.strategy for _, way in self.ways if way.strategy), ""),
             "steps": [{"action": step.action, "text": step.text} for step in self.steps[:MOST]],
             "alternatives": [
-                {"strategy": way.strategy, "text": way.steps[-1][1], "loss": asdict(way.loss)}
+                {"strategy": way.strategy, "text": way.steps[-1][1], "loss": way.loss.report()}
                 for way in self.others[:2]
             ],
             "leftovers": self.leftovers[:MOST],

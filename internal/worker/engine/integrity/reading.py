@@ -12,15 +12,15 @@ from lance.file import LanceFileReader
 from lance.fragment import FragmentMetadata
 
 from engine.integrity import sandbox
-from engine.integrity.flaws import FOOTER, CorruptError, File, Flaw, decoding, format_of
+from engine.integrity.flaws import CorruptError, File, Flaw, decoding, stands_alone
 from engine.integrity.lines import Location, Roots, Version
 from engine.maintenance.blobs import holds_blobs
 
 BATCH, MOST_ROWS = 8 << 20, 8192  # bytes and rows of a batch
 BUFFER = 64 << 20  # bytes; Lance would read 2 GB ahead
 GROUP, GROUP_FRAGMENTS = 256 << 20, 256  # what one scan takes; small fragments would spend their time on starting scans
-FIRST_READABLE = (0, 3)  # the oldest file format that can be read without its table
 PACKED, DEDICATED = 1, 2  # kinds of blobs that are in files beside their data file
+EXTERNAL = 3  # the kind that is only a URI
 ROW_IN_FRAGMENT = (1 << 32) - 1
 
 Found = dict[File, Flaw]
@@ -46,11 +46,11 @@ def names(fields: list[Any]) -> dict[str, str]:
     return {f"c{i}": "`" + field.name().replace("`", "``") + "`" for i, field in enumerate(fields)}
 
 
-def has_blobs(version: Version) -> bool:
+def blob_columns(version: Version) -> list[Any]:
     def legacy(field: Any) -> bool:
         return "lance-encoding:blob" in field.metadata or any(map(legacy, field.children()))
 
-    return any(holds_blobs(field) or legacy(field) for field in version.ds.lance_schema.fields())
+    return [field for field in version.ds.lance_schema.fields() if holds_blobs(field) or legacy(field)]
 
 
 class Reader:
@@ -59,7 +59,7 @@ class Reader:
     def __init__(self, version: Version, progress: Progress = lambda _: None) -> None:
         self.version, self.progress = version, progress
         self.blob_bytes: dict[int, int] = {}  # by fragment
-        self._blobs = has_blobs(version)
+        self._blobs = names(blob_columns(version))
 
     def size(self, fragment: FragmentMetadata) -> int:
         roots, files = self.version.line.roots, self.version.data_files(fragment)
@@ -75,10 +75,11 @@ class Reader:
 
     def decode(self, fragments: list[FragmentMetadata], whole: bool = True, **options: Any) -> None:
         """Raise CorruptError unless the fragments give their rows."""
-        if self._blobs:
-            options["blob_handling"] = "all_binary"
         version, expected = self.version, sum(f.num_rows for f in fragments)
-        rows = sandbox.call(decode_rows, version.line.locate(version.number), self._options(fragments) | options)
+        location, options = version.line.locate(version.number), self._options(fragments) | options
+        rows, external = sandbox.call(decode_rows, location, options)
+        if self._blobs and not external:  # Lance would follow their URIs, and those files are not the table's
+            sandbox.call(decode_rows, location, {"columns": self._blobs, "blob_handling": "all_binary"} | options)
         if whole and rows != expected:
             raise CorruptError(f"it gives {rows:,} rows instead of {expected:,}")
 
@@ -161,14 +162,27 @@ def scan(ds: LanceDataset, fragments: list[int], **options: Any) -> Iterator[pa.
     yield from ds.scanner(fragments=chosen, **ahead, **options).to_batches()
 
 
-def decode_rows(location: Location, options: dict[str, Any]) -> int:
+def decode_rows(location: Location, options: dict[str, Any]) -> tuple[int, bool]:
+    """Count the rows, and say whether one has an external blob."""
     ds, rows = location.open(), 0
+    external = False
     with decoding():
         for batch in scan(ds, **options):
             for column in batch.columns:
                 column.validate(full=not is_temporal(column.type))
+                external = external or has_external_blob(column)
             rows += batch.num_rows
-    return rows
+    return rows, external
+
+
+def has_external_blob(column: pa.Array) -> bool:
+    if "blob_uri" not in str(column.type):
+        return False
+    if not pa.types.is_struct(column.type):
+        return has_external_blob(column.values)
+    if {"kind", "blob_uri"} <= {field.name for field in column.type}:
+        return EXTERNAL in column.field("kind").to_pylist()
+    return any(map(has_external_blob, column.flatten()))
 
 
 def is_temporal(kind: pa.DataType) -> bool:
@@ -184,10 +198,9 @@ def blob_file(data: File, number: int, size: int) -> File:
 def check_file(roots: Roots, file: File, start: float = 0, end: float = 1) -> Flaw | None:
     """Decode a file by itself, between two shares of its rows. One in another format than Lance's own passes."""
     place = roots[file.root]
-    size = place.size(file.path) or 0
-    found = format_of(place.read(file.path, max(size - FOOTER, 0), min(size, FOOTER)))
-    if not found or found < FIRST_READABLE:
+    if not stands_alone(place, file.path):
         return None
+    size = place.size(file.path) or 1
     try:
         sandbox.call(decode_file, f"{place.uri}/{file.path}", roots.table.options, size, (start, end))
     except CorruptError as error:

@@ -1,19 +1,31 @@
-"""Rebuilds a damaged index as it was, with the code and the checks of any other build."""
+"""Rebuilds a damaged index as it was, with the code and the checks of any other build, or else drops it."""
 
 from __future__ import annotations
 
+import contextlib
+import json
 import uuid
+from dataclasses import dataclass, field, replace
 
-from engine.commit import Guard
+from lance import LanceOperation
+
+from engine import faults
+from engine.commit import Guard, stub
 from engine.indexes import definition
+from engine.indexes.build import requested
 from engine.indexes.create import create
+from engine.indexes.definition import Parameters
 from engine.indexes.kinds import KINDS
+from engine.integrity import swap
 from engine.integrity.flaws import CorruptError, decoding
 from engine.integrity.lines import Version
 from engine.integrity.record import Record
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Supervisor
+from engine.safety import autocleanup, disk, flags, memwal, readers
+
+PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAILED)
 
 
 class Within(Supervisor):
@@ -29,41 +41,100 @@ class Within(Supervisor):
         self._supervisor.memory(need)
 
 
-def builder(job: Job, head: Version, name: str) -> Job:
-    """Return the job that rebuilds an index, or fail with the reason why the same index cannot be built."""
+@dataclass(frozen=True)
+class Damaged:
+    """A damaged index of a newest version."""
+
+    head: Version
+    name: str
+    type: str = ""  # empty if it is not known
+    column: str = ""
+    properties: Parameters = field(default_factory=dict)  # that its manifest lacks
+    obstacle: str = ""  # why it cannot be rebuilt
+
+    @property
+    def segments(self) -> list[str]:
+        return [segment.id for segment in self.head.segments if segment.name == self.name]
+
+
+def assess(job: Job, head: Version, name: str) -> Damaged:
+    """Find out how an index was built, and whether that can be repeated."""
+    index = describe(job, Damaged(head, name))
+    if index.type not in KINDS:
+        return replace(index, obstacle="only its damaged files knew how it was built")
+    build = builder(job, index)
     try:
-        with decoding():
-            index = next((d for d in head.ds.describe_indices() if d.name == name), None)
-    except CorruptError:
-        index = None
-    kind = definition.type_of(index) if index else ""
-    if not index or kind not in KINDS:
-        raise Failure(Outcome.REFUSED, "only its damaged files knew how it was built")
+        with contextlib.suppress(CorruptError), decoding():  # some checks read rows, which are repaired first
+            recipe = requested(build, head.ds)
+            readers.check_build(build, head.ds, recipe.type, recipe.settings)
+    except Failure as failure:
+        return replace(index, obstacle=obstacle_in(failure))
+    return index
+
+
+def describe(job: Job, index: Damaged) -> Damaged:
+    ds = index.head.ds
+    with contextlib.suppress(CorruptError), decoding():
+        if found := next((d for d in ds.describe_indices() if d.name == index.name), None):
+            return replace(index, type=definition.type_of(found), column=found.field_names[0])
+    # The manifests of old writers name neither the type nor the metric of a vector index.
+    for segment in (s for s in index.head.segments if s.name == index.name):
+        old = definition.in_vector_files(builder(job, index), index.name, segment.id)
+        if old.type and (column := next((f for f in ds.lance_schema.fields() if (f.id(),) == segment.fields), None)):
+            properties = old.parameters | {"num_partitions": old.partitions}
+            return replace(index, type=old.type, column=column.name(), properties=properties)
+    return index
+
+
+def builder(job: Job, index: Damaged) -> Job:
     request: Request = {
         **job.request,
         "mutation_type": "REPLACE",
         "job_uuid": str(uuid.uuid4()),
         "attempt": 1,
-        "admitted_dataset_version": head.number,
+        "admitted_dataset_version": index.head.number,
         "admitted_transaction": "",
-        "index_name": name,
-        "column_name": index.field_names[0],
-        "index_type": kind,
-        "properties_json": "",
+        "index_name": index.name,
+        "column_name": index.column,
+        "index_type": index.type,
+        "properties_json": json.dumps(index.properties) if index.properties else "",
     }
     request.pop("text_format_version", None)  # it keeps its own
     build = Job(request, Within(job.supervisor))
-    build.table = head.line.table
-    build.repairs = True
-    old = definition.replaced(build, head.ds)
-    if old and old.obstacle:
-        raise Failure(Outcome.REFUSED, old.obstacle)
+    build.table = index.head.line.table
+    build.damaged = job.damaged | set(index.segments)
     return build
 
 
-def rebuild(job: Job, head: Version, name: str, record: Record) -> None:
-    build = builder(job, head, name)
-    record.commit(head.line.branch, head.number, Guard(build).attempts[-1], name)
-    with job.table.synced():
-        create(build)
-    job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
+def obstacle_in(failure: Failure) -> str:
+    """Return the cause of a failure that each build would end with, without its advice. Raise any other."""
+    if failure.retry or failure.outcome not in PERMANENT or isinstance(failure, disk.NoSpace):
+        raise failure
+    return str(failure).partition("; ")[0]
+
+
+def rebuild(job: Job, index: Damaged, record: Record) -> None:
+    """Rebuild an index. If only the build shows that this is impossible, note why for the next plan."""
+    build, line = builder(job, index), index.head.line
+    newest = line.table.open()
+    autocleanup.check(job, newest)  # these two refuse the table, not the index
+    readers.check_segments(build, newest)
+    record.commit(line.branch, index.head.number, Guard(build).attempts[-1], index.name)
+    try:
+        with job.table.synced():
+            create(build)
+    except Exception as error:
+        failure = error if isinstance(error, Failure) else faults.told(error, line.table)
+        if not failure:
+            raise
+        record.add(unbuildable=[[index.segments[0], obstacle_in(failure)]])
+    else:
+        job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
+
+
+def drop(job: Job, index: Damaged, record: Record) -> None:
+    head, job.index = index.head, index.name
+    memwal.check_drop(job, head.ds)
+    flags.check_drop(job, head.ds)
+    operation = LanceOperation.CreateIndex([], [stub(uid, index.name) for uid in index.segments])
+    swap.commit(job, head, operation, record.commit(head.line.branch, head.number, index=index.name))

@@ -7,6 +7,7 @@ import json
 import re
 import uuid
 from collections.abc import Iterable
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 
@@ -25,7 +26,12 @@ class Record:
     set_aside    for each file that was removed or replaced, its name in this folder
     restored     files that were written under the names of damaged ones
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
+
+    Later plans read the rest, since the table no longer shows it:
     lost         damaged files that only older versions need
+    crashed      damaged files that were taken for those of a crash
+    abandoned    transaction and data files of the commits whose manifests were set aside
+    unbuildable  index segments whose rebuild has failed for good, with the reason
     """
 
     def __init__(self, table: Place, job: str) -> None:
@@ -69,7 +75,25 @@ def parse(content: bytes | None) -> dict[str, Any]:
     return found if isinstance(found, dict) else {}
 
 
-def lost(table: Place) -> set[str]:
-    """Return the damaged files of older versions that repairs have recorded."""
-    records = [parse(table.content(path)) for path in table.under(FOLDER) if path.endswith(f"/{NAME}")]
-    return {path for record in records if not record.get("undone") for path in record.get("lost", [])}
+@dataclass(frozen=True)
+class Past:
+    """What the repairs of a table have recorded, unless they were undone."""
+
+    lost: frozenset[str] = frozenset()
+    crashed: frozenset[str] = frozenset()
+    abandoned: frozenset[str] = frozenset()
+    unbuildable: dict[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, table: Place) -> Past:
+        records = [parse(table.content(path)) for path in table.under(FOLDER) if path.endswith(f"/{NAME}")]
+
+        def noted(key: str) -> list[Any]:
+            return [item for record in records if not record.get("undone") for item in record.get(key, [])]
+
+        return cls(
+            lost=frozenset(noted("lost")),
+            crashed=frozenset(noted("crashed")),
+            abandoned=frozenset(noted("abandoned")),
+            unbuildable=dict(noted("unbuildable")),
+        )

@@ -12,7 +12,7 @@ from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 
 from engine.integrity import reading
 from engine.integrity.flaws import CorruptError, File, decoding
-from engine.integrity.lines import Version
+from engine.integrity.lines import Line, Version
 from engine.integrity.survey import Survey
 from engine.outcome import Failure, Outcome
 from engine.safety import disk
@@ -34,17 +34,31 @@ def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, 
     return compacted_rows(survey, head, fragment, file, mended) if file.kind == "data" else None
 
 
+def origin(survey: Survey, version: Version, file: File, fragment: int) -> Version | None:
+    """Return the oldest version that has a file. A branch may have it from its parent."""
+    first = version.line.first(file, fragment, version.number)
+    for ref in survey.refs:
+        if (ref.file.kind, ref.name, ref.content.get("parentVersion")) == ("branch", version.line.branch, first):
+            parents = (
+                line.at(first) for line in survey.heads if line.branch == (ref.content.get("parentBranch") or "")
+            )
+            if parent := next(parents, None):
+                return origin(survey, parent, file, fragment)
+    return version.line.at(first)
+
+
 @dataclass(frozen=True)
 class Compacted:
     """A compaction copies the live rows of some fragments in their order."""
 
     source: Version
+    target: Line
     fragments: list[FragmentMetadata]
     offset: int
     file: DataFile  # as the compaction wrote it
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
-        table, ds = self.source.line.table, self.source.ds
+        table, ds = self.target.table, self.source.ds
         disk.require(table.uri, self.file.file_size_bytes or 0)
         fields = reading.columns_in(self.source, self.file.fields)
         schema = pa.schema([ds.schema.field(field.name()) for field in fields])
@@ -82,9 +96,9 @@ def layout(file: DataFile) -> tuple[object, ...]:
 def compacted_rows(
     survey: Survey, head: Version, fragment: FragmentMetadata, file: File, mended: set[File]
 ) -> Compacted | None:
-    made = head.line.at(head.line.first(file, fragment.id, head.number))
+    made = origin(survey, head, file, fragment.id)
     tx = made.transaction() if made else None
-    if not made or not tx or not isinstance(tx.operation, LanceOperation.Rewrite) or reading.has_blobs(made):
+    if not made or not tx or not isinstance(tx.operation, LanceOperation.Rewrite) or reading.blob_columns(made):
         return None
     for group in tx.operation.groups:
         old, new = list(group.old_fragments), list(group.new_fragments)
@@ -96,10 +110,10 @@ def compacted_rows(
         columns = reading.columns_in(made, written.fields)
         if not set().union(*map(reading.leaves, columns)) <= set(written.fields):
             return None
-        for source in filter(None, map(head.line.at, (tx.read_version, made.number - 1))):
+        for source in filter(None, map(made.line.at, (tx.read_version, made.number - 1))):
             same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
             if same and survey.is_sound(source, old, mended):
-                return Compacted(source, old, sum(f.physical_rows for f in new[:position]), written)
+                return Compacted(source, head.line, old, sum(f.physical_rows for f in new[:position]), written)
     return None
 
 
@@ -108,6 +122,7 @@ class Deleted:
     """A delete keeps its predicate, and that selects the same rows of the same files again."""
 
     source: Version
+    target: Line
     predicate: str
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
@@ -115,18 +130,23 @@ class Deleted:
         written = old.delete(self.predicate) if old else None
         if not written or written.num_deletions != fragment.num_deletions:
             raise Failure(Outcome.DAMAGED, f"the deletes of fragment {fragment.id} select other rows now")
+        parent = self.source.line
+        if parent is not self.target and (file := self.source.deletion_file(written)):
+            parent.roots.own.duplicate(file.path, self.target.prefix + file.path.removeprefix(parent.prefix))
         return replace(fragment, deletion_file=written.deletion_file)
 
 
 def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
-    predicates, version, then = [], head, fragment
+    predicates: list[str] = []
+    version, then = head, fragment
     while (file := version.deletion_file(then)) and file in survey.flaws and file not in mended:
-        made = head.line.at(head.line.first(file, fragment.id, version.number))
-        tx, source = (made.transaction(), head.line.at(made.number - 1)) if made else (None, None)
+        made = origin(survey, version, file, fragment.id)
+        tx, source = (made.transaction(), made.line.at(made.number - 1)) if made else (None, None)
         if not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
             return None
         older = source.fragments.get(fragment.id)
-        if not older or (older.files, older.overlays) != (fragment.files, fragment.overlays):
+        # All predicates are applied to the oldest version, so the values must not have changed between them.
+        if not older or (predicates and source.data_files(older) != version.data_files(then)):
             return None
         predicates.append(tx.operation.predicate)
         version, then = source, older
@@ -141,4 +161,4 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
             count = sum(batch.num_rows for batch in selected)
     except CorruptError:
         return None
-    return Deleted(version, predicate) if then.num_deletions + count == fragment.num_deletions else None
+    return Deleted(version, head.line, predicate) if then.num_deletions + count == fragment.num_deletions else None

@@ -7,14 +7,10 @@ import fcntl
 import time
 from collections.abc import Iterator
 
-from lance import LanceOperation
-
-from engine.commit import stub
-from engine.integrity import sandbox, swap
+from engine.integrity import rebuild, sandbox, swap
 from engine.integrity.flaws import inspect
 from engine.integrity.place import Folder, Place, place
 from engine.integrity.plan import Plan
-from engine.integrity.rebuild import rebuild
 from engine.integrity.record import Record
 from engine.integrity.report import Options, Report, counted, some
 from engine.integrity.survey import Survey, being_written
@@ -22,7 +18,7 @@ from engine.integrity.verify import examine, options_of, report, summary, unreco
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import durability, flags, memwal, store
+from engine.safety import durability, store
 
 STAGES = 4
 LOCK_WAIT = 60  # seconds
@@ -30,7 +26,7 @@ LOCK_WAIT = 60  # seconds
 
 def repair(job: Job) -> Result:
     table, options = place(job.table.uri, job.table.options), options_of(job)
-    with locked(table), sandbox.used(at_once=False):
+    with locked(table), sandbox.used():
         record, plan = Record(table, job.request["job_uuid"]), examine(job, options)
         found = report(plan)
         if not plan.needed and not record.content:
@@ -40,7 +36,12 @@ def repair(job: Job) -> Result:
                 return {"outcome": objection.outcome, "message": str(objection), "integrity": found}
             if store.needs_probe(job.table.address) and not job.request.get("probed"):
                 store.probe(job.table.uri, job.table.options)
-            record.add(findings=found["findings"], steps=[step.text for step in plan.steps], accepted=plan.risks)
+            record.add(
+                findings=found["findings"],
+                steps=[step.text for step in plan.steps],
+                accepted=plan.risks,
+                crashed=plan.crashed,
+            )
         return finish(job, plan, record, found | {"repaired": True, "record": record.folder})
 
 
@@ -73,7 +74,9 @@ def objection_to(plan: Plan, options: Options) -> Failure | None:
         steps = "; ".join(step.text for step in plan.steps if not step.automatic)
         return Failure(Outcome.DAMAGED, f"{summary(plan)}; confirm with lancemaster repair that it may {steps}")
     if options.get("accept", plan.id) != plan.id and plan.risks:
-        return Failure(Outcome.STALE, f"nothing was changed, since the plan is now another: {'; '.join(plan.risks)}")
+        return Failure(
+            Outcome.STALE, f"nothing was changed, since the plan is now another: {'; '.join(plan.risks.values())}"
+        )
     return None
 
 
@@ -83,7 +86,7 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
     for _ in range(STAGES + ROUNDS):
         if not plan.steps:
             break
-        if new := [risk for risk in plan.risks if risk not in record.get("accepted")]:
+        if new := [text for goal, text in plan.risks.items() if goal not in record.get("accepted")]:
             message = f"the repair stopped, since it would now have to {'; '.join(new)}; run it again"
             changed = any(map(record.get, ("set_aside", "restored", "commits")))
             done = Report(repaired=changed, record=record.folder)
@@ -98,10 +101,10 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         if not plan.survey.heads and not plan.spares:  # there is no table any more
             return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
         again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
-        plan = Plan(Survey(job, options | again).run())
+        plan = Plan(Survey(job, options | again).run(known=plan.survey.flaws))
     else:
         raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
-    done_so = f"repaired: {some(record.get('steps'), 4)}"
+    done_so = f"repaired: {some(record.get('steps'), 4, '; ')}"
     if left := unrecorded(plan):
         why = "; ".join(plan.obstacles)
         message = f"{done_so}; {counted(len(left), 'damaged file')} remain: {why}"
@@ -110,6 +113,7 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
 
 
 def next_stage(job: Job, plan: Plan, record: Record) -> None:
+    job.damaged = {uid for index in plan.indexes for uid in index.segments}
     if plan.spares or plan.aside:
         mend_files(job, plan, record)
     elif plan.ways:
@@ -117,16 +121,9 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
             swap.commit(job, head, way.operation(), record.commit(head.line.branch, head.number))
             job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
     elif plan.indexes:
-        for head, name, possible in plan.indexes:
-            if possible:
-                rebuild(job, head, name, record)
-                continue
-            job.index = name
-            memwal.check_drop(job, head.ds)
-            flags.check_drop(job, head.ds)
-            gone = [stub(s.folder.path.rpartition("/")[2], name) for s in head.segments if s.name == name]
-            uid = record.commit(head.line.branch, head.number, index=name)
-            swap.commit(job, head, LanceOperation.CreateIndex([], gone), uid)
+        for index in plan.indexes:
+            mend = rebuild.drop if index.obstacle else rebuild.rebuild
+            mend(job, index, record)
     else:
         record.add(lost=plan.lost)
 
@@ -134,8 +131,9 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
 def mend_files(job: Job, plan: Plan, record: Record) -> None:
     """Restore files before any manifest goes, and manifests last: until then writers fail at a damaged newest one."""
     survey, own = plan.survey, plan.survey.roots.own
-    record.keep([*(file.path for file in plan.spares), *plan.aside])
-    record.add(restored=[file.path for file in plan.spares])
+    restored = [path for spare in plan.spares.values() for path in spare.paths]
+    record.keep(restored + plan.aside)
+    record.add(restored=restored)
     for file in sorted(plan.spares, key=lambda file: (file.kind == "manifest", survey.uses[file].version)):
         plan.spares[file].put()
     manifests = {file.path: file for file, flaw in survey.flaws.items() if file.kind == "manifest" and not flaw.decoded}
@@ -144,6 +142,7 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
             raise being_written(path)
         if own.size(path) is not None:
             own.remove(path)
+    record.add(abandoned=plan.abandoned)
     unreadable = plan.loss.rows_lost - sum(way.loss.rows_lost for _, way in plan.ways)
     undeleted = plan.loss.rows_returned - sum(way.loss.rows_returned for _, way in plan.ways)
     job.count(

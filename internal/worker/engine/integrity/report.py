@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TypedDict
 
 MOST = 32  # entries of a list
@@ -51,13 +51,18 @@ class Loss:
     rows_lost: int = 0
     readable_rows_lost: int = 0
     rows_returned: int = 0
+    unknown_commits: int = 0
 
     def __add__(self, other: Loss) -> Loss:
         return Loss(
             self.rows_lost + other.rows_lost,
             self.readable_rows_lost + other.readable_rows_lost,
             self.rows_returned + other.rows_returned,
+            self.unknown_commits + other.unknown_commits,
         )
+
+    def report(self) -> dict[str, int]:
+        return {key: count for key, count in asdict(self).items() if count or key != "unknown_commits"}
 
     def __str__(self) -> str:
         readable = f", {self.readable_rows_lost:,} of them readable" if self.readable_rows_lost else ""
@@ -82,7 +87,7 @@ def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 'es' if noun.endswith('x') else 's'}"
 
 
-def some(items: list[str], shown: int = 3) -> str:
+def some(items: list[str], shown: int = 3, between: str = ", ") -> str:
     """List the first items, and count the others."""
     more = f" and {len(items) - shown:,} more" if len(items) > shown else ""
-    return ", ".join(items[:shown]) + more
+    return between.join(items[:shown]) + more

@@ -14,6 +14,7 @@ from engine.integrity.flaws import File
 from engine.integrity.lineage import shared_rows
 from engine.integrity.lines import Version
 from engine.integrity.place import Folder
+from engine.integrity.record import Past
 from engine.integrity.recovery import Recovery
 from engine.integrity.report import Loss, counted, some
 from engine.integrity.survey import Survey, of
@@ -37,7 +38,7 @@ class Way:
 
 
 class Rows:
-    def __init__(self, survey: Survey, head: Version, mended: set[File]) -> None:
+    def __init__(self, survey: Survey, head: Version, mended: set[File], past: Past) -> None:
         self.survey, self.head, self.mended = survey, head, mended
         found = {f.id: self._damaged(f) for f in head.fragments.values()}
         self.damage = {number: files for number, files in found.items() if files}
@@ -47,6 +48,9 @@ class Rows:
             if all(ways):
                 self.recoveries[number] = list(filter(None, ways))
         self.lost = [head.fragments[number] for number in self.damage if number not in self.recoveries]
+        self.lost_files = [file for f in self.lost for file in self.damage[f.id]]
+        # A repair removes the signs of a crash before it comes to the rows.
+        self.crashed = all(file.path in past.crashed for file in self.lost_files) or self._looks_crashed()
 
     def _damaged(self, fragment: FragmentMetadata) -> list[File]:
         return [f for f in self.survey.damaged(self.survey.files_of(self.head, fragment)) if f not in self.mended]
@@ -55,21 +59,21 @@ class Rows:
         """Return the possible repairs, the one that loses least first."""
         if not self.lost:
             return [self._drop(None)]
-        base, crashed = self._whole_version(), self.crashed()
+        base = self._whole_version()
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
         # After a crash an application expects to lose its last writes, but no older rows.
-        return sorted(found, key=lambda w: (crashed and w.settled_rows > 0, w.loss.rows_lost, w.settled_rows))
+        return sorted(found, key=lambda w: (self.crashed and w.settled_rows > 0, w.loss.rows_lost, w.settled_rows))
 
     def _all_gone(self) -> bool:
         """Without any data file, a disk is more likely to be missing than the rows."""
         files = [file for f in self.head.fragments.values() for file in self.head.data_files(f)]
         return all(file in self.survey.flaws and self.survey.flaws[file].problem == "missing" for file in files)
 
-    def crashed(self) -> bool:
+    def _looks_crashed(self) -> bool:
         """Say whether the damage is what a power cut leaves: files without their bytes, up to the very last write."""
-        survey, own, line = self.survey, self.survey.roots.own, self.head.line
-        files = [file for f in self.lost for file in self.damage[f.id]]
+        survey, files = self.survey, self.lost_files
+        own, line = survey.roots.own, self.head.line
         if not isinstance(own, Folder) or any(file.root != own.uri for file in files):
             return False
         if any(survey.flaws[file].problem == "missing" or survey.flaws[file].decoded for file in files):
@@ -77,7 +81,9 @@ class Rows:
         newest = line.manifests[max(line.manifests)]
         if any(own.modified(file.path) < own.modified(newest.path) - UNSYNCED for file in files):
             return False
-        last = max(line.first(file, f.id, self.head.number) for f in self.lost for file in self.damage[f.id])
+        uses = [(file, number) for number, damaged in self.damage.items() for file in damaged]
+        indexes = [(file, None) for s in self.head.segments for file in survey.damaged(survey.files_in(s))]
+        last = max(line.first(file, number, self.head.number) for file, number in (*uses, *indexes))
         return last == self.head.number or bool(survey.damaged(filter(None, [newest, self.head.transaction_file()])))
 
     def _whole_version(self) -> Version | None:
@@ -158,6 +164,10 @@ class Rows:
         changes_values = any(file not in self.survey.flaws for file in written)
         if same_schema and {s.name for s in base.segments} <= {s.name for s in head.segments}:
             swap = towards(base, head, indexed_alike=base.segments == head.segments)
+            if swap.added and head.segments:
+                text += (
+                    f"; {counted(sum(f.num_rows for _, f in swap.added), 'row')} will be unindexed until an optimize"
+                )
             return Way(ROLLBACK, lambda: swap.operation(head), [(ROLLBACK, text)], loss, 0, changes_values)
         text += "; so are the indexes, and applications must open the table again"
         return Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [(ROLLBACK, text)], loss, 0, changes_values)

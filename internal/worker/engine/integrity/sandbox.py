@@ -64,13 +64,11 @@ ACTIVE: ContextVar[Sandbox | None] = ContextVar("sandbox", default=None)
 
 
 @contextlib.contextmanager
-def used(at_once: bool) -> Iterator[None]:
-    """Send calls to a sandbox. It takes half a second to start, which other work can hide."""
+def used() -> Iterator[None]:
+    """Send calls to a sandbox, which starts with the first one."""
     sandbox = Sandbox()
     token = ACTIVE.set(sandbox)
     try:
-        if at_once:
-            sandbox.start()
         yield
     finally:
         ACTIVE.reset(token)

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+import tempfile
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 
 from engine.integrity import refs
-from engine.integrity.flaws import File, inspect
+from engine.integrity.flaws import FOOTER, File, format_of, inspect
 from engine.integrity.place import Place, place
 from engine.integrity.reading import check_file
 from engine.integrity.survey import Survey
@@ -16,6 +20,7 @@ from engine.outcome import Failure, Outcome
 @dataclass(frozen=True)
 class Spare:
     origin: str
+    paths: list[str]  # that it writes
     put: Callable[[], None]
 
 
@@ -30,7 +35,7 @@ def find(survey: Survey) -> dict[File, Spare]:
 
 def from_copy(survey: Survey, copy: Place, file: File) -> Spare | None:
     """Lance gives each file a random name and never changes it. Only manifests, tags and branches need more proof."""
-    use, paths = survey.uses[file], [file.path]
+    use, sources = survey.uses[file], {file.path: name_in(copy, file)}
     if file.kind == "manifest":
         fits = use.version in use.line.spares
     elif file.kind in ("tag", "branch"):
@@ -40,18 +45,27 @@ def from_copy(survey: Survey, copy: Place, file: File) -> Spare | None:
         if fits and ref and file.kind == "tag":
             fits = ref.target[0] in lines and ref.target[1] in lines[ref.target[0]].whole
     elif file.kind == "index" and file.path.split("/")[-2] == "_indices":  # the folder of a segment
-        paths = [] if survey.flaws[file].decoded else copy.under(file.path)
-        fits = bool(paths) and not any(inspect(copy, File(copy.uri, path, "index")) for path in paths)
+        sources = {path: path for path in copy.under(file.path) if survey.roots.own.size(path) is None}
+        fits = bool(sources) and not any(inspect(copy, File(copy.uri, path, "index")) for path in sources)
     else:
-        fits = not inspect(copy, file) and not check_file(survey.roots, File(copy.uri, file.path, file.kind))
+        spare = replace(file, root=copy.uri, path=sources[file.path])
+        fits = not inspect(copy, spare) and not check_file(survey.roots, spare)
         fits = fits and not (survey.flaws[file].decoded and alike(copy, survey.roots.own, file.path))
 
     def put() -> None:
-        for path in paths:
-            with copy.fetched(path) as source:
+        for path, name in sources.items():
+            with copy.fetched(name) as source:
                 survey.roots.own.put(path, source)
 
-    return Spare(copy.uri, put) if fits else None
+    return Spare(copy.uri, list(sources), put) if fits else None
+
+
+def name_in(copy: Place, file: File) -> str:
+    """The name of a deletion file begins with the id of its fragment, which a rollback or an undo may have changed."""
+    if file.kind != "deletion" or copy.size(file.path) is not None:
+        return file.path
+    folder, _, name = file.path.rpartition("/")
+    return next((path for path in copy.under(folder) if path.endswith(name[name.index("-") :])), file.path)
 
 
 def alike(one: Place, other: Place, path: str, step: int = 16 << 20) -> bool:
@@ -67,4 +81,21 @@ def from_table(survey: Survey, file: File) -> Spare | None:
         content = version.inline_transaction()
     elif file.kind == "branch":
         content = refs.of_branch(use.line, survey.refs)
-    return Spare("the table's manifests", lambda: survey.roots.own.write(file.path, content)) if content else None
+    if not content:
+        return without_padding(survey.roots.own, file)
+    return Spare("the table's manifests", [file.path], lambda: survey.roots.own.write(file.path, content))
+
+
+def without_padding(table: Place, file: File) -> Spare | None:
+    """Some ways to copy a file fill its last block. Its footer is then still where the manifest expects it."""
+    size = file.size or 0
+    if not FOOTER <= size < (table.size(file.path) or 0) or not format_of(table.read(file.path, size - FOOTER, FOOTER)):
+        return None
+
+    def put() -> None:
+        with table.fetched(file.path) as padded, tempfile.TemporaryDirectory() as folder:
+            whole = shutil.copyfile(padded, Path(folder, "file"))
+            os.truncate(whole, size)
+            table.put(file.path, whole)
+
+    return Spare("the bytes before the padding", [file.path], put)

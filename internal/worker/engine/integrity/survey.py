@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import random
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import TypeVar
@@ -13,12 +12,13 @@ from typing import TypeVar
 from lance.fragment import FragmentMetadata
 
 from engine.integrity import refs
-from engine.integrity.flaws import CorruptError, File, Flaw, inspect
+from engine.integrity.flaws import CorruptError, File, Flaw, inspect, unlisted_files
 from engine.integrity.lines import Line, Roots, Segment, Version
 from engine.integrity.place import Folder, Place, place
 from engine.integrity.probes import probe
 from engine.integrity.reading import Reader, check_file
-from engine.integrity.report import MOST, Options, reads_data
+from engine.integrity.report import Options, reads_data
+from engine.integrity.window import Window
 from engine.job import Job
 from engine.maintenance.blobs import holds_blobs
 from engine.outcome import Failure, Outcome
@@ -66,7 +66,8 @@ class Survey:
         self._listings: dict[File, list[File]] = {}
         self._readers: dict[Line, Reader] = {}
 
-    def run(self) -> Survey:
+    def run(self, known: Container[File] = ()) -> Survey:
+        """The known files were damaged a moment ago, so there is no writer to wait for."""
         if not self.lines[0].manifests and not self.lines[0].hint:
             self.job.table.open()  # says why
         for line in self.lines:
@@ -80,8 +81,10 @@ class Survey:
         for head in self.heads.values():
             self._check_blobs(head)
             self._open_unlisted(head)
+            if any(segment.name == "__lance_mem_wal" for segment in head.segments):
+                self.notes.append(f"the files of the MemWAL{of(head.line)}, in _mem_wal, were not checked")
         self._read()
-        self._settle()
+        self._settle(QUIET if any(file not in known for file in self.flaws) else 0)
         return self
 
     def damaged(self, files: Iterable[File]) -> list[File]:
@@ -94,8 +97,8 @@ class Survey:
         """Return the files of an index segment, and its folder, which stands for the segment as a whole."""
         folder = segment.folder
         if not segment.listed and folder not in self._listings:
-            self._listings[folder] = [replace(folder, path=path) for path in self.roots[folder.root].under(folder.path)]
-            if segment.fragments and not self._listings[folder] and not segment.name.startswith("__lance"):
+            self._listings[folder] = unlisted_files(self.roots[folder.root], folder)
+            if segment.fragments and not self._listings[folder] and not segment.is_system:
                 self.flaws[folder] = Flaw("missing", "it has no files")
         self._inspected.add(folder)
         return [*(segment.listed or self._listings[folder]), folder]
@@ -245,12 +248,13 @@ class Survey:
         return [f for f in head.fragments.values() if not self.damaged(self.files_of(head, f))]
 
     def _probe(self, head: Version, indexes: set[str]) -> None:
-        if len(self._readable(head)) < len(head.fragments):
+        system = [file for s in head.segments if s.is_system for file in self.files_in(s)]
+        if len(self._readable(head)) < len(head.fragments) or self.damaged(system):  # every query would fail
             return
         for done, name in enumerate(sorted(indexes)):
             self.job.supervisor.progress("querying indexes", done, len(indexes), "indexes")
             segments = [s for s in head.segments if s.name == name]
-            if name.startswith("__lance") or any(self.damaged(self.files_in(s)) for s in segments):
+            if any(s.is_system or self.damaged(self.files_in(s)) for s in segments):
                 continue
             if flaw := probe(head, name):
                 blamed = next((s for s in segments if s.folder.path in flaw.detail), segments[0])
@@ -303,14 +307,14 @@ class Survey:
                     units.setdefault((file,), Unit(head, (file, folder), size, index=segment.name))
         return list(units.values())
 
-    def _settle(self) -> None:
+    def _settle(self, quiet: float) -> None:
         """Forget what only looked like damage because others were writing or cleaning up."""
         if not self.flaws:
             return
         local = [(at, file) for file in self.flaws if isinstance(at := self.roots[file.root], Folder)]
         youngest = max((at.modified(file.path) for at, file in local), default=0)
         going = any(flaw.problem == "missing" and not self.uses[file].current for file, flaw in self.flaws.items())
-        time.sleep(QUIET if going else max(0, min(QUIET, youngest + QUIET - time.time())))
+        time.sleep(quiet if going else max(0, min(quiet, youngest + quiet - time.time())))
         for at, file in local:
             if at.modified(file.path) > youngest or open_elsewhere(at.folder / file.path):
                 raise being_written(self.roots.name(file))
@@ -337,28 +341,6 @@ class Unit:
     size: int
     fragment: FragmentMetadata | None = None
     index: str = ""
-
-
-class Window:
-    """The bytes to read. A share begins anywhere and wraps around; a budget goes on where the last one ended."""
-
-    def __init__(self, options: Options, total: int) -> None:
-        self._total, self.next = total, 0
-        share = 1 if len(options.get("suspects", [])) >= MOST else options.get("read_share", 0)  # more may be unlisted
-        self.length = int(share * total)
-        self._start = random.randrange(total) if 0 < self.length < total else 0
-        if (budget := options.get("read_bytes")) and share < 1:
-            self._start = start if (start := options.get("read_from", 0)) < total else 0
-            self.length = min(budget, total - self._start)
-            self.next = (self._start + self.length) % max(total, 1)
-
-    def shares(self, at: int, size: int) -> list[tuple[float, float]]:
-        """Return the parts of a unit that are in the window, as shares of it."""
-        spans = [(max(start - at, 0), min(start + self.length - at, size)) for start in self._starts()]
-        return [(start / size, end / size) for start, end in spans if start < end]
-
-    def _starts(self) -> tuple[int, int]:
-        return self._start, self._start - self._total
 
 
 def each(table: Place, items: list[T], work: Callable[[T], R]) -> Iterator[R]:

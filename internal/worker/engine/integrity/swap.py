@@ -37,14 +37,14 @@ def towards(target: Version, start: Version, indexed_alike: bool) -> Swap:
     """Return the change from one version to another of the same schema.
 
     An index that was built in between lacks the rows that come back. Then their fragment returns under a new id, which
-    no index covers.
+    no index covers. So does one that loses its deletion file, at which a delete through an open handle would panic.
     """
     swap = Swap()
     for number in sorted(start.fragments.keys() | target.fragments.keys()):
         now, then = start.fragments.get(number), target.fragments.get(number)
         if now == then:
             continue
-        if now and then and indexed_alike:
+        if now and then and indexed_alike and (then.deletion_file or not now.deletion_file):
             swap.changed.append(then)
             continue
         swap.removed += [number] if now else []

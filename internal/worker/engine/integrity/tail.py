@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from typing import cast
 
@@ -18,6 +18,8 @@ from engine.safety.manifest import fields, numbers
 # Fields of Lance's protobuf messages. For each operation that changes rows: its new, changed and removed fragments.
 APPEND, DELETE, OVERWRITE, UPDATE = 100, 101, 102, 108
 OPERATIONS = {APPEND: (1, 0, 0), DELETE: (0, 1, 2), OVERWRITE: (1, 0, 0), UPDATE: (3, 2, 1)}
+REWRITE, GROUPS, OLD, NEW = 104, 3, 1, 2  # the operation, its field, and those of a group
+KEEPS_ROWS = (103, 107, 110)  # CreateIndex, ReserveFragments, UpdateConfig
 ID, FILES, DELETIONS, ROWS = 1, 2, 3, 4  # of DataFragment
 DELETED = 4  # of DeletionFile
 SLACK = 1  # seconds; object stores round their times
@@ -25,59 +27,98 @@ SLACK = 1  # seconds; object stores round their times
 
 @dataclass
 class Tail:
-    loss: Loss = field(default_factory=Loss)
-    unknown: int = 0  # commits whose transactions cannot be read
-    leftovers: list[str] = field(default_factory=list)
+    loss: Loss
+    transactions: list[str]
+    leftovers: list[str]
 
 
-def after(survey: Survey, head: Version, commits: int) -> Tail:
-    """Describe the commits after the newest whole version."""
+def after(survey: Survey, head: Version, commits: int, abandoned: frozenset[str]) -> Tail:
+    """Describe the commits after the newest whole version. An earlier crash may have left files with their numbers."""
     line, own = head.line, survey.roots.own
+    named = (re.search(r"/(\d+)-([\w-]+)\.txn$", path) for path in own.under(f"{line.prefix}_transactions"))
+    later = [name for name in named if name and int(name[1]) >= head.number and name.string not in abandoned]
     changes = Changes(head)
-    for path in own.under(f"{line.prefix}_transactions"):
-        name = re.search(r"/(\d+)-([\w-]+)\.txn$", path)
-        if name and int(name[1]) >= head.number:
+    for name in sorted(later, key=lambda name: int(name[1])):
+        if int(name[1]) < head.number + commits:  # the others never got a manifest
             with contextlib.suppress(LookupError, TypeError, ValueError):
-                changes.take(name[2], own.content(path) or b"")
+                changes.take(name[2], own.content(name.string) or b"")
     since = cast(datetime, head.ds.get_version()["timestamp"]).timestamp() - SLACK
     written = [f.path for f in listing.files(line.table, head.ds, listing.DATA) if f.modified >= since]
-    paths = {line.prefix + path for path in (*written, *changes.added) if path.endswith(".lance")}
+    paths = {line.prefix + path for path in (*written, *changes.added) if path.endswith(".lance")} - abandoned
     leftovers = [p for p in sorted(paths) if File(own.uri, p, "data") not in survey.uses and own.size(p) is not None]
-    return Tail(changes.loss(), max(commits - len(changes.ids), 0), leftovers)
+    loss = Loss(
+        rows_lost=sum(changes.added.values()),
+        rows_returned=sum(changes.deleted.values()),
+        unknown_commits=max(commits - len(changes.counted), 0),
+    )
+    return Tail(loss, [name.string for name in later], leftovers)
+
+
+@dataclass(frozen=True)
+class Fragment:
+    """As a transaction has it."""
+
+    id: int
+    files: list[str]
+    rows: int  # without the deleted ones
+
+    @classmethod
+    def parse(cls, message: bytes) -> Fragment:
+        found = dict(fields(message))
+        files = [f"data/{dict(fields(file))[1].decode()}" for file in repeated(message, FILES)]
+        deleted = dict(fields(found.get(DELETIONS, b""))).get(DELETED, 0)
+        return cls(found.get(ID, 0), files, found.get(ROWS, 0) - deleted)
 
 
 class Changes:
     """Adds up transactions. A commit that was retried has left several."""
 
     def __init__(self, head: Version) -> None:
-        self.head = head
-        self.ids: set[str] = set()
+        # The fragments that have only rows of the head: its own, and their compactions.
+        self._old = {
+            f.id: Fragment(f.id, [f"data/{file.path}" for file in f.files], f.num_rows) for f in head.fragments.values()
+        }
+        self.counted: set[str] = set()  # transactions whose whole effect is in the counts
         self.added: dict[str, int] = {}  # rows, by the first data file of their fragment
-        self.deleted: dict[int, int] = {}  # rows of the head's fragments
+        self.deleted: dict[int, int] = {}  # rows, by old fragment
 
     def take(self, uid: str, content: bytes) -> None:
         number, operation = next(((n, value) for n, value in fields(content) if n >= APPEND), (0, b""))
-        new, changed, removed = OPERATIONS.get(number, (0, 0, 0))
-        gone = list(self.head.fragments) if number == OVERWRITE else []
-        for part, value in fields(operation):
-            if part == removed:
-                gone += [value] if isinstance(value, int) else numbers(value)
-            elif part in (new, changed):
-                self._fragment(value, part == new)
-        self.deleted |= {i: self.head.fragments[i].num_rows for i in gone if i in self.head.fragments}
-        if number:
-            self.ids.add(uid)
+        if number == REWRITE:
+            for group in repeated(operation, GROUPS):
+                self._compact(fragments(group, OLD), fragments(group, NEW))
+        if number in (REWRITE, *KEEPS_ROWS) or (number in OPERATIONS and self._count(number, operation)):
+            self.counted.add(uid)
 
-    def _fragment(self, message: bytes, new: bool) -> None:
-        found = dict(reversed(list(fields(message))))
-        path = f"data/{dict(fields(found[FILES]))[1].decode()}"
-        deleted = dict(fields(found.get(DELETIONS, b""))).get(DELETED, 0)
-        old = self.head.fragments.get(found.get(ID, 0))
-        if new or not old:
-            rows = found.get(ROWS, 0) - deleted
-            self.added[path] = min(self.added.get(path, rows), rows)
-        else:
-            self.deleted[old.id] = max(self.deleted.get(old.id, 0), deleted - old.num_deletions)
+    def _compact(self, old: list[Fragment], new: list[Fragment]) -> None:
+        if all(f.id in self._old for f in old) and all(f.id for f in new):
+            gone = {f.id for f in old}
+            self._old = {f.id: f for f in (*self._old.values(), *new) if f.id not in gone}
 
-    def loss(self) -> Loss:
-        return Loss(rows_lost=sum(self.added.values()), rows_returned=sum(self.deleted.values()))
+    def _count(self, number: int, operation: bytes) -> bool:
+        """Say whether the counts tell all that the operation did."""
+        new, changed, removed = OPERATIONS[number]
+        gone = [i for packed in repeated(operation, removed) for i in numbers(packed)]
+        if number == OVERWRITE:
+            gone, self.added = list(self._old), {}
+        complete = self._old.keys() >= set(gone)
+        self.deleted |= {i: self._old.pop(i).rows for i in gone if i in self._old}
+        for fragment in fragments(operation, new):
+            self.added.setdefault(fragment.files[0], fragment.rows)
+        for fragment in fragments(operation, changed):
+            old = self._old.get(fragment.id)
+            if fragment.files[0] in self.added:
+                self.added[fragment.files[0]] = fragment.rows
+            elif old and old.files == fragment.files:
+                self.deleted[old.id] = old.rows - fragment.rows
+            else:  # it has new values, or both old and new rows
+                complete = False
+        return complete
+
+
+def repeated(message: bytes, field: int) -> list[bytes]:
+    return [value for number, value in fields(message) if number == field]
+
+
+def fragments(message: bytes, field: int) -> list[Fragment]:
+    return [Fragment.parse(value) for value in repeated(message, field)]

@@ -67,7 +67,7 @@ def around(line: Line, number: int, transaction: str) -> tuple[Version, Version]
 
 
 def segments(version: Version, name: str) -> dict[str, Segment]:
-    return {s.folder.path.rpartition("/")[2]: s for s in version.segments if s.name == name}
+    return {s.id: s for s in version.segments if s.name == name}
 
 
 def definition(ds: LanceDataset, name: str) -> list[tuple[object, ...]]:

@@ -40,7 +40,10 @@ def take_back(job: Job, repair: str) -> str:
         record.add(undone=[job.request["job_uuid"]])
     parts = [counted(files, "file")] if files else []
     parts += [counted(len(record.get("commits")), "commit")] if record.get("commits") else []
-    return f"took back {' and '.join(parts) or 'its record'}, so the table has its damage again"
+    done = f"took back {' and '.join(parts) or 'its record'}, so the table has its damage again"
+    if any("index" not in entry for entry in record.get("commits")):
+        return f"{done}; if the application has written lost rows again, they are now in it twice"
+    return done
 
 
 def lost_manifests(record: Record) -> list[str]:
@@ -101,6 +104,8 @@ def reverse(line: Line, number: int, transaction: str, record: Record) -> swap.S
     if head.ds.lance_schema != after.ds.lance_schema:
         raise refused("the columns of the table have changed since")
     change = swap.towards(before, after, indexed_alike=indexed_alike(before, head, record))
+    if head.number == number and any(fragment.deletion_file for _, fragment in change.added):
+        return LanceOperation.Restore(before.number)  # so that the files keep the names that a backup has
     for changed in (*change.removed, *(fragment.id for fragment in change.changed)):
         if head.fragments.get(changed) != after.fragments[changed]:
             raise refused(f"rows of fragment {changed}, which it changed, were deleted, updated or compacted since")

@@ -38,13 +38,17 @@ def reserve(total: int) -> int:
     return min(total // 10, max(GB, total // 1000))
 
 
+class NoSpace(Failure):
+    """It is not retried, but says nothing about the table."""
+
+
 def require(uri: str, need: int) -> None:
     """Fail without a retry unless the table's file system has room for need bytes and the reserve."""
     if (path := local(uri)) is None:
         return
     total, _, free = shutil.disk_usage(path)
     if total and free - need < reserve(total):  # some FUSE file systems report no size
-        raise Failure(
+        raise NoSpace(
             Outcome.REFUSED,
             f"not enough disk space at {path}: the job needs about {size(need)}, {size(free)} are free, and "
             f"{size(reserve(total))} are reserved for the application; free some space or enlarge the disk",
@@ -81,4 +85,4 @@ def is_full(message: str) -> bool:
 def full(uri: str) -> Failure:
     """Describe a job that ran out of space. A retry would fill the disk again."""
     where = f"{local(uri) or uri}, or in the worker's temporary folder (TMPDIR or --folder)"
-    return Failure(Outcome.REFUSED, f"not enough disk space or quota at {where}; free some space or enlarge the disk")
+    return NoSpace(Outcome.REFUSED, f"not enough disk space or quota at {where}; free some space or enlarge the disk")

@@ -7,7 +7,7 @@ import re
 import lance
 from lance import LanceDataset
 
-from engine.indexes.definition import Parameters, type_of
+from engine.indexes.definition import Parameters, is_filter, type_of
 from engine.job import Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
@@ -42,6 +42,11 @@ class Build:
 
 def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Parameters) -> None:
     build = Build(job, ds)
+    if job.damaged and is_filter(index_type):
+        # The application had this index, with the faults of its own Lance. An optimize would write the same files.
+        if why := objection(job.request, "optimize", index_type, build.features, parameters):
+            raise Failure(Outcome.REFUSED, why)
+        return
     if why := build.objection(index_type, parameters):
         raise Failure(Outcome.REFUSED, why)
     job.warnings += build.risks(index_type, parameters)
@@ -59,7 +64,7 @@ def check_maintenance(job: Job, ds: LanceDataset) -> None:
 
 def check_segments(job: Job, ds: LanceDataset) -> None:
     """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
-    seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments}
+    seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments} | job.damaged
     if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
         raise Failure(
             Outcome.REFUSED,

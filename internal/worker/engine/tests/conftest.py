@@ -61,7 +61,7 @@ def quick_surveys(request, monkeypatch) -> None:
     """Wait for no writer, and start no process to decode."""
     monkeypatch.setattr(survey, "QUIET", 0)
     if not request.node.get_closest_marker("sandboxed"):
-        monkeypatch.setattr(sandbox, "used", lambda **_: contextlib.nullcontext())
+        monkeypatch.setattr(sandbox, "used", contextlib.nullcontext)
 
 
 def rows(count: int, start: int = 0) -> pa.Table:

@@ -15,6 +15,7 @@ import pytest
 
 from engine.integrity import place, swap
 from engine.outcome import Outcome
+from engine.safety import disk
 from engine.tests.damages import (
     WAYS,
     accepted,
@@ -71,6 +72,27 @@ def test_the_newest_manifests_are_set_aside(uri, way):
     assert (run(accepted(uri))["outcome"] if way == "missing" else unasked(uri)) == Outcome.DONE
     assert (content(uri), lance.dataset(uri).tags.list()) == (whole, {})
     assert (append(uri, 2000).version, unasked(uri)) == (2, Outcome.NOTHING_TO_DO)
+
+
+@pytest.mark.parametrize(
+    ("commits", "expected"),
+    [
+        (lambda ds: (ds.optimize.compact_files(), ds.delete("id = 1")), (0, 1, 0)),
+        (lambda ds: (ds.insert(rows(1000, 10)), ds.delete("id IN (1, 1001)"), ds.delete("id < 100")), (9, 100, 0)),
+        (lambda ds: (ds.insert(rows(1000, 10)), ds.optimize.compact_files(), ds.delete("id = 1")), (10, 0, 1)),
+        (lambda ds: ds.add_columns({"twice": "id * 2"}), (0, 0, 1)),
+        (lambda ds: ds.restore(), (0, 0, 1)),
+    ],
+)
+def test_lost_commits_are_counted_or_called_unknown(uri, commits, expected):
+    append(uri, 5000, 77)  # an earlier crash, whose files have the same version numbers
+    harm(manifests(uri)[0], "empty")
+    repair(uri)
+    commits(lance.dataset(uri))
+    for file in manifests(uri)[:-1]:
+        harm(file, "empty")
+    report = verify(uri)
+    assert (*loss(report), report["plan"]["loss"].get("unknown_commits", 0)) == expected
 
 
 def test_a_damaged_older_manifest_no_longer_stops_lance(uri):
@@ -148,10 +170,28 @@ def test_deletes_are_repeated_from_their_predicates(uri):
     for predicate in ("id < 5", "text = 'w50 '", "id = 70 OR id = 170"):
         lance.dataset(uri).delete(predicate)
         files.append(deletion_file(uri))
+    lance.dataset(uri).add_columns({"twice": "id * 2"})
     whole = content(uri)
     for file in files[1:]:
         harm(file, "empty")
     assert (actions(repair(uri)["integrity"]), content(uri)) == (["recover_rows"], whole)
+
+
+@pytest.mark.parametrize("file", [data_file, deletion_file])
+def test_a_branch_recovers_rows_from_the_history_of_its_parent(uri, file):
+    ds = lance.dataset(uri)
+    ds.optimize.compact_files()
+    ds.delete("id < 5")
+    ds.create_branch("side")
+    harm(file(uri))
+    assert unasked(uri) == Outcome.DONE
+    assert lance.dataset(uri).checkout_version(("side", None)).to_table() == rows(5, 295)
+
+
+def test_a_padded_file_keeps_its_rows(uri):
+    whole = data_file(uri).read_bytes()
+    data_file(uri).write_bytes(whole + bytes(512))
+    assert (unasked(uri), data_file(uri).read_bytes(), len(content(uri))) == (Outcome.DONE, whole, 300)
 
 
 def test_deleted_rows_come_back_only_with_consent(uri):
@@ -182,6 +222,15 @@ def test_a_rule_drops_unreadable_rows_only_after_a_crash(uri):
 def test_after_a_crash_an_update_is_taken_back_with_its_deletes(uri):
     upsert(uri, 290, 20)
     harm(data_file(uri), "empty")
+    assert (unasked(uri), content(uri)) == (Outcome.DONE, content(uri, 1))
+
+
+def test_a_crash_during_a_compaction_of_unsynced_rows(uri):
+    append(uri, 1000)
+    unsynced = data_file(uri)
+    lance.dataset(uri).optimize.compact_files()
+    for file in (unsynced, data_file(uri)):
+        harm(file, "empty")
     assert (unasked(uri), content(uri)) == (Outcome.DONE, content(uri, 1))
 
 
@@ -227,6 +276,44 @@ def test_indexes_are_rebuilt_as_they_were(uri, part):
     assert (unasked(uri), definitions()) == (Outcome.DONE, before)
     assert lance.dataset(uri).to_table(full_text_query="w7")["id"].to_pylist() == [7]
     assert not found(verify(uri, read_share=1))
+
+
+@pytest.mark.parametrize("foreseen", [True, False])
+def test_an_index_that_cannot_be_rebuilt_is_dropped_with_consent(uri, foreseen):
+    ds = lance.dataset(uri)
+    ds.create_index("vector", "IVF_PQ", name="a", num_partitions=1, num_sub_vectors=1)
+    ds.create_scalar_index("id", "BTREE", name="b")
+    if foreseen:
+        ds.delete("id >= 200")
+    else:  # the rows suffice, but not those with a vector
+        ds.update({"vector": "NULL"}, "id >= 200")
+    for name in "ab":
+        harm(index_files(uri, name)[0])
+    assert unasked(uri) == (Outcome.DAMAGED if foreseen else Outcome.STALE)
+    assert actions(repair(uri)["integrity"]) == (["drop_index", "rebuild_index"] if foreseen else ["drop_index"])
+    assert [index.name for index in lance.dataset(uri).describe_indices()] == ["b"]
+
+
+def test_a_full_disk_is_no_reason_to_drop_an_index(uri, monkeypatch):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    harm(index_files(uri, "id_idx")[0])
+    monkeypatch.setattr(disk, "reserve", lambda total: total)
+    assert (unasked(uri), actions(verify(uri))) == (Outcome.REFUSED, ["rebuild_index"])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", ["missing", "zeroed"])
+def test_the_file_of_a_fragment_reuse_index_is_taken_from_a_copy(tmp_path, way):
+    uri = str(tmp_path / "table")
+    ds = lance.write_dataset(pa.table({"id": range(2_500_000)}), uri, max_rows_per_file=500_000)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id % 3 = 0")
+    ds.optimize.compact_files(defer_index_remap=True)
+    copy, file = str(shutil.copytree(uri, tmp_path / "copy")), next(Path(uri).rglob("*.binpb"))
+    harm(file, way)
+    assert found(verify(uri)) == found(verify(uri, read_share=1)) == [str(file.relative_to(uri))]
+    repair(uri, copy=copy)
+    assert lance.dataset(uri).count_rows("id = 5") == 1
 
 
 def test_a_branch_is_repaired_and_keeps_its_files(uri):
@@ -281,11 +368,22 @@ def test_a_restore_that_overruns_a_writer_is_given_back(uri, monkeypatch):
     assert content(uri)[-1][0] == 1000
 
 
+def test_an_open_handle_can_delete_after_a_rollback(uri):
+    upsert(uri, 5, 10)
+    handle = lance.dataset(uri)
+    handle.to_table()
+    harm(deletion_file(uri))
+    repair(uri, strategy="rollback")
+    handle.delete("id = 50")
+    assert content(uri) == [row for row in content(uri, 1) if row[0] != 50]
+
+
 class Killed(BaseException):
     pass
 
 
-def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monkeypatch):
+@pytest.mark.parametrize("first_kill", [0, pytest.param(1, marks=pytest.mark.long)])
+def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monkeypatch, first_kill):
     model, copy = str(tmp_path / "model"), str(tmp_path / "copy")
     plain(model)
     shutil.copytree(model, copy)
@@ -297,7 +395,7 @@ def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monk
     for file in manifests(model)[:2]:
         harm(file, "empty")
     sync = place.sync
-    for survived in itertools.count(0, 2):
+    for survived in itertools.count(first_kill, 2):
         uri, calls = str(shutil.copytree(model, tmp_path / str(survived))), itertools.count()
         asked = accepted(uri, copy=copy)
 
@@ -315,6 +413,19 @@ def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monk
         if first == Outcome.DONE:
             break
     assert survived > 10
+
+
+def test_a_crash_is_still_known_when_its_manifest_is_gone(uri, monkeypatch):
+    append(uri, 1000)
+    unsynced = data_file(uri)
+    append(uri, 2000)
+    append(uri, 3000)
+    for file in (unsynced, manifests(uri)[0]):
+        harm(file, "empty")
+    with monkeypatch.context() as patch:
+        patch.setattr(swap, "commit", None)
+        assert (unasked(uri), lance.dataset(uri).version) == (Outcome.FAILED, 3)
+    assert (unasked(uri), len(content(uri))) == (Outcome.DONE, 310)
 
 
 def history(uri: str, dice: random.Random) -> None:

@@ -138,4 +138,15 @@ def test_a_rollback_is_undone_unless_its_rows_were_changed(uri):
     harm(file)
     ended = repair(uri)
     lance.dataset(uri).delete("id = 11")
-    assert_refused(ended, "rows of fragment 0")
+    assert_refused(ended, f"rows of fragment {lance.dataset(uri).get_fragments()[-1].fragment_id},")
+
+
+def test_a_copy_still_has_the_deletion_file_of_a_fragment_that_came_back(uri, tmp_path):
+    lance.dataset(uri).delete("id < 9 AND random() < 2")
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    harm(deletion_file(uri))
+    ended = repair(uri, strategy="drop-fragments")
+    append(uri, 1000, 1)
+    assert undo(ended)["outcome"] == Outcome.DONE
+    repair(uri, copy=copy)
+    assert content(uri)[:-1] == content(copy)

@@ -150,7 +150,8 @@ def test_damage_behind_a_whole_footer_is_found_by_reading(uri, kind):
 def test_bytes_at_which_lance_aborts(uri):
     file = data_file(uri, 1)
     file.write_bytes(file.read_bytes().replace(b"ColumnEncoding", b"Column\0ncoding"))
-    (finding,) = verify(uri, read_share=1)["findings"]
+    retried = run(job(uri, "VERIFY", integrity_json='{"read_share": 1}', attempt=2))
+    (finding,) = retried["integrity"]["findings"]
     assert (Path(uri, finding["file"]), "crashes" in finding["detail"]) == (file, True)
 
 
@@ -181,6 +182,29 @@ def outcome(uri: str, **more) -> tuple[str, bool]:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells that a file is open")
+def test_a_missing_external_blob_is_no_damage_of_the_table(tmp_path):
+    uri, file = str(tmp_path / "table"), tmp_path / "picture"
+    file.write_bytes(b"x")
+    table = pa.table({"blob": lance.blob_array([b"a", file.as_uri()])})
+    lance.write_dataset(table, uri, data_storage_version="2.2", allow_external_blob_outside_bases=True)
+    file.unlink()
+    assert not found(verify(uri, read_share=1))
+
+
+def test_a_deletion_file_that_names_rows_beyond_its_fragment(uri):
+    file = deletion_file(uri)
+    old = pa.ipc.open_file(file.read_bytes()).read_all()
+    with pa.ipc.new_file(file, old.schema) as writer:
+        writer.write_table(pa.table([range(99_000, 99_000 + len(old))], schema=old.schema))
+    assert found(verify(uri)) == [str(file.relative_to(uri))]
+
+
+def test_a_manifest_with_zeros_in_the_name_of_a_file(uri):
+    file, name = manifests(uri)[0], data_file(uri).name.encode()
+    file.write_bytes(file.read_bytes().replace(name, bytes(len(name))))
+    assert found(verify(uri), "current") == [str(file.relative_to(uri))]
+
+
 def test_a_manifest_that_is_open_for_writing_is_no_damage(uri):
     script = "import sys; file = open(sys.argv[1], 'wb'); print(flush=True); input()"
     command = [sys.executable, "-c", script, manifests(uri)[0]]
