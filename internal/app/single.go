@@ -115,6 +115,9 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	if err := s.app.Start(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.app.node.LeadIfAlone(); err != nil {
+		return nil, fmt.Errorf("cannot start the election: %w", err)
+	}
 	if o.Backend != nil { // it tests itself while the master comes to lead
 		if err := o.Backend.Start(ctx); err != nil {
 			return nil, err

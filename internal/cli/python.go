@@ -12,8 +12,8 @@ import (
 
 // findPython returns a Python with a pylance that a worker can use: the one that is named, the default, or a private one,
 // which it installs if need be. That goes into the user's cache folder, or else into the given one.
-func (a *cli) findPython(ctx context.Context, named, folder string) (string, error) {
-	missing := worker.Check(ctx, named)
+func (a *cli) findPython(ctx context.Context, named, folder string, check worker.PythonCheck) (string, error) {
+	missing := check(ctx, named)
 	other, differs := errors.AsType[*worker.OtherPylanceError](missing)
 	if !differs && (!errors.Is(missing, worker.ErrNoPylance) || named != "") {
 		return named, missing
@@ -25,7 +25,7 @@ func (a *cli) findPython(ctx context.Context, named, folder string) (string, err
 	if err != nil {
 		return "", err
 	}
-	if python, ok := worker.Installed(ctx, folder); ok {
+	if python, ok := worker.Installed(ctx, folder, check); ok {
 		return python, nil
 	}
 	lock, err := lockInstallation(ctx, folder+".lock")
@@ -33,7 +33,7 @@ func (a *cli) findPython(ctx context.Context, named, folder string) (string, err
 		return "", err
 	}
 	defer lock.Close()
-	if python, ok := worker.Installed(ctx, folder); ok {
+	if python, ok := worker.Installed(ctx, folder, check); ok {
 		return python, nil
 	}
 	why := "pylance, which builds the indexes, is not installed"

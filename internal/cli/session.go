@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/worker"
 )
 
 // runLimit is how long a session may take, if nothing else is said.
@@ -134,8 +135,15 @@ func (s *folderSession) startWorker(ctx context.Context) error {
 	o := s.local
 	o.data, o.readOnly = s.data, s.needs == anyJournal
 	s.hasWorker = true
-	w, err := s.localWorker(ctx, o, s.log)
+	w, err := s.localWorker(ctx, o, s.log, worker.QuickCheck)
 	if err != nil {
+		return err
+	}
+	if err = s.own.StartWorker(ctx, w); err == nil || w.Status().Mutations != nil || ctx.Err() != nil {
+		return err
+	}
+	// The self-test has failed. If that pylance does not even load, a private one takes its place.
+	if w, err = s.localWorker(ctx, o, s.log, worker.Check); err != nil {
 		return err
 	}
 	return s.own.StartWorker(ctx, w)

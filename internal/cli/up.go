@@ -161,7 +161,7 @@ func (a *cli) up(ctx context.Context, o up, tables folder) error {
 			if o.stub {
 				options.Backend, err = stub.New(localEndpoint(log))
 			} else {
-				options.Backend, err = a.localWorker(ctx, o, log)
+				options.Backend, err = a.localWorker(ctx, o, log, worker.Check)
 			}
 			if err != nil {
 				return nil, err
@@ -261,12 +261,12 @@ func localEndpoint(log *slog.Logger) endpoint.Config {
 }
 
 // localWorker makes a worker that has a Python with pylance, which it installs if need be.
-func (a *cli) localWorker(ctx context.Context, o up, log *slog.Logger) (*worker.Worker, error) {
+func (a *cli) localWorker(ctx context.Context, o up, log *slog.Logger, check worker.PythonCheck) (*worker.Worker, error) {
 	memory, err := jobMemory(o.memory)
 	if err != nil {
 		return nil, err
 	}
-	python, err := a.findPython(ctx, o.python, o.data)
+	python, err := a.findPython(ctx, o.python, o.data, check)
 	if err != nil {
 		return nil, err
 	}

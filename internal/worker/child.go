@@ -235,12 +235,18 @@ func (c *child) send(line any) {
 }
 
 // selftest has pylance build, commit and query an index of each type.
-func (w *Worker) selftest(ctx context.Context) (event, error) {
+func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 	c, err := w.start(w.cfg.Ray)
 	if err != nil {
 		return event{}, err
 	}
-	defer c.end()
+	defer func() {
+		if err == nil && w.cfg.ReadOnly { // it has only loaded pylance, which takes longer than most checks
+			w.pool.add(access{}.credentials(), c)
+		} else {
+			c.end()
+		}
+	}()
 	defer context.AfterFunc(ctx, c.kill)()
 	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly})
 	for e := range c.events {

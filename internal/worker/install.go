@@ -42,11 +42,14 @@ func major(version string) string {
 	return number
 }
 
-// Installed returns the Python that Install has made in a folder, if it is there and works.
-func Installed(ctx context.Context, folder string) (python string, ok bool) {
+// PythonCheck is Check or QuickCheck.
+type PythonCheck func(ctx context.Context, python string) error
+
+// Installed returns the Python that Install has made in a folder, if it is there and passes a check.
+func Installed(ctx context.Context, folder string, check PythonCheck) (python string, ok bool) {
 	python = filepath.Join(folder, "bin", "python3")
 	_, err := os.Stat(filepath.Join(folder, "pylance-"+Pylance))
-	return python, err == nil && Check(ctx, python) == nil
+	return python, err == nil && check(ctx, python) == nil
 }
 
 // Install makes a virtual environment with pylance in a folder, and returns its Python. It is made from the named Python,
@@ -84,17 +87,30 @@ func recentPython(ctx context.Context, named string) (string, error) {
 	return "", fmt.Errorf("%w, and there is no Python 3.10 or newer to install it for; install one beside yours", ErrNoPylance)
 }
 
-// pylanceVersion looks for pylance, but not in the current folder, where anybody may have put a file of that name.
-const pylanceVersion = "import sys; sys.path = [p for p in sys.path if p]; import lance; print(lance.__version__)"
+// safePath keeps imports out of the current folder, where anybody may have put a file of that name.
+const safePath = "import sys; sys.path = [p for p in sys.path if p]; "
 
 // Check tells whether a Python has a pylance that a worker can write with. An empty name is the default, as in Config.
 func Check(ctx context.Context, python string) error {
+	return checkWith(ctx, python, "import lance; print(lance.__version__)")
+}
+
+// QuickCheck is Check without the half second that pylance takes to load, so it passes a broken installation.
+func QuickCheck(ctx context.Context, python string) error {
+	err := checkWith(ctx, python, "from importlib.metadata import version; print(version('pylance'))")
+	if err != nil {
+		return Check(ctx, python) // not every installation has metadata
+	}
+	return nil
+}
+
+func checkWith(ctx context.Context, python, printVersion string) error {
 	path, err := findPython(python)
 	if err != nil {
 		return err
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, path, "-E", "-c", pylanceVersion) //nolint:gosec // the operator names it
+	cmd := exec.CommandContext(ctx, path, "-E", "-c", safePath+printVersion) //nolint:gosec // the operator names it
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -62,9 +62,19 @@ func (p *pool) give(key credentials, c *child) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lent--
-	if c == nil {
-		return
+	if c != nil {
+		p.keep(key, c)
 	}
+}
+
+// add takes in a process that was not lent.
+func (p *pool) add(key credentials, c *child) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.keep(key, c)
+}
+
+func (p *pool) keep(key credentials, c *child) {
 	s := &spare{child: c, key: key}
 	s.timer = time.AfterFunc(warmIdle, func() {
 		p.mu.Lock()

@@ -27,6 +27,19 @@ func warmUp(t *testing.T, w *Worker, m *workertest.Master, invocation, uri strin
 	return w.pool.idle[len(w.pool.idle)-1].child
 }
 
+func TestAReadOnlyWorkerKeepsTheProcessOfItsSelfTest(t *testing.T) {
+	t.Parallel()
+	cfg := config(t.TempDir(), python(t, "lance"), io.Discard)
+	cfg.ReadOnly = true
+	w, _ := startWith(t, cfg)
+	key := accessOf(t.Context(), dispatch(w, "first", t.TempDir())).credentials()
+	c := w.pool.take(key)
+	w.pool.give(key, c)
+	if c == nil {
+		t.Error("the first job on a local table would load pylance again")
+	}
+}
+
 func TestShortJobsShareAProcess(t *testing.T) {
 	t.Parallel()
 	uri, s := table(t), newStore(t, hang)

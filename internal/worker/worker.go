@@ -87,6 +87,7 @@ func (w *Worker) Start(ctx context.Context) (err error) {
 		err = w.endpoint.Start(ctx)
 	}
 	if err != nil {
+		w.pool.drain()
 		return errors.Join(err, w.folder.remove())
 	}
 	if other := checkVersion(w.python, w.found.Pylance); other != nil {

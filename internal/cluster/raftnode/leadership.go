@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"errors"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -117,4 +118,18 @@ func (n *Node) Leader() (id, address string) {
 	}
 	leaderAddress, leaderID := r.LeaderWithID()
 	return string(leaderID), string(leaderAddress)
+}
+
+// LeadIfAlone starts the election at once if there is no other member. Raft would first wait for a leader's heartbeat.
+func (n *Node) LeadIfAlone() error {
+	r := n.running()
+	if r == nil || len(n.Servers()) != 1 {
+		return nil
+	}
+	// A follower checks its last contact whenever its heartbeat timeout gets shorter.
+	usual := r.ReloadableConfig()
+	longer := usual
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
 }

@@ -54,6 +54,21 @@ func TestSingleMemberKeepsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
+func TestTheOnlyMemberNeedNotWaitForAHeartbeat(t *testing.T) {
+	t.Parallel()
+	config, _ := testConfig(t, "m1", t.TempDir(), &recorder{})
+	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
+	n := must(New(config))(t)
+	t.Cleanup(func() { stop(t, n) })
+	ok(t, n.Bootstrap([]Server{{ID: "m1", Address: address(n), Voter: true}}))
+	ok(t, n.Start())
+	ok(t, n.LeadIfAlone())
+	waitLead(t, n)
+	if got := n.raft.ReloadableConfig().HeartbeatTimeout; got != time.Hour {
+		t.Errorf("the heartbeat timeout is now %s", got)
+	}
+}
+
 func TestFilesAreTheOwnersOnly(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
