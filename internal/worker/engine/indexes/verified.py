@@ -82,7 +82,7 @@ class Verifier:
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
         partitions = recipe.settings.get("num_partitions", 0)
-        previewed = preview.with_segment(self.job.table, self.ds, segment, recipe.type, partitions)
+        previewed = preview.with_segment(self.job, self.ds, segment, recipe.type, partitions)
         with self.exam.timed(), previewed as (ds, index):
             flags.check_preview(self.job, self.ds, ds)
             found = self.exam.measure(ds, index)

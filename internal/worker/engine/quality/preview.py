@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine.clone import cloned
-from engine.commit import stub
+from engine.commit import Guard, stub
 from engine.indexes.definition import type_of
+from engine.job import Job
 from engine.maintenance.optimize import spoiled
 from engine.quality.exam import TEXT
 from engine.quality.vectors import cache_for, cache_size
@@ -24,19 +25,18 @@ if TYPE_CHECKING:
 
 
 @contextlib.contextmanager
-def with_segment(
-    table: Table, ds: LanceDataset, segment: Index, index_type: str, partitions: int = 0
-) -> Iterator[Preview]:
+def with_segment(job: Job, ds: LanceDataset, segment: Index, index_type: str, partitions: int = 0) -> Iterator[Preview]:
     """Preview the commit of a new index."""
     size = sum(file.size_bytes for file in segment.files or [])
-    with cloned(table, ds, cache_size(index_type, size, partitions)) as clone:
+    with cloned(job.table, ds, cache_size(index_type, size, partitions)) as clone:
         (source,) = clone.base_paths().keys() - ds.base_paths().keys()
         # A full-text query cannot name its index, so the column keeps no other.
         rivals = [
             d for d in clone.describe_indices() if d.fields == segment.fields and type_of(d) == index_type == TEXT
         ]
-        gone = [d for d in clone.describe_indices() if d.name in {segment.name, *(rival.name for rival in rivals)}]
-        old = [stub(s.uuid, d.name) for d in gone for s in d.segments]
+        old = Guard(job).segments(ds) + [
+            stub(s.uuid, d.name) for d in rivals if d.name != job.index for s in d.segments
+        ]
         operation = LanceOperation.CreateIndex([replace(segment, base_id=source)], old)
         yield described(LanceDataset.commit(clone, Transaction(clone.version, operation)), segment.name)
 

@@ -32,7 +32,7 @@ def check_segment(job: Job, ds: LanceDataset, segment: Index) -> None:
     if not maintains(ds, job.index):
         return
     kind = job.measurements[0]["type"]
-    with preview.with_segment(job.table, ds, segment, kind) as (clone, _):
+    with preview.with_segment(job, ds, segment, kind) as (clone, _):
         try:
             clone.mem_wal_writer(str(uuid.uuid4())).close()
         except (OSError, ValueError) as error:
