@@ -224,6 +224,10 @@ twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copi
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' $(TWINS) \
 		--epochs $(or $(EPOCHS),$(if $(LONG),2,1)) --pause $(or $(PAUSE),$(if $(LONG),0.5,0)) $(if $(SEED),--seed $(SEED)) --only '$(ONLY)'
 
+.PHONY: repairs
+repairs: build pylance $(TWINS:=/done) ## Repaired tables against untouched copies, in releases of LanceDB; LONG=1
+	for twin in $(TWINS); do LANCEDB_LOG=error "$$twin/bin/python3" internal/test/twins/repairs.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)'; done
+
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
 MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))

@@ -54,17 +54,28 @@ def write(uri: str, dice: random.Random) -> None:
         ds.insert(rows(1000 * step, 30))
 
 
-def content(uri: str) -> set[tuple[int, str]]:
-    found = lance.dataset(uri).to_table(columns=["id", "text"])
-    return set(zip(found["id"].to_pylist(), found["text"].to_pylist(), strict=True))
+def content(uri: str) -> set[tuple[str, int, str]]:
+    """Return the rows of the table and of its branch: the loss of a repair counts both."""
+    ds = lance.dataset(uri)
+    lines = {"main": ds, "side": ds.checkout_version(("side/a", None))}
+    return {(line, row["id"], row["text"]) for line, at in lines.items() for row in at.to_table().to_pylist()}
 
 
-def ask(status: int, *command: str) -> dict[str, dict]:
+def ask(status: int, *command: str, tables: str = root) -> dict[str, dict]:
     """Return the report of each table, by its name."""
-    asked = [program, *command, root, "--python", sys.executable, "-o", "json"]
+    asked = [program, *command, tables, "--python", sys.executable, "-o", "json"]
     ended = subprocess.run(asked, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert ended.returncode == status, f"{command} ended with {ended.returncode}: {ended.stderr}{ended.stdout[:3000]}"
     return {Path(table["uri"]).stem: table["report"] for table in json.loads(ended.stdout)["tables"]}
+
+
+def check_abort() -> None:
+    """Some bytes end the process that decodes them. The retry of the job must name their file."""
+    lance.write_dataset(rows(0, 100), f"{root}/abort.lance")
+    (file,) = folder.glob("abort.lance/data/*")
+    file.write_bytes(file.read_bytes().replace(b"ColumnEncoding", b"Column\0ncoding"))
+    (finding,) = ask(DAMAGE_FOUND, "verify", "--read-data", tables=f"{root}/abort.lance")["abort"]["findings"]
+    assert finding["file"] == f"data/{file.name}" and "crashes" in finding["detail"], finding
 
 
 def main() -> None:
@@ -101,7 +112,7 @@ def main() -> None:
         after, ds = content(uri), lance.dataset(uri)
         announced = loss.get("rows_lost", 0), loss.get("rows_returned", 0)
         assert (len(before - after), len(after - before)) == announced, f"{name}: {reports[name]}"
-        assert ds.to_table(filter="id >= 0").num_rows == len(after)
+        assert ds.to_table(filter="id >= 0").num_rows == sum(line == "main" for line, _, _ in after)
         assert ds.to_table(nearest={"column": "vector", "q": [0, 0, 0, 0], "k": 3}).num_rows
         assert ds.versions() and ds.tags.list() is not None and list(ds.branches.list()) == ["side/a"]
         ds.insert(rows(-1, 1))
@@ -109,3 +120,4 @@ def main() -> None:
 
 
 main()
+check_abort()
