@@ -74,7 +74,7 @@ type Finding struct {
 // Loss is what a repair costs. It includes the commits whose manifests are lost, as far as their transactions tell.
 type Loss struct {
 	RowsLost         int64 `cbor:"1,keyasint,omitzero" json:"rows_lost"`
-	ReadableRowsLost int64 `cbor:"2,keyasint,omitzero" json:"readable_rows_lost" doc:"those of rows_lost that can still be read, at least in some columns"`
+	ReadableRowsLost int64 `cbor:"2,keyasint,omitzero" json:"readable_rows_lost" doc:"those of rows_lost that may still be read, at least in some columns"`
 	RowsReturned     int64 `cbor:"3,keyasint,omitzero" json:"rows_returned" doc:"deleted or replaced rows that come back"`
 	UnknownCommits   int64 `cbor:"4,keyasint,omitzero" json:"unknown_commits,omitzero" doc:"lost commits whose transactions cannot be read; their rows are not counted, so the other figures are lower bounds"`
 }

@@ -90,12 +90,16 @@ func TestARepairKnowsTheOldestReaderDespiteDamagedManifests(t *testing.T) {
 					SetWriters: true, Writers: []job.Writer{{Version: want, At: 1}},
 				})
 			}
-			out, err := c.service.Submit(t.Context(), repairOf(table))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := out.Job.Spec.OldestReader; got != want {
-				t.Errorf("the oldest reader is %q, want %s", got, want)
+			for _, kind := range []mutation.Kind{mutation.Verify, mutation.Repair} { // or their plans would differ
+				asked := repairOf(table)
+				asked.Mutation = kind
+				out, err := c.service.Submit(t.Context(), asked)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got := out.Job.Spec.OldestReader; got != want {
+					t.Errorf("%s: the oldest reader is %q, want %s", kind, got, want)
+				}
 			}
 		})
 	}
