@@ -112,22 +112,23 @@ func (r *runner) take(b api.Backlog) error {
 				fmt.Fprintf(out, "%s: %s (%s)\n", text.TableName(j.Target), text.Happened(j), text.Duration(text.Took(j, out.now)))
 			}
 			caveatsText(out, j)
-			repairText(out, j)
+			r.repairText(out, j)
 		}
 	})
 }
 
 // repairText says what a repair has cost, since nobody was asked.
-func repairText(out *page, j api.Job) {
-	r := j.Report()
-	if r == nil || !r.Repaired {
+func (r *runner) repairText(out *page, j api.Job) {
+	found := j.Report()
+	if found == nil || !found.Repaired {
 		return
 	}
-	for _, line := range text.Integrity(r) {
+	for _, line := range text.Integrity(found) {
 		if slices.Contains([]string{"loss", "left over", "record"}, line.Name) {
 			out.item("%s: %s", line.Name, line.Value)
 		}
 	}
+	out.item("to take it back: %s", r.undoCommand(j.ID))
 }
 
 // blames reports whether a job makes the run fail. A compaction that lost against the application's own writes does not.
@@ -169,7 +170,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	res.Failed = countFailed(res.Jobs)
 	for i, t := range res.Attention {
 		if r.own != nil { // once this master has stopped, only its path finds a table
-			res.Attention[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String()))
+			res.Attention[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String())+r.sameMaster())
 		}
 	}
 	res.Next, _ = r.nextRuns()

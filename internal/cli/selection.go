@@ -44,6 +44,9 @@ func (s *selection) findMaster(ctx context.Context) (err error) {
 		path = strings.Join(parts[:max(slices.IndexFunc(parts, isPattern), 0)], "/")
 	}
 	if !uri.IsAddress(path) && !isFolder(path) {
+		if s.local.data != "" {
+			return usagef("there is no folder %s; with --data, give a path or a URI", s.arg)
+		}
 		if !listens(ctx, defaultAddress) {
 			return usagef("there is no folder %s, and no master at %s that could know it as a name; give a path or a URI, or a master with --addr", s.arg, defaultAddress)
 		}

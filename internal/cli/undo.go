@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -99,7 +100,7 @@ func (s *folderSession) undo(ctx context.Context, id job.ID) error {
 	if failure == nil {
 		return nil
 	}
-	if o.job != nil {
+	if o.job != nil && !strings.HasPrefix(failure.message, fmt.Sprintf("job %d ", id)) {
 		failure.message = fmt.Sprintf("job %d was not undone: %s", id, failure.message)
 	}
 	return failure
@@ -114,4 +115,12 @@ func (s *folderSession) undoneText(out *page, old, undo api.Job) {
 	if old.Spec.Mutation == mutation.Repair {
 		fmt.Fprintf(out, "To see the damage: lancemaster verify %s%s\n", safetext.Quoted(table), s.sameMaster())
 	}
+}
+
+func (s *folderSession) undoCommand(id job.ID) string {
+	command := fmt.Sprintf("lancemaster undo %d", id)
+	if s.findsByFolder() {
+		command += " " + safetext.Quoted(s.folder.String())
+	}
+	return command + s.sameMaster()
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -138,12 +137,4 @@ func repairCommand(table string, o integrity.Options, r *integrity.Report) strin
 func needsDecoding(f integrity.Finding) bool {
 	inside := f.Problem == "zeroed" || f.Problem == "corrupt"
 	return f.Kind == "blob" || inside && (f.Kind == "data" || f.Kind == "index" || f.Kind == "deletion")
-}
-
-func (v *verification) undoCommand(id job.ID) string {
-	command := fmt.Sprintf("lancemaster undo %d", id)
-	if v.findsByFolder() {
-		command += " " + safetext.Quoted(v.folder.String())
-	}
-	return command + v.sameMaster()
 }

@@ -46,13 +46,13 @@ func (l *lines) addPlan(p *integrity.Plan, repaired bool) {
 	}
 	l.add(len(p.Steps) > 0, "loss", "%s", Loss(p.Loss))
 	for _, a := range p.Alternatives {
-		l.add(!repaired, "alternative", "--strategy %s: %s (%s)", a.Strategy, a.Text, Loss(a.Loss))
+		l.add(!repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
 	}
 	for _, file := range p.Leftovers {
 		l.add(true, "left over", "%s", file)
 	}
 	l.add(p.MoreLeftovers > 0, "left over", "and %s", Counted(p.MoreLeftovers, "more file"))
-	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files")
+	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files; a cleanup deletes them after 7 days")
 	l.add(p.Obstacle != "", "obstacle", "%s", p.Obstacle)
 }
 
@@ -67,7 +67,7 @@ func Loss(loss integrity.Loss) string {
 	var parts []string
 	switch lost := rows(loss.RowsLost, "row") + " lost"; {
 	case loss.ReadableRowsLost > 0:
-		parts = append(parts, fmt.Sprintf("%s, %d of them still readable now", lost, loss.ReadableRowsLost))
+		parts = append(parts, fmt.Sprintf("%s, up to %d of them still readable now", lost, loss.ReadableRowsLost))
 	case loss.RowsLost > 0:
 		parts = append(parts, lost+", none of them readable now")
 	case loss.UnknownCommits == 0:

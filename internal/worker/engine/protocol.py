@@ -28,6 +28,7 @@ class Request(TypedDict, total=False):
     mutation_type: str
     settle: bool
     invocation_id: str
+    job_id: int
     job_uuid: str
     attempt: int
     dataset_uri: str

@@ -41,7 +41,8 @@ class Plan:
         self.aside: list[str] = []  # paths, in the order in which they go
         self.ways: list[tuple[Version, Way]] = []
         self.indexes: list[rebuild.Damaged] = []
-        self.lost: list[str] = []  # this and the next two are for the record
+        self.lost: list[str] = []  # this and the next three are for the record
+        self.dropped: list[str] = []
         self.crashed: list[str] = []
         self.abandoned: list[str] = []
         self._past = Past.of(survey.roots.own) if survey.flaws else Past()
@@ -86,7 +87,10 @@ class Plan:
         for file, spare in self.spares.items():
             by_origin[spare.origin].append(file.path)
         for origin, paths in by_origin.items():
-            self.steps.append(Step("restore_file", f"restore {some(paths, 2)} from {origin}"))
+            text = f"restore {some(paths, 2)} from {origin}"
+            if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
+                text += f"; the rows that job {last} has dropped come back only when you then undo that job"
+            self.steps.append(Step("restore_file", text))
         if self.survey.copy and self.survey.flaws and self.survey.copy.uri not in by_origin:
             self.survey.notes.append(f"{self.survey.copy.uri} has none of the damaged files in a whole state")
 
@@ -147,6 +151,7 @@ class Plan:
         # A cleanup may have left only a far older version. And Lance may still read a manifest that has its footer.
         footer = any(self.survey.flaws[head.line.manifests[number]].decoded for number in numbers)
         automatic = commits == len(numbers) and not footer
+        text += "; applications must open the table again"
         goal = f"let version {head.number}{of(head.line)} count"
         self.steps.append(Step("set_aside", text, risk=True, automatic=automatic, goal=goal))
         self.abandoned += found.transactions + found.leftovers
@@ -171,6 +176,7 @@ class Plan:
             return False
         harmless = not (way.loss.readable_rows_lost or way.settled_rows or way.changes_values)
         automatic = not way.strategy or (harmless and rows.crashed)
+        self.dropped += [file.path for file in rows.lost_files]
         self.crashed += [file.path for file in rows.lost_files if rows.crashed]
         self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
         self.ways.append((head, way))

@@ -29,6 +29,7 @@ class Record:
 
     Later plans read the rest, since the table no longer shows it:
     lost         damaged files that only older versions need
+    dropped      damaged files whose rows were taken out of the table, with the number of the job
     crashed      damaged files that were taken for those of a crash
     abandoned    transaction and data files of the commits whose manifests were set aside
     unbuildable  index segments whose rebuild has failed for good, with the reason
@@ -80,6 +81,7 @@ class Past:
     """What the repairs of a table have recorded, unless they were undone."""
 
     lost: frozenset[str] = frozenset()
+    dropped: dict[str, int] = field(default_factory=dict)
     crashed: frozenset[str] = frozenset()
     abandoned: frozenset[str] = frozenset()
     unbuildable: dict[str, str] = field(default_factory=dict)
@@ -93,6 +95,7 @@ class Past:
 
         return cls(
             lost=frozenset(noted("lost")),
+            dropped=dict(noted("dropped")),
             crashed=frozenset(noted("crashed")),
             abandoned=frozenset(noted("abandoned")),
             unbuildable=dict(noted("unbuildable")),

@@ -117,6 +117,7 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
     if plan.spares or plan.aside:
         mend_files(job, plan, record)
     elif plan.ways:
+        record.add(dropped=[[path, job.request.get("job_id", 0)] for path in plan.dropped])
         for head, way in plan.ways:
             swap.commit(job, head, way.operation(), record.commit(head.line.branch, head.number))
             job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)

@@ -65,7 +65,7 @@ class Loss:
         return {key: count for key, count in asdict(self).items() if count or key != "unknown_commits"}
 
     def __str__(self) -> str:
-        readable = f", {self.readable_rows_lost:,} of them readable" if self.readable_rows_lost else ""
+        readable = f", up to {self.readable_rows_lost:,} of them readable" if self.readable_rows_lost else ""
         lost = f"loses {counted(self.rows_lost, 'row')}{readable}" if self.rows_lost else "loses no row"
         returned = counted(self.rows_returned, "deleted or replaced row")
         return f"{lost}, and brings back {returned}" if self.rows_returned else lost

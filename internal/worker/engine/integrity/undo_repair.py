@@ -12,7 +12,7 @@ from engine.integrity import swap, undo_index
 from engine.integrity.lines import HINT, Line, Roots, Version
 from engine.integrity.record import Record
 from engine.integrity.repair import locked
-from engine.integrity.report import Undone, counted
+from engine.integrity.report import Undone
 from engine.integrity.undo_index import around, refused
 from engine.job import Job
 
@@ -36,12 +36,10 @@ def take_back(job: Job, repair: str) -> str:
             for entry, number in commits:
                 take_back_commit(job, Line(roots, entry["branch"]), entry, number, record)
             record.add(undoing=[job.request["job_uuid"]])  # from here on the table may not open
-        files = put_back(record)
+        put_back(record)
         record.add(undone=[job.request["job_uuid"]])
-    parts = [counted(files, "file")] if files else []
-    parts += [counted(len(record.get("commits")), "commit")] if record.get("commits") else []
-    done = f"took back {' and '.join(parts) or 'its record'}, so the table has its damage again"
-    if any("index" not in entry for entry in record.get("commits")):
+    done = "the table has its damage again, unless those files were restored since"
+    if record.get("dropped"):
         return f"{done}; if the application has written lost rows again, they are now in it twice"
     return done
 
@@ -118,7 +116,7 @@ def indexed_alike(before: Version, head: Version, record: Record) -> bool:
     return {s for s in head.segments if s.name not in rebuilt} <= set(before.segments)
 
 
-def put_back(record: Record) -> int:
+def put_back(record: Record) -> None:
     """Put the damaged files in their places again. What the repair had restored there is kept."""
     table, kept = record.table, [entry["file"] for entry in record.get("set_aside")]
     for path in record.get("restored"):
@@ -129,4 +127,3 @@ def put_back(record: Record) -> int:
     for path in sorted(kept, key=lambda path: not path.endswith(".manifest")):
         if path not in lost_manifests(record) or table.size(path) is None:
             table.duplicate(record.kept_as(path), path)
-    return len({*kept, *record.get("restored")} - {path for path in kept if path.endswith(HINT)})

@@ -9,7 +9,7 @@ from typing import cast
 from engine.integrity import sandbox
 from engine.integrity.flaws import File
 from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
-from engine.integrity.report import MOST, Finding, Options, Report, counted
+from engine.integrity.report import MOST, Finding, Options, Report, counted, some
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.outcome import Outcome, size
@@ -61,7 +61,7 @@ def summary(plan: Plan) -> str:
     if files := unrecorded(plan):
         first = f"{survey.roots.name(files[0])} is {survey.flaws[files[0]].problem}"
         return first if len(files) == 1 else f"{len(files):,} files are damaged: {first}"
-    read = f", and read {size(survey.bytes_read)}" if survey.bytes_read else ""
+    read = f", and read {size(survey.bytes_read)}" if survey.bytes_read else ", without decoding rows"
     versions = sum(len(line.manifests) for line in survey.lines)
     return f"found no damage in {counted(len(survey.uses), 'file')} of {counted(versions, 'version')}{read}"
 
@@ -74,12 +74,25 @@ def report(plan: Plan) -> Report:
         "rows": head.rows if head else 0,
         "findings": [finding(plan, file) for file in files[:MOST]],
         "more_findings": max(len(files) - MOST, 0),
-        "notes": [*survey.notes[:6], limits(survey)],
+        "notes": [*(broken_tags(plan) + survey.notes)[:6], limits(survey)],
         "read_next": survey.read_next,
     }
     if plan.needed:
         found["plan"] = plan.report()
     return found
+
+
+def broken_tags(plan: Plan) -> list[str]:
+    """A repair makes a new version, so a tag of an older one keeps its damage."""
+    survey, names = plan.survey, []
+    files = [f for f in survey.flaws if f.kind in ("data", "deletion", "index") and f not in plan.spares]
+    lines = {line.branch: line for line in survey.heads}
+    for ref in survey.refs if files else []:
+        branch, number = ref.target
+        version = lines[branch].at(number) if ref.file.kind == "tag" and branch in lines else None
+        if version and any(version.needs(file, survey.uses[file].fragment) for file in files):
+            names.append(ref.name)
+    return [f"only --from COPY repairs the damaged versions of these tags: {some(names)}"] if names else []
 
 
 def limits(survey: Survey) -> str:

@@ -76,7 +76,7 @@ def digests(uri: str) -> dict[str, str]:
 
 def job(uri: str, mutation: str, **more) -> dict:
     asked = {"mutation_type": mutation, "dataset_uri": uri, "index_name": "", "admitted_dataset_version": 1}
-    return asked | {"job_uuid": str(uuid.uuid4()), "invocation_id": "i", "attempt": 1} | more
+    return asked | {"job_id": 7, "job_uuid": str(uuid.uuid4()), "invocation_id": "i", "attempt": 1} | more
 
 
 def run(asked: dict) -> dict:

@@ -150,3 +150,13 @@ def test_a_copy_still_has_the_deletion_file_of_a_fragment_that_came_back(uri, tm
     assert undo(ended)["outcome"] == Outcome.DONE
     repair(uri, copy=copy)
     assert content(uri)[:-1] == content(copy)
+
+
+def test_a_copy_that_comes_after_a_loss_points_to_the_undo(uri, tmp_path):
+    lance.dataset(uri).tags.create("first", 1)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    harm(data_file(uri, 0), "missing")
+    ended = repair(uri)
+    assert verify(uri)["notes"][0].endswith("these tags: first")
+    assert "job 7 has dropped come back only when you then undo" in repair(uri, copy=copy)["message"]
+    assert (undo(ended)["outcome"], content(uri)) == (Outcome.DONE, content(copy))
