@@ -63,15 +63,27 @@ class Rows:
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
         # After a crash an application expects to lose its last writes, but no older rows.
-        return sorted(found, key=lambda w: (self.crashed and w.settled_rows > 0, w.loss.rows_lost, w.settled_rows))
+        empty = all(self.survey.flaws[file].problem == "empty" for file in self.lost_files)
+        keeps_old = self.crashed or (empty and self._unsynced())
+        # A lost manifest may hide a compaction. Then the rows that seem to go are those that seem to come back.
+        same_rows = base is not None and self._has_gap(base)
+
+        def cost(way: Way) -> tuple[bool, int, int]:
+            lost = way.loss.rows_lost - (way.loss.rows_returned if same_rows else 0)
+            return keeps_old and way.settled_rows > 0, lost, way.settled_rows
+
+        return sorted(found, key=cost)
+
+    def _has_gap(self, base: Version) -> bool:
+        return not set(range(base.number, self.head.number)).issubset(self.head.line.whole)
 
     def _all_gone(self) -> bool:
         """Without any data file, a disk is more likely to be missing than the rows."""
         files = [file for f in self.head.fragments.values() for file in self.head.data_files(f)]
         return all(file in self.survey.flaws and self.survey.flaws[file].problem == "missing" for file in files)
 
-    def _looks_crashed(self) -> bool:
-        """Say whether the damage is what a power cut leaves: files without their bytes, up to the very last write."""
+    def _unsynced(self) -> bool:
+        """Say whether the lost files lack their bytes, and were written just before the table's last write."""
         survey, files = self.survey, self.lost_files
         own, line = survey.roots.own, self.head.line
         if not isinstance(own, Folder) or any(file.root != own.uri for file in files):
@@ -79,8 +91,14 @@ class Rows:
         if any(survey.flaws[file].problem == "missing" or survey.flaws[file].decoded for file in files):
             return False
         newest = line.manifests[max(line.manifests)]
-        if any(own.modified(file.path) < own.modified(newest.path) - UNSYNCED for file in files):
+        return all(own.modified(file.path) >= own.modified(newest.path) - UNSYNCED for file in files)
+
+    def _looks_crashed(self) -> bool:
+        """Say whether the damage is what a power cut leaves: unsynced files, up to the very last write."""
+        if not self._unsynced():
             return False
+        survey, line = self.survey, self.head.line
+        newest = line.manifests[max(line.manifests)]
         uses = [(file, number) for number, damaged in self.damage.items() for file in damaged]
         indexes = [(file, None) for s in self.head.segments for file in survey.damaged(survey.files_in(s))]
         last = max(line.first(file, number, self.head.number) for file, number in (*uses, *indexes))
@@ -108,7 +126,10 @@ class Rows:
         line, file = self.head.line, self.head.data_files(fragment)[0]
         made = line.at(line.first(file, fragment.id, self.head.number))
         tx = made.transaction() if made else None
-        return tx is not None and (tx.read_version == 0 or isinstance(tx.operation, LanceOperation.Append))
+        if not tx or not (tx.read_version == 0 or isinstance(tx.operation, LanceOperation.Append)):
+            return False
+        # If the manifest that brought the file is gone, this is a later commit.
+        return any(f.files[0].path == fragment.files[0].path for f in getattr(tx.operation, "fragments", []))
 
     def _drop(self, base: Version | None) -> Way:
         way = Way(DROP if self.lost else "", self._without, [])
@@ -159,6 +180,8 @@ class Rows:
         ]
         same_schema = base.ds.lance_schema == head.ds.lance_schema
         text = f"go back to version {base.number}{of(head.line)}, which {loss}"
+        if loss.rows_lost and loss.rows_returned and self._has_gap(base):
+            text += "; these may be the same rows, since a version in between is gone"
         if written or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
         changes_values = any(file not in self.survey.flaws for file in written)

@@ -234,6 +234,26 @@ def test_a_crash_during_a_compaction_of_unsynced_rows(uri):
     assert (unasked(uri), content(uri)) == (Outcome.DONE, content(uri, 1))
 
 
+@pytest.mark.parametrize("way", ["empty", "garbage"])
+def test_a_compaction_whose_manifest_is_lost_is_not_taken_for_an_append(uri, way):
+    lance.dataset(uri).optimize.compact_files()
+    files = data_file(uri), manifests(uri)[0]
+    append(uri, 1000)
+    for file in files:
+        harm(file, way)
+    assert unasked(uri) == Outcome.DAMAGED
+    repair(uri)
+    assert content(uri) == content(uri, 1)
+
+
+def test_older_rows_survive_a_crash_that_spared_the_last_write(uri):
+    upsert(uri, 10, 5)
+    unsynced = data_file(uri)
+    append(uri, 1000)
+    harm(unsynced, "empty")
+    assert (actions(verify(uri)), unasked(uri)) == (["rollback"], Outcome.DAMAGED)
+
+
 def test_a_lost_column_or_overwrite_is_rolled_back(uri):
     lance.dataset(uri).add_columns({"twice": "id * 2"})
     harm(Path(uri, "data", lance.dataset(uri).get_fragments()[0].data_files()[1].path))
