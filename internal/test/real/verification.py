@@ -11,6 +11,7 @@ import numpy as np
 import pyarrow as pa
 
 DIMENSION, BATCH = 768, 10_000
+NEEDS_ATTENTION = 3  # the exit status of a scan, since the vectors have no index
 
 
 def make(path: str, rows: str) -> None:
@@ -48,7 +49,7 @@ def timed(*command: str) -> None:
         while process.poll() is None:
             peak = max(peak, resident(process.pid))
             time.sleep(0.02)
-    if process.returncode:
+    if process.returncode not in (0, NEEDS_ATTENTION if "scan" in command else 0):
         sys.exit(f"{command} ended with status {process.returncode}")
     print(time.monotonic() - began, peak / 1e6)
 
