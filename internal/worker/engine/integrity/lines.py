@@ -7,7 +7,7 @@ import functools
 import json
 import re
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -27,7 +27,7 @@ NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
 CACHE = 64 << 20  # bytes of metadata, and of indexes
 KEPT = 8  # open versions
 # Fields of Lance's protobuf messages.
-TRANSACTION_FILE, WRITER, TRANSACTION_SECTIONS = 12, 13, (21, 23)  # of Manifest
+FRAGMENTS, TRANSACTION_FILE, WRITER, TRANSACTION_SECTIONS = 2, 12, 13, (21, 23)  # of Manifest
 FIELDS, COVERAGE, DETAILS, BASE, FILES = 2, 5, 6, 9, 10  # of IndexMetadata
 REUSE_INDEX, EXTERNAL = b"FragmentReuseIndexDetails", 2  # a kind of details, and its field that names a file
 # What Lance says of a manifest that is a valid message, but makes no sense.
@@ -99,7 +99,7 @@ def small_session() -> lance.Session:
 class Version:
     def __init__(self, line: Line, ds: LanceDataset, content: bytes) -> None:
         self.line, self.ds, self.number = line, ds, ds.version
-        self.fragments = {f.fragment_id: f.metadata for f in ds.get_fragments()}
+        self.fragments = line.fragments_of(ds, content)
         self.rows = sum(f.num_rows for f in self.fragments.values())
         self._content, self._top = content, top(content)
         self._bases = {
@@ -107,10 +107,8 @@ class Version:
         }
         indexes = section(content, self._top.get(manifest.INDEX_SECTION))
         self.segments = [self._segment(entry) for number, entry in manifest.fields(indexes) if number == 1]
-        paths = [file.path for f in self.fragments.values() for file in f.files]
-        paths += [file.path for segment in self.segments for file in segment.listed]
-        if re.search(r"[\x00-\x1f]", "".join(paths) + self._top.get(TRANSACTION_FILE, b"").decode()):
-            raise CorruptError("the name of a file in it is overwritten")
+        check_names(file.path for segment in self.segments for file in segment.listed)
+        check_names([self._top.get(TRANSACTION_FILE, b"").decode()])
 
     def _locate(self, base: int | None, folder: str, name: str) -> tuple[str, str]:
         if base is None:
@@ -185,6 +183,7 @@ class Line:
         self.whole = sorted(self.manifests)  # the survey takes out those that are damaged
         self.spares: dict[int, Table] = {}  # where to open a version whose manifest is whole only in a copy
         self._session = small_session()
+        self._decoded: dict[bytes, FragmentMetadata] = {}  # the fragments of the last version that was opened
         self.open = functools.lru_cache(KEPT)(self._open)
 
     def _read_hint(self) -> int:
@@ -225,6 +224,17 @@ class Line:
                 raise newer(self.manifests[number].path, "needs a newer Lance") from error
             check_writer(self.manifests[number].path, content)
             raise
+
+    def fragments_of(self, ds: LanceDataset, content: bytes) -> dict[int, FragmentMetadata]:
+        """Decode only the fragments that differ from the last version's. A history repeats most of them."""
+        fragments = ds.get_fragments()
+        messages = [value for number, value in manifest.fields(message_of(content)) if number == FRAGMENTS]
+        if len(messages) != len(fragments):
+            return {f.fragment_id: f.metadata for f in fragments}
+        new = {m: f.metadata for m, f in zip(messages, fragments, strict=True) if m not in self._decoded}
+        check_names(file.path for f in new.values() for file in f.files)
+        self._decoded = {message: new.get(message) or self._decoded[message] for message in messages}
+        return {f.id: f for f in self._decoded.values()}
 
     def at(self, number: int) -> Version | None:
         """Open a version, unless it is damaged or gone."""
@@ -269,7 +279,16 @@ def section(content: bytes, offset: int | None) -> bytes:
 
 def top(content: bytes) -> dict[int, Any]:
     """Return the fields of the message in a manifest file."""
-    return dict(manifest.fields(section(content, int.from_bytes(content[-FOOTER:-8], "little"))))
+    return dict(manifest.fields(message_of(content)))
+
+
+def message_of(content: bytes) -> bytes:
+    return section(content, int.from_bytes(content[-FOOTER:-8], "little"))
+
+
+def check_names(paths: Iterable[str]) -> None:
+    if re.search(r"[\x00-\x1f]", "".join(paths)):
+        raise CorruptError("the name of a file in it is overwritten")
 
 
 def check_format(path: str, content: bytes) -> None:

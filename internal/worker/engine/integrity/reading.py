@@ -18,7 +18,7 @@ from engine.maintenance.blobs import holds_blobs
 
 BATCH, MOST_ROWS = 8 << 20, 8192  # bytes and rows of a batch
 BUFFER = 64 << 20  # bytes; Lance would read 2 GB ahead
-GROUP, GROUP_FRAGMENTS = 256 << 20, 256  # what one scan takes; small fragments would spend their time on starting scans
+GROUP, GROUP_FRAGMENTS = 1 << 30, 256  # what one scan takes; small fragments would spend their time on starting scans
 PACKED, DEDICATED = 1, 2  # kinds of blobs that are in files beside their data file
 EXTERNAL = 3  # the kind that is only a URI
 ROW_IN_FRAGMENT = (1 << 32) - 1

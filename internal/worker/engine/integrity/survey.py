@@ -197,7 +197,7 @@ class Survey:
         needed = [
             (file, replace(use, fragment=f.id))
             for f in version.fragments.values()
-            if known.get(f.id) != f
+            if known.get(f.id) is not f
             for file in version.files_of(f)
         ]
         needed += [(file, replace(use, index=s.name)) for s in version.segments for file in self.files_in(s)]
