@@ -23,7 +23,7 @@ type Submission struct {
 	Actor           string               `json:"-"` // who asks; becomes the job's creator
 	Origin          Origin               `json:"-"`
 	RequestID       string               `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
-	Table           string               `json:"table" required:"false" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; only UNDO does without"`
+	Table           string               `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
 	Column          string               `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
 	IndexName       string               `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
 	Mutation        mutation.Kind        `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job"`

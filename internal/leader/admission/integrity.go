@@ -35,8 +35,6 @@ func (s *Service) takeUndone(p *plan) error {
 	switch undo := p.sub.Mutation == mutation.Undo; {
 	case !undo && p.sub.Undo != 0:
 		return invalid("leave it out", "undo goes with UNDO only, not with %s", p.sub.Mutation)
-	case !undo && p.sub.Table == "":
-		return invalid("give it as table", "%s needs a table", p.sub.Mutation)
 	case !undo:
 		return nil
 	case p.sub.Undo <= 0:
