@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
@@ -32,7 +33,7 @@ func TestAReadOnlyWorkerKeepsTheProcessOfItsSelfTest(t *testing.T) {
 	cfg := config(t.TempDir(), python(t, "lance"), io.Discard)
 	cfg.ReadOnly = true
 	w, _ := startWith(t, cfg)
-	key := accessOf(t.Context(), dispatch(w, "first", t.TempDir())).credentials()
+	key := accessOf(t.Context(), &backend.TLanceIndexJobDispatch{DatasetURI: t.TempDir()}).credentials()
 	c := w.pool.take(key)
 	w.pool.give(key, c)
 	if c == nil {
