@@ -4,9 +4,11 @@
 const main = document.getElementById("main");
 const silent = document.getElementById("silent");
 
-const touched = (field) =>
-  field === document.activeElement ||
-  (field.options ? field.selectedIndex !== Math.max([...field.options].findIndex((o) => o.defaultSelected), 0) : field.value !== field.defaultValue);
+function touched(field) {
+  if (field === document.activeElement) return true;
+  if (field.type === "checkbox") return field.checked !== field.defaultChecked;
+  return field.options ? field.selectedIndex !== Math.max([...field.options].findIndex((o) => o.defaultSelected), 0) : field.value !== field.defaultValue;
+}
 
 const busy = () =>
   document.hidden ||
