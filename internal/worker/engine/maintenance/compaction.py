@@ -1,19 +1,27 @@
-"""Rewrites the fragments that tiers.py chooses, in small commits: on a busy table one large commit would never land."""
+"""Rewrites the fragments that tiers.py chooses.
+
+A commit rewrites each index segment over its fragments, so fragments that share a segment share a commit. Once others
+are seen to change them, the commits become small: on a busy table a large one would never land.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import itertools
+import time
 from collections import defaultdict
+from collections.abc import Iterable, Iterator
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
-from lance.optimize import Compaction, CompactionTask, RewriteResult
+from lance.optimize import Compaction, CompactionOptions, CompactionTask, RewriteResult
 
 from engine import figures
 from engine.integrity import gates
 from engine.job import Job
 from engine.maintenance import tiers
 from engine.maintenance.blobs import Blobs, folder_of
+from engine.maintenance.remap import Remap
 from engine.maintenance.report import report
 from engine.maintenance.rewrite import lost
 from engine.outcome import Failure, Outcome
@@ -23,6 +31,8 @@ from engine.safety.writers import Writers
 from engine.table import Table
 
 IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
+COMMITS = 2  # of Lance for one of ours: the first reserves the ids of the new fragments
+CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
 def compact(job: Job) -> Result:
@@ -76,7 +86,7 @@ class Run:
         self.postponed = ""  # why the rest is
         self.ds = ds  # the newest version that the job has seen
         self.written: set[str] = set()  # index segments
-        self.busy: set[int] = set()
+        self.busy: set[int] = set()  # fragments that others were changing
         self.removed = self.added = 0
 
     def take(self, ids: set[int]) -> None:
@@ -97,91 +107,134 @@ class Run:
         return bool(file)
 
     def step(self) -> None:
-        """Make one commit. Whether it lands or not, fewer fragments remain."""
+        """Rewrite and commit some fragments. Whether that lands or not, fewer remain."""
         ds = self.ds
-        tasks, need = self.batch(ds)
-        if not tasks or (not self.removed and self.yields(ds)):
+        remap = Remap(ds)
+        tasks = self.tasks(ds, remap.reach(self.groups[0]))
+        first = next(tasks, None)
+        if not first or (not self.removed and self.yields(ds)):
             return
-        autocleanup.check(self.job, ds, commits=2)  # the first reserves the ids of the new fragments
-        done, total = self.removed, self.removed + sum(map(len, self.groups))
+        autocleanup.check(self.job, ds, COMMITS)
         results: list[RewriteResult] = []
         try:
-            for task in tasks:
-                self.job.supervisor.progress("compacting", done, total, "fragments")
-                disk.require(self.job.table.uri, need)
-                results.append(task.execute(ds))
-                self.writers.own.update(figures.data(results[-1].new_fragments))
-                done += len(task.fragments)
-                need -= sum(map(self.blobs.live_bytes, task.fragments))
-            self.ds = self.job.table.open()
-            if self.yields(self.ds):
+            for task in self.batch(remap, itertools.chain([first], tasks)):
+                results += self.execute(ds, task, sum(len(result.original_fragments) for result in results))
+                self.ds = self.job.table.open()
+                if self.ds.version != ds.version:
+                    results = self.unchanged(results)
+            if results and self.yields(self.ds):
                 self.discard(results)
                 return
             if self.writers.waited:
                 self.ds = self.job.table.open()
-        except BaseException as error:
+                results = self.unchanged(results)
+            if results and self.ds.version != ds.version:
+                autocleanup.check(self.job, self.ds, COMMITS)
+        except BaseException:
             self.discard(results)
+            raise
+        self.commit(results)
+
+    def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
+        """Plan the groups that have some of these fragments."""
+        stored = {f.fragment_id for f in ds.get_fragments()}
+        for group in [group for group in self.groups if group & reach]:
+            planned = Compaction.plan(ds, self.options() | {"excluded_fragment_ids": list(stored - group)}).tasks
+            self.take(group - {f.id for task in planned for f in task.fragments})
+            yield from planned
+
+    def options(self) -> CompactionOptions:
+        """Return the options of each plan. They override the table's own lance.compaction settings."""
+        return {"defer_index_remap": False}
+
+    def batch(self, remap: Remap, tasks: Iterable[CompactionTask]) -> Iterator[CompactionTask]:
+        """Yield the tasks of one commit, each when the one before it is done."""
+        began = time.monotonic()
+        ids: set[int] = set()
+        data = 0
+        for task in tasks:
+            more = {f.id for f in task.fragments}
+            size = sum(map(self.blobs.live_bytes, task.fragments))
+            try:
+                disk.require(self.job.table.uri, size + remap.size(ids | more))
+            except disk.NoSpace:
+                if ids:  # what fits is committed first
+                    return
+                raise
+            yield task
+            ids |= more
+            data += size
+            hurried = self.busy or time.monotonic() - began > CHECKPOINT
+            if not remap.segments(ids) or (hurried and remap.outweighed(ids, data)):
+                return
+
+    def execute(self, ds: LanceDataset, task: CompactionTask, pending: int) -> list[RewriteResult]:
+        total = self.removed + sum(map(len, self.groups))
+        self.job.supervisor.progress("compacting", self.removed + pending, total, "fragments")
+        try:
+            result = task.execute(ds)
+        except BaseException as error:
             if not lost(error):
                 raise
-            self.leave_out({f.id for task in tasks for f in task.fragments})
-            self.ds = self.job.table.open()
-        else:
-            self.commit(self.ds, results)
+            self.leave_out({f.id for f in task.fragments})
+            return []
+        self.writers.own.update(figures.data(result.new_fragments))
+        return [result]
 
-    def batch(self, ds: LanceDataset) -> tuple[list[CompactionTask], int]:
-        """Return the tasks of the next commit, and about how many bytes it writes.
-
-        Each commit rewrites the index segments over its fragments, so it takes tasks until their data outweighs those.
-        """
-        stored = metadata(ds)
-        segments = [(set(s.fragment_ids), s.size_bytes) for d in ds.describe_indices() for s in d.segments]
-        tasks: list[CompactionTask] = []
-        ids: set[int] = set()
-        data = remapped = 0
-        for group in self.groups:
-            planned = Compaction.plan(ds, {"excluded_fragment_ids": list(stored.keys() - group)}).tasks
-            self.take(group - {f.id for task in planned for f in task.fragments})
-            for task in planned:
-                tasks.append(task)
-                ids.update(f.id for f in task.fragments)
-                data += sum(map(self.blobs.live_bytes, task.fragments))
-                sizes = [size for covers, size in segments if covers & ids]
-                remapped = sum(size or 0 for size in sizes)
-                if None not in sizes and data >= remapped:
-                    return tasks, data + remapped
-        return tasks, data + remapped
-
-    def commit(self, ds: LanceDataset, results: list[RewriteResult]) -> None:
-        stored, valid = metadata(ds), []
+    def unchanged(self, results: list[RewriteResult], offered: bool = False) -> list[RewriteResult]:
+        """Give up the results whose fragments others have changed, and return the rest."""
+        stored, valid = metadata(self.ds), []
         for result in results:
-            if ids := changed(result.original_fragments, stored):
-                self.leave_out(ids)
-                self.discard([result])
-            else:
+            if not (ids := changed(result.original_fragments, stored)):
                 valid.append(result)
-        if not valid:
+                continue
+            self.leave_out(ids)
+            if offered:
+                self.abandon([result])
+            else:
+                self.discard([result])
+        return valid
+
+    def commit(self, results: list[RewriteResult]) -> None:
+        if not results:
             return
-        sources = [f for result in valid for f in result.original_fragments]
+        ds, sources = self.ds, sources_of(results)
         segments = figures.segments(ds)
         try:
             with self.job.table.synced():
-                metrics = Compaction.commit(ds, valid)
+                metrics = Compaction.commit(ds, results, {"defer_index_remap": False})
         except BaseException as error:
             if not lost(error):
                 raise
-            # The files stay: after a timeout of the store, Lance can report a conflict with its own commit.
-            self.job.count(bytes_wasted=sum(map(self.blobs.live_bytes, sources)))
-            self.ds = self.job.table.open()
-            self.leave_out(changed(sources, metadata(self.ds)) or {f.id for f in sources})
+            self.salvage(results)
         else:
             self.take({f.id for f in sources})
             self.removed += metrics.fragments_removed
             self.added += metrics.fragments_added
             segments = figures.segments_before(ds, segments)
-            now, new = figures.segments(ds), self.sizes([f for result in valid for f in result.new_fragments])
+            now, new = figures.segments(ds), self.sizes([f for result in results for f in result.new_fragments])
             self.written.update(path.removeprefix("_indices/") for path in now.keys() - segments)
             before = segments | self.sizes(sources)
             figures.count(self.job, before, now | new, fragments_rewritten=metrics.fragments_removed)
+
+    def salvage(self, results: list[RewriteResult]) -> None:
+        """After a lost commit, offer the results that are still valid again, in halves."""
+        self.ds = self.job.table.open()
+        valid = self.unchanged(results, offered=True)
+        if len(valid) == len(results):  # it lost against an index or a cleanup, and so would each part
+            self.leave_out({f.id for f in sources_of(results)})
+            self.abandon(results)
+            return
+        middle = len(valid) // 2
+        for half in (valid[:middle], valid[middle:]):
+            if rest := self.unchanged(half, offered=True):
+                autocleanup.check(self.job, self.ds, COMMITS)
+                disk.require(self.job.table.uri, Remap(self.ds).size({f.id for f in sources_of(rest)}))
+                self.commit(rest)
+
+    def abandon(self, results: list[RewriteResult]) -> None:
+        """The files stay: after a timeout of the store, Lance can report a conflict with its own commit."""
+        self.job.count(bytes_wasted=sum(map(self.blobs.live_bytes, sources_of(results))))
 
     def sizes(self, fragments: list[FragmentMetadata]) -> figures.Sizes:
         sizes = figures.data(fragments)
@@ -200,6 +253,10 @@ class Run:
                     self.job.table.files.delete(f"data/{file.path}")
                 except (OSError, ValueError):
                     self.job.count(bytes_wasted=file.file_size_bytes or 0)
+
+
+def sources_of(results: list[RewriteResult]) -> list[FragmentMetadata]:
+    return [f for result in results for f in result.original_fragments]
 
 
 def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:

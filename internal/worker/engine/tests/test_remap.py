@@ -1,0 +1,73 @@
+"""Tests that a compaction rewrites each index once, and still lands on a busy table or a small disk."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import lance
+import pyarrow as pa
+import pyarrow.compute as pc
+import pytest
+from lance.optimize import Compaction
+
+from engine.maintenance import compaction
+from engine.outcome import Outcome
+from engine.safety import disk
+from engine.tests.test_maintenance import keep
+
+FRAGMENTS, ROWS = 6, 400
+
+
+@pytest.fixture
+def sparse(tmp_path) -> str:
+    """Make a table in which each fragment is a task of its own, and larger than the index."""
+    uri, count = str(tmp_path / "table"), FRAGMENTS * ROWS
+    data = pa.table({"id": range(count), "wide": pa.FixedSizeListArray.from_arrays(pc.random(64 * count), 64)})
+    ds = lance.write_dataset(data, uri, max_rows_per_file=ROWS)
+    ds.create_scalar_index("id", "BTREE")
+    ds.update_config({"lance.compaction.target_rows_per_fragment": "300", "lance.compaction.defer_index_remap": "true"})
+    ds.delete("id % 4 = 0")
+    return uri
+
+
+def remaps(uri: str) -> int:
+    """Check the index, and count its copies."""
+    ds = lance.dataset(uri)
+    assert [d.num_rows_indexed for d in ds.describe_indices()] == [ds.count_rows()]
+    for query in ("id > 0", "id in (1, 2, 402, 802, 1202, 1602, 2002)"):
+        assert ds.to_table(filter=query) == ds.to_table(filter=query, use_scalar_index=False)
+    return len(list(Path(uri, "_indices").iterdir())) - 1
+
+
+def test_an_index_is_rewritten_once(sparse):
+    assert keep(sparse, "COMPACT")["message"] == "rewrote 6 fragments into 6"
+    assert remaps(sparse) == 1
+
+
+def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch):
+    deletes = ["id = 402", "id = 2"]
+
+    def commit(*args):
+        if deletes:
+            lance.dataset(sparse).delete(deletes.pop())
+        return Compaction.commit(*args)
+
+    monkeypatch.setattr(compaction, "Compaction", SimpleNamespace(plan=Compaction.plan, commit=commit))
+    assert keep(sparse, "COMPACT")["message"] == "rewrote 4 fragments into 4; left out 2 that others were changing"
+    assert remaps(sparse)
+    assert lance.dataset(sparse).count_rows() == FRAGMENTS * 300 - 2
+    assert len(list(Path(sparse, "data").iterdir())) == 2 * FRAGMENTS
+
+
+def test_what_fits_on_the_disk_is_committed(sparse, monkeypatch):
+    def used() -> int:
+        return sum(file.stat().st_size for file in Path(sparse).rglob("*.lance"))
+
+    total = used() * 8 // 5
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: (total, 0, total - used()))
+    ended = keep(sparse, "COMPACT")
+    assert (ended["outcome"], ended["figures"]["fragments_rewritten"]) == (Outcome.REFUSED, 3)
+    assert remaps(sparse) == 1
+    assert total - used() >= disk.reserve(total)
