@@ -24,6 +24,7 @@ type Status struct {
 	Warnings  []members.Warning    `json:"warnings" doc:"about masters, workers and settings; the urgent ones first"`
 	Summary   report.Summary       `json:"summary" doc:"of the tables under a rule"`
 	Attention []report.TableHealth `json:"attention" doc:"the 10 worst tables that need attention or are behind their rule"`
+	Degraded  []report.TableHealth `json:"degraded,omitzero" doc:"the 10 worst tables with refused work, or a problem that their rule does not cover"`
 	Gaps      []string             `json:"gaps,omitzero" doc:"rules that count for no table, or name a column that none has"`
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
@@ -45,6 +46,11 @@ type FailedJob struct {
 // Fine reports whether nothing needs a person.
 func (s Status) Fine() bool { return len(s.Warnings)+len(s.Attention)+len(s.Gaps)+len(s.Failed) == 0 }
 
+// Worst returns the tables of the status that have a condition.
+func (s Status) Worst(c report.Condition) []report.TableHealth {
+	return report.Having(c, slices.Concat(s.Attention, s.Degraded))
+}
+
 func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	cluster, err := s.cfg.Cluster.Overview(ctx)
 	if err != nil {
@@ -56,6 +62,9 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	out.Attention = slices.DeleteFunc(tables.Tables, func(t report.TableHealth) bool { return t.Condition != report.Attention && t.Condition != report.Late })
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
+	}
+	if out.Summary.Conditions[report.Degraded] > 0 {
+		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows}).Tables
 	}
 	s.addWork(&out)
 	if err := s.addFailed(&out); err != nil {

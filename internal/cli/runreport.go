@@ -212,8 +212,13 @@ func (r *runner) resultText(out *page) {
 	case len(res.Jobs)+len(res.Later)+len(res.Attention) == 0 && res.Finished:
 		did = "nothing was due"
 	}
-	if len(res.Later) > 0 && res.Finished {
+	deferred := slices.DeleteFunc(slices.Clone(res.Later), func(w report.PlannedJob) bool { return w.Refused })
+	refused := slices.DeleteFunc(slices.Clone(res.Later), func(w report.PlannedJob) bool { return !w.Refused })
+	if len(deferred) > 0 && res.Finished {
 		did += ", some work deferred"
+	}
+	if len(res.Refused) > 0 {
+		did += ", some work refused"
 	}
 	if !res.Finished {
 		did += fmt.Sprintf(", %s not finished", text.Counted(res.Left, "table"))
@@ -224,19 +229,8 @@ func (r *runner) resultText(out *page) {
 		gainsText(out, gains)
 	}
 	builtMetricsText(out, res.Jobs)
-	if len(res.Later) > 0 {
-		fmt.Fprintln(out, "\nDeferred")
-		for _, w := range few(out, res.Later) {
-			when := "in " + out.age(w.At)
-			if w.Stuck || !w.At.Time().After(out.now) {
-				when = "not now"
-			}
-			out.item("%s: %s, %s: %s", w.Table, w.Text, when, cmp.Or(w.Waits, w.Reason))
-		}
-		if more := len(res.Later) - len(few(out, res.Later)); more > 0 {
-			out.item("and %d more; see them with -o wide", more)
-		}
-	}
+	undoneText(out, "Deferred", deferred)
+	undoneText(out, "Refused", refused)
 	r.troubleText(out)
 	r.indexAdviceText(out)
 	if res.Advice != "" && slices.ContainsFunc(res.Jobs, changedTable) {
@@ -244,6 +238,28 @@ func (r *runner) resultText(out *page) {
 		for line := range strings.SplitSeq(res.Advice, "\n") {
 			fmt.Fprintln(out, line)
 		}
+	}
+}
+
+// undoneText lists tasks that a run has not done, and why.
+func undoneText(out *page, heading string, tasks []report.PlannedJob) {
+	if len(tasks) == 0 {
+		return
+	}
+	fmt.Fprintln(out, "\n"+heading)
+	for _, w := range few(out, tasks) {
+		var when string
+		switch {
+		case w.Refused:
+		case w.Stuck || !w.At.Time().After(out.now):
+			when = ", not now"
+		default:
+			when = ", in " + out.age(w.At)
+		}
+		out.item("%s: %s%s: %s", w.Table, w.Text, when, cmp.Or(w.Waits, w.Reason))
+	}
+	if more := len(tasks) - len(few(out, tasks)); more > 0 {
+		out.item("and %d more; see them with -o wide", more)
 	}
 }
 

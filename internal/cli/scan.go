@@ -100,6 +100,7 @@ type scannedTable struct {
 	StoredBytes int64         `json:"stored_bytes,omitempty"`    // of all its files
 	Unchecked   bool          `json:"files_unchecked,omitempty"` // some were not looked for
 	Problems    []scanProblem `json:"problems"`                  // the worst first
+	Refused     []string      `json:"refused,omitempty"`         // what a rule would not do, as far as the manifest tells
 
 	degree  float64  // of the worst problem
 	cures   []string // commands, in the order in which to run them
@@ -192,6 +193,11 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		t.Problems = append(t.Problems, scanProblem{p.Text, command(p)})
 		t.degree = max(t.degree, p.Degree)
 	}
+	for _, task := range plan.Tasks {
+		if task.Refused {
+			t.Refused = append(t.Refused, task.Refusal())
+		}
+	}
 	for _, c := range health.Cures {
 		for _, p := range plan.Problems {
 			if next := command(p); p.Cure == c && next != "" && !slices.Contains(t.cures, next) {
@@ -274,7 +280,8 @@ func (s *scan) advise() {
 }
 
 func (s *scan) people(out *page) {
-	shown := s.found.Tables[:s.ailing]
+	notable := slices.DeleteFunc(slices.Clone(s.found.Tables), func(t scannedTable) bool { return len(t.Problems)+len(t.Refused) == 0 })
+	shown := notable
 	if !out.wide {
 		shown = shown[:min(len(shown), worstShown)]
 	}
@@ -282,6 +289,9 @@ func (s *scan) people(out *page) {
 		fmt.Fprintln(out, clean(t.Table))
 		for _, p := range t.Problems {
 			fmt.Fprintf(out, "  %s\n", clean(p.Text))
+		}
+		for _, refusal := range t.Refused {
+			fmt.Fprintf(out, "  refused: %s\n", clean(refusal))
 		}
 		for _, c := range t.cures {
 			fmt.Fprintf(out, "  next: %s\n", clean(c))
@@ -294,7 +304,7 @@ func (s *scan) people(out *page) {
 	if i := slices.IndexFunc(s.found.Tables, func(t scannedTable) bool { return t.Unchecked }); i >= 0 {
 		fmt.Fprintf(out, "not all files were looked for, as in %s; try --listing\n", clean(s.found.Tables[i].Table))
 	}
-	if more := s.ailing - len(shown); more > 0 {
+	if more := len(notable) - len(shown); more > 0 {
 		fmt.Fprintf(out, "%d of them are not shown; see all with -o wide\n", more)
 	}
 	gapsText(out, nil, s.found.Skipped)

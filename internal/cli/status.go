@@ -48,8 +48,9 @@ func statusText(out *page, s api.Status) {
 		fmt.Fprintln(out, "\nBehind their rule")
 		conditionText(out, s, report.Late)
 	}
-	if n := s.Summary.Conditions[report.Degraded]; n > 0 {
-		fmt.Fprintf(out, "\nNo rule covers a problem of %s; see: lancemaster table list --state %s\n", text.Counted(n, "table"), report.Degraded)
+	if s.Summary.Conditions[report.Degraded] > 0 {
+		fmt.Fprintln(out, "\nDegraded: work is refused, or no rule covers a problem")
+		conditionText(out, s, report.Degraded)
 	}
 	fmt.Fprintf(out, "\nJobs: %d running, %d waiting, %s online\n", s.RunningAll, s.Waiting, text.Counted(s.Workers, "worker"))
 	for _, j := range few(out, s.Running) {
@@ -91,9 +92,14 @@ func attentionText(out *page, s api.Status) {
 
 // conditionText names the worst tables that have a condition.
 func conditionText(out *page, s api.Status, c report.Condition) {
-	tables := few(out, report.Having(c, s.Attention))
+	tables := few(out, s.Worst(c))
 	for _, t := range tables {
 		out.item("%s: %s", t.Name, cmp.Or(t.Trouble(), "its indexes lag by "+text.Span(time.Duration(t.Lag))))
+		for _, refusal := range t.Refusals() {
+			if refusal != t.Trouble() {
+				out.item("  refused: %s", refusal)
+			}
+		}
 	}
 	if all := s.Summary.Conditions[c]; all > len(tables) {
 		out.item("%d in all; see: lancemaster table list --state %s", all, c)

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -84,9 +85,20 @@ func verifiedText(out *page, v report.TableHealth) string {
 	return said
 }
 
+func refusedText(out *page, task planner.Chore) string {
+	if task.Stuck || !task.At.Time().After(out.now) {
+		return task.Refusal()
+	}
+	return task.Refusal() + "; it is tried again in " + out.age(task.At)
+}
+
 // nextLines says what will be done for a table, or why nothing is.
 func nextLines(out *page, c *card, v report.TableHealth) {
 	for i, n := range v.Next {
+		if n.Refused {
+			c.add("refused", refusedText(out, n))
+			continue
+		}
 		text := n.Text
 		if n.At.Time().After(out.now) {
 			text += ", in " + out.age(n.At)

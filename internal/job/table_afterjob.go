@@ -29,6 +29,9 @@ func (c *Change) noteEnd(v View) {
 			return
 		}
 		status := stored.Status.After(r, v.Settings().UpkeepInterval)
+		if v.Cluster().Level >= 3 {
+			status.noteRefusals(r, v.Settings().UpkeepInterval)
+		}
 		if r.hasUndone() {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}

@@ -99,6 +99,8 @@ type Backoff struct {
 	// Rows and AddedRows are those of the table and of the index when a build was rejected.
 	Rows      int64 `cbor:"8,keyasint,omitzero" json:"-"`
 	AddedRows int64 `cbor:"9,keyasint,omitzero" json:"-"`
+	// Outcome is that of the last job, if its worker has named one.
+	Outcome WorkerOutcome `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.
@@ -108,6 +110,8 @@ type CompactionStatus struct {
 	Settled     Fragments    `cbor:"3,keyasint,omitzero"` // left by one that found nothing to do
 	// Ended is how the last one ended, until the planner has counted what it left.
 	Ended State `cbor:"4,keyasint,omitzero"`
+	// Why is the message of the last one that found nothing to do.
+	Why string `cbor:"5,keyasint,omitzero" level:"3"`
 }
 
 // Fragments counts those that a compaction is for.

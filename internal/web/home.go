@@ -14,6 +14,7 @@ const homeRows = 5
 type home struct {
 	api.Status
 	Troubled, Behind tableGroup
+	Impaired         tableGroup // the degraded ones
 	Shares           []share
 	FailedJobs, Work jobList
 	Failures         int
@@ -32,7 +33,7 @@ type tableGroup struct {
 }
 
 func groupOf(s api.Status, c report.Condition) tableGroup {
-	worst := report.Having(c, s.Attention)
+	worst := s.Worst(c)
 	return tableGroup{Condition: c, Count: s.Summary.Conditions[c], Worst: worst[:min(len(worst), homeRows)]}
 }
 
@@ -62,7 +63,7 @@ func homePage(v *visit) (string, any, error) {
 		return "", nil, err
 	}
 	d := home{
-		Status: status, Troubled: groupOf(status, report.Attention), Behind: groupOf(status, report.Late),
+		Status: status, Troubled: groupOf(status, report.Attention), Behind: groupOf(status, report.Late), Impaired: groupOf(status, report.Degraded),
 		Shares: shares(status.Summary.Conditions), Failures: len(status.Failed) + status.MoreFailed,
 	}
 	if slices.ContainsFunc(d.Warnings, func(w members.Warning) bool { return w.Code == api.WarnNoBackend }) {

@@ -1,7 +1,9 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -32,7 +34,7 @@ func (p *planner) worseThan(f job.Fragments) bool {
 
 func (p *planner) compact() []Chore {
 	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
-	if p.report.Deferred || p.report.Rows == indextype.RowsUnknown || !p.worseThan(p.status.Compaction.Settled) {
+	if p.report.Deferred || !p.worseThan(job.Fragments{}) {
 		return nil
 	}
 	c := Chore{
@@ -42,6 +44,9 @@ func (p *planner) compact() []Chore {
 	if small < health.SmallFragments || p.report.Tiered {
 		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
 		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
+	}
+	if p.stopFutile(&c); c.Stuck {
+		return []Chore{c}
 	}
 	if !p.worseThan(p.status.Compaction.Left) {
 		c.notBefore(p.Written.Add(interval), "the last compaction left them, and the table is not quiet yet")
@@ -58,4 +63,20 @@ func (p *planner) compact() []Chore {
 	}
 	c.notBefore(p.roomToCompact(), waitsForSpace)
 	return []Chore{c}
+}
+
+// stopFutile stops a compaction that would achieve nothing. It stays in the plan, so that reports can say why.
+func (p *planner) stopFutile(c *Chore) {
+	const next = "; write the table again with larger fragments, or give the rule --never compact"
+	switch last := p.status.Compaction; {
+	case p.report.Rows == indextype.RowsUnknown:
+		c.Text = "compact " + counted(p.report.Fragments, "fragment")
+		c.refuse("a very old Lance did not note their rows" + next)
+	case p.worseThan(last.Settled):
+	case last.Settled.Small >= health.SmallFragments || last.Settled.ManyDeleted > 0:
+		c.refuse(cmp.Or(strings.TrimPrefix(last.Why, "nothing to compact: "), "the last compaction could rewrite none of them") + next)
+	default:
+		c.Stuck = true
+		c.Waits = fmt.Sprintf("the last compaction could not merge %d of them, so the next is due at %d", last.Settled.Small, last.Settled.Small+health.SmallFragments)
+	}
 }

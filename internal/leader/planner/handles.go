@@ -66,11 +66,10 @@ func (p *planner) leaveAlone(c *Chore) {
 	switch {
 	case len(p.managed) == 0, c.Mutation.Def().ReadOnly:
 	case slices.Contains(p.managed, c.Index):
-		c.Stuck, c.Wrong = true, false
-		c.Waits = "the application keeps replacing this index, and would lose that commit against ours"
+		c.refuse("the application keeps replacing this index, and would lose that commit against ours;" +
+			" leave it to the application, or have that build it only once")
 	case c.Mutation == mutation.Compact && !p.Rule.FreshHandles:
-		c.Stuck, c.Wrong = true, false
-		c.Waits = "the application keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction;" +
-			" have it refresh its handles, then give the rule --fresh-handles"
+		c.refuse("the application keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction;" +
+			" have it refresh its handles, then give the rule --fresh-handles")
 	}
 }

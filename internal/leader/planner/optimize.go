@@ -30,7 +30,8 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		st := p.index(x.Name)
 		if p.unoptimizable(x) {
 			if !p.rebuilds(builds, x.Name) && p.stale(x) {
-				c.Stuck, c.Wrong, c.Waits = true, p.excess(x) != "", ruinedByOptimize+"; "+Retarget(p.Table, p.Rule, st.Column, x.Name)
+				c.refuse(ruinedByOptimize + "; " + Retarget(p.Table, p.Rule, st.Column, x.Name))
+				c.Wrong = p.excess(x) != ""
 				list = append(list, c)
 			}
 			continue

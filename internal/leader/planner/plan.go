@@ -146,6 +146,7 @@ func (p *planner) tasks() []Chore {
 		c := &list[i]
 		if !p.Rule.Allows(c.Mutation) {
 			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
+			c.Refused = false
 			continue
 		}
 		p.leaveAlone(c)
@@ -165,7 +166,11 @@ func (p *planner) tasks() []Chore {
 	for i := range first {
 		p.schedule(&first[i])
 	}
-	return append(first, list...)
+	list = slices.Concat(first, list)
+	for i, c := range list {
+		list[i].Refused = c.Refused || c.Wrong
+	}
+	return list
 }
 
 // schedule puts a task off while it backs off, and until the hours of the rule.
@@ -180,13 +185,11 @@ func (p *planner) schedule(c *Chore) {
 			c.Waits = b.Message + "; it is tried again when the rule or half of the rows have changed"
 			return
 		}
-		// A catch-up tries again what may have been repaired, but not what keeps failing, or what a person has stopped.
-		if b.TriedAt.Time().Before(p.CatchUp) && b.Failures < attention && b.Cause != job.CauseCancelled {
+		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {
 			continue
 		}
 		c.notBefore(b.RetryAt.Time(), b.Message)
-		// A compaction loses for as long as others write, which is no fault.
-		if b.Cause == job.CausePermanent || b.Cause == job.CauseFailed && b.Failures >= attention && c.Mutation != mutation.Compact {
+		if needsPerson(b) {
 			c.Wrong, c.Waits = true, b.Message
 		}
 	}
@@ -196,6 +199,23 @@ func (p *planner) schedule(c *Chore) {
 	if c.Due(p.Now) && !c.Wrong {
 		c.Waits = ""
 	}
+}
+
+// worthRetrying reports whether a catch-up ignores a backoff, since its cause may be gone. A refusal costs little to repeat,
+// except that of a build, which may come at its end.
+func worthRetrying(b job.Backoff) bool {
+	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds()
+	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap)
+}
+
+// needsPerson reports whether retries are unlikely to end a backoff.
+func needsPerson(b job.Backoff) bool {
+	if b.Cause != job.CauseFailed {
+		return b.Cause == job.CausePermanent
+	}
+	// A compaction loses for as long as others write, which is no fault.
+	mayHaveLost := b.Mutation == mutation.Compact && (b.Outcome == job.OutcomeConflict || b.Outcome == "")
+	return b.Outcome == job.OutcomeRefused || b.Failures >= attention && !mayHaveLost
 }
 
 // holdsBack reports whether a backoff is about a task. That of a job on all indexes is about each, until it was tried alone.

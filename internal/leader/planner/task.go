@@ -25,6 +25,7 @@ type Chore struct {
 	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
 	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
 	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
+	Refused  bool          `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
 	Warnings []string      `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
 
 	Rows      int64          `json:"-"` // that wait for it
@@ -50,6 +51,22 @@ const (
 
 // Due reports whether the task can begin.
 func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= times.MillisOf(now) }
+
+// Refusal says what is not done and why, or nothing if the task is not refused. Older masters set only Wrong.
+func (c *Chore) Refusal() string {
+	if !c.Refused && !c.Wrong {
+		return ""
+	}
+	return c.Text + ": " + c.Waits
+}
+
+// refuse stops a task because of how the table is laid out or used. That is reported, but fails no run.
+func (c *Chore) refuse(why string) {
+	c.Stuck = true
+	c.Refused = true
+	c.Wrong = false
+	c.Waits = why
+}
 
 // Builds reports whether the task builds an index on a column.
 func (c *Chore) Builds(column string) bool {

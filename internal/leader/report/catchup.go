@@ -43,6 +43,7 @@ type Backlog struct {
 type Remainder struct {
 	Attention []UnreadTable `json:"attention" doc:"tables, folders and rules for which a person has to act; at most 100 tables"`
 	Later     []PlannedJob  `json:"later" doc:"tasks that are put off, and why; at most 100"`
+	Refused   []PlannedJob  `json:"refused,omitzero" doc:"the tasks of both lists that waiting does not get done; at most 100"`
 	More      int           `json:"more,omitzero" doc:"entries that are left out of both"`
 	Warnings  []string      `json:"warnings,omitzero" doc:"poor recall, missing columns, and rules that count for no table"`
 	Skipped   []Skipped     `json:"skipped,omitzero"`
@@ -76,7 +77,10 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		m.AddUnindexed(t.Name, t.Rule, t.Outlook.Report)
 	}
 	for _, task := range t.Outlook.Tasks {
-		if trouble == task.Text+": "+task.Waits {
+		if task.Refused {
+			m.Refused = append(m.Refused, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
+		}
+		if task.Refused && trouble == task.Refusal() {
 			continue
 		}
 		if p.Unfinished && task.Due(now) {
@@ -90,11 +94,15 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 
 // isPutOff reports whether a person would miss a task. The next cleanup and the next checks are always ahead.
 func isPutOff(c planner.Chore, now time.Time) bool {
-	return !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
+	return c.Refused || !c.Due(now) && !c.Mutation.Def().ReadOnly && (c.Mutation != mutation.Cleanup || c.Waits != "")
 }
 
 // rank puts cleanups last: on a first run every table has one that waits, and they would crowd out what slows searches.
+// Refusals come first.
 func (j PlannedJob) rank() int {
+	if j.Refused {
+		return -1
+	}
 	if j.Mutation == mutation.Cleanup {
 		return 1
 	}
@@ -120,6 +128,8 @@ func (m *Remainder) Finish(lacking, ignored map[string][]string) {
 	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Table, b.Table))
 	})
+	slices.SortStableFunc(m.Refused, func(a, b PlannedJob) int { return cmp.Compare(a.Table, b.Table) })
+	m.Refused = m.Refused[:min(len(m.Refused), maxRemaining)]
 	m.More = max(len(m.Attention)-maxRemaining, 0) + max(len(m.Later)-maxRemaining, 0)
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]

@@ -18,7 +18,7 @@ const (
 	Attention Condition = "attention" // a person has to act
 	Late      Condition = "behind"    // an index lags longer than the rule allows
 	Due       Condition = "due"       // work is under way, waits for a worker, or is scheduled against each problem; or the table is about to be read
-	Degraded  Condition = "degraded"  // it has a problem that its rule does nothing about
+	Degraded  Condition = "degraded"  // work is refused, or it has a problem that its rule does nothing about
 	Healthy   Condition = "healthy"   // it has no problem
 )
 
@@ -48,6 +48,8 @@ func (t *Table) Condition(now time.Time) Condition {
 		return Attention
 	case t.Overdue(now) > 0:
 		return Late
+	case t.refused():
+		return Degraded
 	case t.Polled.IsZero(), t.due(now):
 		return Due
 	case slices.ContainsFunc(t.Outlook.Problems, t.unplanned):
@@ -72,6 +74,10 @@ func (t *Table) due(now time.Time) bool {
 		}
 	}
 	return false
+}
+
+func (t *Table) refused() bool {
+	return slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Refused })
 }
 
 func (t *Table) lowRecall() bool {

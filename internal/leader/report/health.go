@@ -65,14 +65,28 @@ func (v TableHealth) Soonest() (first *planner.Chore) {
 // Undone says what the rule asks for and is not done before a person changes something, or nothing.
 func (v TableHealth) Undone() string {
 	if i := slices.IndexFunc(v.Next, isWrong); i >= 0 {
-		return v.Next[i].Text + ": " + v.Next[i].Waits
+		return v.Next[i].Refusal()
 	}
 	return ""
 }
 
+// Refusals say of each refused task what it is, why it is not done, and the next step.
+func (v TableHealth) Refusals() (list []string) {
+	for _, c := range v.Next {
+		if text := c.Refusal(); text != "" {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
 // Trouble is the worst thing that is wrong with the table, or nothing.
 func (v TableHealth) Trouble() string {
-	return cmp.Or(slices.Concat([]string{v.Error, v.Blocked, v.Undone()}, v.Problems)...)
+	worst := []string{v.Error, v.Blocked, v.Undone()}
+	if v.Condition == Degraded { // a worse condition has another cause
+		worst = append(worst, v.Refusals()...)
+	}
+	return cmp.Or(append(worst, v.Problems...)...)
 }
 
 // QualityOf returns that of an index. It is empty if nothing is known.

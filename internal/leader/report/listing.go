@@ -51,7 +51,11 @@ func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
 			first = -1
 		}
 	default:
-		return float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention()), -t.degree()
+		first = float64(min(slices.Index(Conditions, t.Condition(now)), 2) - t.attention())
+		if first == 2 && !t.refused() {
+			first++
+		}
+		return first, -t.degree()
 	}
 	return first, 0
 }

@@ -231,6 +231,7 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
 			plan.Tasks[i].Stuck = true
 			plan.Tasks[i].Wrong = true
+			plan.Tasks[i].Refused = true
 			plan.Tasks[i].Waits = refusal.Error()
 		}
 	}

@@ -38,6 +38,7 @@ type world struct {
 	short             int32                      // slots that the worker offers for short jobs; 0: all jobs share the others
 	down              func(locator string) error // how the store fails
 	said              job.WorkerOutcome          // of jobs that fail
+	message           string                     // of all jobs
 	more              int32                      // slots that the worker offers besides
 	slow              map[string]time.Duration   // what jobs on some tables take
 	reporting         time.Duration              // between the commit of a job and its report

@@ -1,0 +1,76 @@
+package upkeep
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// However a worker leaves a compaction undone, each run and each view says so with its words, also after a failover.
+func TestRefusedWorkStaysVisible(t *testing.T) {
+	for _, c := range []struct {
+		outcome job.WorkerOutcome
+		after   time.Duration
+		want    report.Condition
+	}{
+		{job.OutcomeRefused, 5 * time.Minute, report.Attention},
+		{job.OutcomeFailed, day, report.Attention},
+		{job.OutcomeNothingToDo, 5 * time.Minute, report.Degraded},
+		{job.OutcomeConflict, day, report.Due},
+	} {
+		play(t, func(w *world) {
+			for range 60 {
+				w.write("t", 10)
+			}
+			w.said = c.outcome
+			w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return c.outcome.Code(), job.Work{} }
+			w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+			w.wait(c.after)
+			refused := c.want != report.Due
+			for range 5 {
+				if v := w.show("t"); v.Condition != c.want || strings.Contains(v.Trouble(), "told") != refused {
+					t.Fatalf("%s: the table is %s: %s", c.outcome, v.Condition, v.Trouble())
+				}
+				w.expectAgreement()
+				w.restart()
+				w.wait(time.Minute)
+				_, b := w.catchUp("s3://lake", nil)
+				if len(b.Report.Refused) == 1 != refused || len(b.Report.Attention) == 1 != (c.want == report.Attention) {
+					t.Fatalf("%s: a run leaves %+v", c.outcome, b.Report)
+				}
+			}
+			if jobs := w.jobs(); c.want == report.Degraded && jobs["compact t"] != 1 {
+				t.Errorf("the jobs were %v", jobs)
+			}
+			w.locked(func() { w.outcome = nil })
+			w.wait(time.Minute)
+			if _, b := w.catchUp("s3://lake", nil); c.outcome == job.OutcomeRefused && len(b.Report.Refused) > 0 {
+				t.Errorf("with the cause gone, a run leaves %+v", b.Report)
+			}
+		})
+	}
+}
+
+// A job that succeeds with other indexes does not hide the one that it has refused.
+func TestASkippedIndexIsRefused(t *testing.T) {
+	play(t, func(w *world) {
+		w.write("t", 1000)
+		w.index(lance.Index{Name: "a", Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "b", Covers: roaring.BitmapOf(0)})
+		w.write("t", 1000)
+		w.message = "indexed 1,000 rows in a; skipped b: too old; upgrade"
+		w.keep(rule.Rule{Tables: "lake/t"})
+		w.wait(5 * time.Minute)
+		w.write("t", 1000)
+		if got := w.show("t").Refusals(); len(got) != 1 || !strings.HasSuffix(got[0], "in b: job 1 skipped it: too old; upgrade") {
+			t.Errorf("refused are %q", got)
+		}
+	})
+}
