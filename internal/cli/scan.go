@@ -101,6 +101,7 @@ type scannedTable struct {
 	Unchecked   bool          `json:"files_unchecked,omitempty"` // some were not looked for
 	Problems    []scanProblem `json:"problems"`                  // the worst first
 	Refused     []string      `json:"refused,omitempty"`         // what a rule would not do, as far as the manifest tells
+	MemWAL      *lance.MemWAL `json:"mem_wal,omitempty"`
 
 	degree  float64  // of the worst problem
 	cures   []string // commands, in the order in which to run them
@@ -169,6 +170,7 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
+	t.MemWAL = found.MemWAL
 	t.blocked = plan.Blocked != ""
 	if loss := planner.Lost(found.Loss, address, plan.Report); loss != "" {
 		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
@@ -280,7 +282,9 @@ func (s *scan) advise() {
 }
 
 func (s *scan) people(out *page) {
-	notable := slices.DeleteFunc(slices.Clone(s.found.Tables), func(t scannedTable) bool { return len(t.Problems)+len(t.Refused) == 0 })
+	notable := slices.DeleteFunc(slices.Clone(s.found.Tables), func(t scannedTable) bool {
+		return len(t.Problems)+len(t.Refused) == 0 && t.MemWAL.Empty()
+	})
 	shown := notable
 	if !out.wide {
 		shown = shown[:min(len(shown), worstShown)]
@@ -289,6 +293,9 @@ func (s *scan) people(out *page) {
 		fmt.Fprintln(out, clean(t.Table))
 		for _, p := range t.Problems {
 			fmt.Fprintf(out, "  %s\n", clean(p.Text))
+		}
+		if !t.MemWAL.Empty() {
+			fmt.Fprintf(out, "  MemWAL: %s\n", clean(text.MemWAL(t.MemWAL)))
 		}
 		for _, refusal := range t.Refused {
 			fmt.Fprintf(out, "  refused: %s\n", clean(refusal))

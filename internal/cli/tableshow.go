@@ -39,6 +39,9 @@ func tableHealth(out *page, v report.TableHealth) {
 	if v.Health.LiveBytes > 0 {
 		c.addf("size", "%s, and %s reclaimable", text.Bytes(v.Health.LiveBytes), text.Bytes(v.Reclaimable))
 	}
+	if v.MemWAL != nil {
+		c.add("MemWAL", text.MemWAL(v.MemWAL))
+	}
 	if v.Handles != nil {
 		c.add("open handles", text.Held(v))
 	}

@@ -30,6 +30,8 @@ type Dataset struct {
 	Stored      time.Time             // when the store wrote the manifest; see [Reader.Written]
 
 	blobFolders map[string]int // where blob files may be, and the place of their fragment; until their sizes are added
+	memWAL      []byte         // the details of that index; nil without one
+	reuse       []byte         // those of the ReuseIndex, until they are applied
 }
 
 // Fragment is one piece of the table.

@@ -60,6 +60,20 @@ func (b *bucket) openFile(_ context.Context, f entry) (Object, error) {
 	return &storedObject{objectStore: b.objectStore, key: b.root + f.path, size: f.size}, nil
 }
 
+// readSmall reads a file that holds one message.
+func readSmall(ctx context.Context, in folder, f entry) ([]byte, error) {
+	if f.size <= 0 || f.size > maxMessage {
+		return nil, tooMuch("%s is %d bytes long", clip(f.path), f.size)
+	}
+	o, err := in.openFile(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	defer o.Close()
+	data := make([]byte, f.size)
+	return data, o.ReadRange(ctx, data, 0)
+}
+
 // listFiles returns the files in and below some subfolders.
 func listFiles(ctx context.Context, in folder, subs ...string) (files []entry, err error) {
 	for _, sub := range subs {

@@ -24,6 +24,7 @@ type Found struct {
 	Dataset *Dataset // nil if Err is not, or if the table is set aside
 	Stored  int64    // bytes of all files in its folder, if asked for
 	Loss    Loss     // if the reader audits
+	MemWAL  *MemWAL  // likewise
 	Err     error
 }
 
@@ -66,6 +67,7 @@ func (r *Reader) Find(ctx context.Context, locator string, options map[string]st
 		}
 		if r.Audit && f.Dataset != nil {
 			f.Loss = r.audit(ctx, p, options, sizes)
+			f.MemWAL = r.MemWAL(ctx, p.locator, options, f.Dataset)
 		}
 		if ctx.Err() == nil {
 			found(f)
@@ -155,7 +157,7 @@ func (d dir) written(_ context.Context, name string) (time.Time, error) {
 }
 
 // measured reports whether the size of a file counts. Those of branches are in other manifests, and which managed
-// blobs are in use only the rows tell.
+// blobs are in use only the rows tell. No cleanup frees those of a MemWAL.
 func measured(path string) bool {
-	return !strings.HasPrefix(path, "tree/") && !strings.HasPrefix(path, managedBlobsDir)
+	return !strings.HasSuffix(folderOf(path), memWALSuffix+"/") && !strings.HasPrefix(path, "tree/") && !strings.HasPrefix(path, managedBlobsDir)
 }

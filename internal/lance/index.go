@@ -50,7 +50,7 @@ type Index struct {
 	CreatedAt time.Time // zero when the manifest does not say
 
 	// Only a Reader that is Whole keeps these.
-	Covers *roaring.Bitmap // ids of the fragments it was built on; nil when the manifest does not say
+	Covers *roaring.Bitmap // ids of the fragments that it indexes; nil when the manifest does not say
 	Bytes  int64           // of its files, or BytesUnknown
 }
 
@@ -117,13 +117,25 @@ func (d *decoder) indexMetadata(v value) (Index, error) {
 		return index, fmt.Errorf("%d covering fields of %d fields make no sense", len(carried), len(index.FieldIDs))
 	}
 	index.FieldIDs = index.FieldIDs[:len(index.FieldIDs)-len(carried)]
-	if d.whole && index.Bytes == 0 && (index.Covers == nil || !index.Covers.IsEmpty()) {
-		index.Bytes = BytesUnknown // only an index of no rows has no files
+	if d.whole {
+		d.complete(&index, details)
 	}
 	if err = classify(&index, details); err == nil && d.whole {
 		d.dataset.Define(index.Name, Definition{index.Type, parameters(index, details)})
 	}
 	return index, inPart("details", err)
+}
+
+// complete keeps the details of Lance's own indexes, which list no files, and notes if the size of another is unknown.
+func (d *decoder) complete(index *Index, details []byte) {
+	switch {
+	case index.Name == memWALIndex:
+		d.dataset.memWAL = append([]byte{}, details...)
+	case index.Name == ReuseIndex:
+		d.dataset.reuse = bytes.Clone(details)
+	case index.Bytes == 0 && (index.Covers == nil || !index.Covers.IsEmpty()):
+		index.Bytes = BytesUnknown // only an index of no rows has no files
+	}
 }
 
 // extent reads which fragments an index was built on, and how large it is.

@@ -39,6 +39,9 @@ func openSource(ctx context.Context, src Source, whole bool) (*Dataset, error) {
 		if file, dated := object.(interface{ stored() time.Time }); dated && whole && err == nil {
 			d.Stored = file.stored()
 		}
+		if whole && err == nil {
+			d.translateCovers(ctx, src)
+		}
 		return d, err
 	})
 }

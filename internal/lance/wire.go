@@ -180,3 +180,12 @@ func (v value) int32s(to []int32, limit int) ([]int32, error) {
 	}
 	return to, nil
 }
+
+// lastFields returns the last value of each field of a small message. One that is left out reads as the number 0.
+func lastFields(b []byte) (map[int32]value, error) {
+	fields := map[int32]value{}
+	return fields, walkMessage(b, func(field int32, v value) error {
+		fields[field] = v
+		return nil
+	})
+}

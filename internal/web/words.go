@@ -51,8 +51,8 @@ func (s *site) words() template.FuncMap {
 		"indexText": indexText,
 		"choice":    choiceLabel,
 		"limits":    limits,
-		"held":      text.Held,
-		"expiry":    text.Expiry,
+		"memWAL":    text.MemWAL, "held": text.Held,
+		"expiry": text.Expiry,
 
 		"unprotected":    text.Unprotected,
 		"protectCommand": text.ProtectCommand,

@@ -10,7 +10,7 @@ import (
 func CoversNothing(d *lance.Dataset, index string) (empty, known bool) {
 	empty = true
 	for _, x := range d.Indexes {
-		if x.Name == reuse || x.Name == index && x.Covers == nil {
+		if x.Name == index && x.Covers == nil {
 			return false, false
 		}
 		if x.Name == index && slices.ContainsFunc(d.Fragments, func(f lance.Fragment) bool { return x.Covers.Contains(f.ID) }) {

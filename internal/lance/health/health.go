@@ -49,8 +49,7 @@ type Report struct {
 	LiveBytes int64 `json:"live_bytes"`
 	// DeletedBytes is the part of them that deleted rows take, estimated from their share of each fragment.
 	DeletedBytes int64 `json:"-"`
-	// Deferred says that a compaction left the indexes behind. What they cover is then not known, and no other compaction
-	// can run.
+	// Deferred says that a compaction with defer_index_remap left the indexes behind. The next one brings them up to date.
 	Deferred bool          `json:"deferred_remap"`
 	Indexes  []IndexHealth `json:"indexes"`
 	// Unindexed are the vector columns that have no index, and are large enough to gain from one.
@@ -80,9 +79,6 @@ type Coverage struct {
 	DoubledFragments int `json:"doubled_fragments"`
 }
 
-// reuse is the index that Lance adds where a compaction did not update the others.
-const reuse = "__lance_frag_reuse"
-
 // overlays is the feature by which some files of a table have no size in its manifest.
 const overlays = 1 << 6
 
@@ -107,7 +103,7 @@ func Of(d *lance.Dataset) Report {
 	segments := map[string][]lance.Index{}
 	for _, x := range d.Indexes {
 		t.LiveBytes = sum(t.LiveBytes, x.Bytes)
-		t.Deferred = t.Deferred || x.Name == reuse
+		t.Deferred = t.Deferred || x.Name == lance.ReuseIndex
 		if !strings.HasPrefix(x.Name, "__lance") {
 			segments[x.Name] = append(segments[x.Name], x)
 		}
@@ -123,9 +119,7 @@ func Of(d *lance.Dataset) Report {
 				x.At = segment.CreatedAt
 			}
 		}
-		if !t.Deferred {
-			x.Coverage = coverage(d, living, list)
-		}
+		x.Coverage = coverage(d, living, list)
 		t.Indexes = append(t.Indexes, x)
 	}
 	if d.ReaderFlags&overlays != 0 {

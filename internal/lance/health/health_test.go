@@ -36,7 +36,7 @@ func TestFixtures(t *testing.T) {
 				{Name: "vec_idx", Type: indextype.IVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{Fragments: 1, UncoveredFragments: 61, UncoveredRows: 800}},
 			},
 		},
-		"deferred.lance":  {Version: 4, Rows: 400, Fragments: 1, SmallFragments: 1, Deferred: true, Indexes: []IndexHealth{{Name: "id_idx", Type: indextype.BTree, Columns: []string{"id"}, Segments: 1}}},
+		"deferred.lance":  {Version: 4, Rows: 400, Fragments: 1, SmallFragments: 1, Deferred: true, Indexes: []IndexHealth{{Name: "id_idx", Type: indextype.BTree, Columns: []string{"id"}, Segments: 1, Coverage: &Coverage{Fragments: 1}}}},
 		"untrained.lance": {Version: 3, Rows: 300, Fragments: 2, SmallFragments: 2, Indexes: []IndexHealth{{Name: "vec_idx", Type: indextype.IVFPQ, Columns: []string{"vec"}, Metric: "l2", Segments: 1, Coverage: &Coverage{UncoveredFragments: 2, UncoveredRows: 300}}}},
 		"nested.lance": {Version: 4, Rows: 280, Fragments: 2, SmallFragments: 2, DeletedBytes: 822, Indexes: []IndexHealth{
 			{Name: "meta.Source_idx", Type: indextype.BTree, Columns: []string{"meta.Source"}, Segments: 1, Coverage: &Coverage{Fragments: 2}},
@@ -45,7 +45,7 @@ func TestFixtures(t *testing.T) {
 	} {
 		d := read(t, name)
 		got := Of(d)
-		if got.LiveBytes <= 0 && name != "deferred.lance" {
+		if got.LiveBytes <= 0 {
 			t.Errorf("%s has %d live bytes", name, got.LiveBytes)
 		}
 		want.LiveBytes = got.LiveBytes
@@ -113,8 +113,8 @@ func TestProblems(t *testing.T) {
 		{what: "50 fragments", d: table(slices.Repeat([]int64{100_000}, 50))},
 		{what: "deleted rows", d: change(table([]int64{million, million}), func(d *lance.Dataset) { d.Fragments[0].Deleted++ }),
 			want: "over 10 % of the rows are deleted in 1 fragment (compact)"},
-		{what: "a deferred compaction", d: change(table(slices.Repeat([]int64{1}, 50), nil), func(d *lance.Dataset) { d.Indexes = append(d.Indexes, lance.Index{Name: reuse}) }),
-			want: "a compaction with defer_index_remap hides what the indexes cover (), 50 small fragments ()"},
+		{what: "a deferred compaction", d: change(table(slices.Repeat([]int64{1}, 50), nil), func(d *lance.Dataset) { d.Indexes = append(d.Indexes, lance.Index{Name: lance.ReuseIndex}) }),
+			want: "50 small fragments (compact)"},
 		{what: "rows unknown", d: change(table(make([]int64, 60), []uint32{0}), func(d *lance.Dataset) { d.Rows = indextype.RowsUnknown }),
 			want: "59 fragments are not in index x (optimize), the number of its rows is unknown: a very old Lance wrote it ()"},
 		{what: "unused files", d: table([]int64{million}), stored: 3_101_000_000, want: "up to 3.1 GB can be freed (cleanup)"},

@@ -43,11 +43,6 @@ func (t Report) Problems(stored int64) []Problem {
 			list = append(list, Problem{Text: fmt.Sprintf(format, args...), Cure: cure, Degree: degree})
 		}
 	}
-	compact := Compact
-	if t.Deferred {
-		compact = NoCure
-		add(1, NoCure, "a compaction with defer_index_remap hides what the indexes cover")
-	}
 	for _, x := range t.Indexes {
 		before := len(list)
 		t.index(x, add)
@@ -68,11 +63,11 @@ func (t Report) Problems(stored int64) []Problem {
 		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")
 	} else {
 		if !t.Tiered {
-			add(float64(t.SmallFragments)/SmallFragments, compact, "%d small fragments", t.SmallFragments)
+			add(float64(t.SmallFragments)/SmallFragments, Compact, "%d small fragments", t.SmallFragments)
 		}
 		if t.WornFragments > 0 {
 			share := float64(t.WornFragments) / float64(t.Fragments)
-			add(max(share/DeletedShare, 1), compact, "over %.0f %% of the rows are deleted in %s", DeletedShare*100, fragments(t.WornFragments))
+			add(max(share/DeletedShare, 1), Compact, "over %.0f %% of the rows are deleted in %s", DeletedShare*100, fragments(t.WornFragments))
 		}
 	}
 	if t.LiveBytes != lance.BytesUnknown {
@@ -89,7 +84,9 @@ func (t Report) index(x IndexHealth, add func(degree float64, cure Cure, format 
 	}
 	add(float64(x.Segments-1)/Segments, Optimize, "index %s has %d segments", x.Name, x.Segments)
 	if c == nil {
-		if !t.Deferred {
+		if t.Deferred {
+			add(1, NoCure, "a compaction with defer_index_remap hides what index %s covers; lancemaster table compact ends that", x.Name)
+		} else {
 			add(1, NoCure, "what index %s covers is unknown; create it again", x.Name)
 		}
 		return

@@ -34,7 +34,7 @@ func (p *planner) worseThan(f job.Fragments) bool {
 
 func (p *planner) compact() []Chore {
 	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
-	if p.report.Deferred || !p.worseThan(job.Fragments{}) {
+	if !p.worseThan(job.Fragments{}) {
 		return nil
 	}
 	c := Chore{

@@ -42,6 +42,7 @@ type TableHealth struct {
 	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
 	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
 	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
+	MemWAL        *lance.MemWAL  `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
 
 	Verified *job.Verification `json:"verified,omitempty" doc:"the last verification or repair; missing: there was none"`
 	VerifyAt times.Millis      `json:"next_verification_at,omitzero" doc:"of the routine one; missing: there is none"`

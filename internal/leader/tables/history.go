@@ -74,6 +74,18 @@ func (r *Reader) Held(ctx context.Context, table job.Target) (lance.Handles, err
 	return r.whole.Held(ctx, table.Locator, options)
 }
 
+// MemWAL counts the backlog of a table; see [lance.Reader.MemWAL].
+func (r *Reader) MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *lance.MemWAL {
+	if !d.HasMemWAL() {
+		return nil
+	}
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return &lance.MemWAL{Partial: true, Error: err.Error()}
+	}
+	return r.whole.MemWAL(ctx, table.Locator, options, d)
+}
+
 // Clones finds the clones in a catalog; see [lance.Reader.Clones].
 func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog) lance.Survey {
 	_, options, err := r.options(ctx, job.Target{Catalog: c.Name, Locator: c.Root})

@@ -71,7 +71,7 @@ func TestWhatACompactionLeftOut(t *testing.T) {
 func TestUnknownCoverage(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
-		w.index(lance.Index{Name: "id_idx", Covers: roaring.BitmapOf(0)})
+		w.index(lance.Index{Name: "id_idx"})
 		w.index(lance.Index{Name: "__lance_frag_reuse", Covers: roaring.New()})
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeNativeNotFound, job.Work{} }
 		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})

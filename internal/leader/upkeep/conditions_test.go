@@ -31,7 +31,7 @@ func TestAllViewsAgreeOnConditions(t *testing.T) {
 		"stale":      {2, 1000, []lance.Index{btree(0)}},
 		"emptied":    {1, 1000, []lance.Index{btree()}},
 		"doubled":    {1, 1000, []lance.Index{btree(0), btree(0)}},
-		"deferred":   {1, 1000, []lance.Index{{Name: "__lance_frag_reuse", Covers: roaring.New()}}},
+		"deferred":   {60, 10, []lance.Index{{Name: "__lance_frag_reuse", Covers: roaring.New()}}},
 	}
 	rules := map[string]rule.Rule{
 		"default": {},
@@ -65,7 +65,7 @@ func TestAllViewsAgreeOnConditions(t *testing.T) {
 		}
 		for name, want := range map[string]report.Condition{
 			"default/vectors": report.Degraded, "asks/vectors": report.Healthy, "never/fragmented": report.Degraded, "night/fragmented": report.Due,
-			"never/emptied": report.Degraded, "default/emptied": report.Healthy, "default/deferred": report.Degraded, "default/doubled": report.Attention,
+			"never/emptied": report.Degraded, "default/emptied": report.Healthy, "default/deferred": report.Healthy, "default/doubled": report.Attention,
 			"default/smaller": report.Healthy,
 		} {
 			if got := w.show(name); got.Condition != want {

@@ -72,6 +72,7 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	shown.Unused = v.unused
 	out := shown.view(v.input.Record, plan.Status, v.read, halted)
 	out.Timeline = new(v.input.Record.RecordedTimeline().With(v.point(plan.Report)))
+	out.MemWAL = s.cfg.Tables.MemWAL(ctx, target, v.input.Manifest)
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {

@@ -35,6 +35,7 @@ type Tables interface {
 	History(ctx context.Context, table job.Target) (lance.History, error)
 	Missing(ctx context.Context, table job.Target) (lance.Loss, error)
 	Held(ctx context.Context, table job.Target) (lance.Handles, error)
+	MemWAL(ctx context.Context, table job.Target, d *lance.Dataset) *lance.MemWAL
 }
 
 // Config is what a Service needs. Logger and Registerer may be nil.

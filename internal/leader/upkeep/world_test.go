@@ -295,6 +295,8 @@ func (w *world) Missing(ctx context.Context, t job.Target) (l lance.Loss, _ erro
 }
 
 // Held finds nothing that is kept for open handles.
+func (w *world) MemWAL(context.Context, job.Target, *lance.Dataset) *lance.MemWAL { return nil }
+
 func (w *world) Held(context.Context, job.Target) (lance.Handles, error) { return lance.Handles{}, nil }
 
 // CheckCommit refuses all jobs on tables that clean themselves, if they are cloned.
