@@ -85,20 +85,27 @@ type child struct {
 	reaped bool // or about to be: then its id may become another's
 }
 
-// start starts a child, with a folder and a group of its own. It does not see the hidden variables.
-func (w *Worker) start(ray bool, hidden ...string) (*child, error) {
+// launch says how a child is started.
+type launch struct {
+	ray     bool
+	hidden  []string // variables that it must not see
+	retries int      // how often its job has run out of memory
+}
+
+// start starts a child, with a folder and a group of its own.
+func (w *Worker) start(how launch) (*child, error) {
 	dir, err := os.MkdirTemp(w.folder.path, "job-")
 	if err != nil {
 		return nil, err
 	}
 	c := &child{events: make(chan event), gone: make(chan struct{}), limit: w.sizes.memory, temp: filepath.Join(dir, "tmp")}
-	if err := c.start(w, dir, ray, hidden); err != nil {
+	if err := c.start(w, dir, how); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot start %s: %w", w.python, err), c.group.remove(), os.RemoveAll(dir))
 	}
 	return c, nil
 }
 
-func (c *child) start(w *Worker, dir string, ray bool, hidden []string) (err error) {
+func (c *child) start(w *Worker, dir string, how launch) (err error) {
 	if err := errors.Join(os.CopyFS(dir, engine), os.Mkdir(c.temp, 0o700)); err != nil {
 		return err
 	}
@@ -110,11 +117,12 @@ func (c *child) start(w *Worker, dir string, ray bool, hidden []string) (err err
 		return err
 	}
 	args := []string{"-E", "-B", "-m", "engine"}
-	if ray {
+	if how.ray {
 		args = append(args, "--ray")
 	}
 	cmd := exec.CommandContext(context.Background(), w.python, args...) //nolint:gosec // the operator names it, and end kills it
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(c.temp, hidden), &c.stderr, attributes()
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(c.temp, how.hidden), &c.stderr, attributes()
+	cmd.Env = append(cmd.Env, w.budget(how.retries))
 	cmd.WaitDelay = time.Second
 	if c.in, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -184,7 +192,7 @@ func (c *child) killOrphans() {
 // death says how the child ended.
 func (c *child) death() error {
 	need := ""
-	if c.need > 0 && (!c.starved.Load() || c.need > c.limit) {
+	if c.need > c.limit {
 		need = fmt.Sprintf("; it needs about %d MB", c.need>>20)
 	}
 	switch {
@@ -236,7 +244,7 @@ func (c *child) send(line any) {
 
 // selftest has pylance build, commit and query an index of each type.
 func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
-	c, err := w.start(w.cfg.Ray)
+	c, err := w.start(launch{ray: w.cfg.Ray})
 	if err != nil {
 		return event{}, err
 	}

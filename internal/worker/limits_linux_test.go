@@ -18,7 +18,7 @@ func TestMemoryIsLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &Worker{python: python(t, "lance"), folder: folder, limits: limits, sizes: sizes{memory: limits.memory}}
-	c, err := w.start(false)
+	c, err := w.start(launch{})
 	if err != nil {
 		t.Fatal(err)
 	}

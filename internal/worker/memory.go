@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -33,10 +34,29 @@ func (w *Worker) setLimits() error {
 	if w.limits, err = newLimits(w.sizes.memory, w.cfg.JobCPUs); err != nil {
 		w.log.Info("jobs get no cgroup, so their memory is limited by polling", "reason", err.Error())
 		if w.cfg.JobCPUs > 0 {
-			w.log.Warn("--job-cpus has no effect without a cgroup", "reason", err.Error())
+			w.log.Warn("--job-cpus only limits the threads of a job without a cgroup", "reason", err.Error())
 		}
 	}
 	return nil
+}
+
+// memoryRetries is how often a job that has run out of memory starts again with smaller buffers.
+const memoryRetries = 2
+
+// budget is the variable from which a child derives its buffers and threads; see engine/budget.py.
+func (w *Worker) budget(retries int) string {
+	cpus := w.sizes.cpus
+	if w.cfg.JobCPUs > 0 {
+		cpus = min(cpus, int(math.Ceil(w.cfg.JobCPUs)))
+	}
+	return fmt.Sprintf("ENGINE_BUDGET=%d %d %d", w.sizes.memory, cpus, retries)
+}
+
+// mayRetry reports whether another process may take over a job. After leave to commit, only the master may decide that.
+func (t *task) mayRetry() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.committing && t.life.Err() == nil
 }
 
 // watch yields a child's events, and checks its memory between them.

@@ -26,7 +26,7 @@ func TestMemoryIsLimitedWithoutACgroup(t *testing.T) {
 	}
 	w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
 	w.resize(Config{JobMemory: 80 << 20}.sizes(1, 1<<30))
-	c, err := w.start(false)
+	c, err := w.start(launch{})
 	if err != nil {
 		t.Fatal(err)
 	}

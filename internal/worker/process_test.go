@@ -139,7 +139,7 @@ func TestDescendantsEndWithTheirProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
-		c, err := w.start(false)
+		c, err := w.start(launch{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -30,13 +31,18 @@ type task struct {
 	stop     context.CancelCauseFunc
 	probed   bool             // its store has passed the probe lately
 	figures  map[string]int64 // of what it has committed so far
+	earlier  map[string]int64 // the part of that from processes that ran out of memory
 	share    int64            // of memory, for a short job; to use more it must hold large
 	large    semaphore
 	grown    bool // it holds large
 
+	checkpointed bool // its build keeps a checkpoint in the table
+	abandons     bool // it only removes that
+
 	mu         sync.Mutex
 	at         backend.TLanceIndexJobProgress
 	since      time.Time // when its stage began
+	first      int64     // what was done then, as by an earlier attempt
 	pid        int
 	memory     int64 // of that process, when last measured
 	committing bool  // or settling: it cannot be taken back, and only the table knows how it went
@@ -84,31 +90,78 @@ func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
 		t.share, t.large = w.sizes.share, w.slots.large
 		defer t.shrink()
 	}
-	if c == nil {
-		var err error
-		if c, err = w.start(w.cfg.Ray && !t.short(), t.access.hidden...); err != nil {
-			return t.report(t.died(err), shared.TLanceIndexTerminationProof_NEVER_LAUNCHED)
+	proof := shared.TLanceIndexTerminationProof_NEVER_LAUNCHED
+	for how := (launch{ray: w.cfg.Ray && !t.short(), hidden: t.access.hidden}); ; how.retries++ {
+		if c == nil || how.retries > 0 {
+			var err error
+			if c, err = w.start(how); err != nil {
+				return t.report(t.died(err), proof)
+			}
 		}
+		proof = shared.TLanceIndexTerminationProof_CHILD_REAPED
+		end := w.attempt(t, c)
+		if t.short() && how.retries == 0 && t.endedCleanly(c, end) && !c.spent() {
+			kept = c
+		} else {
+			c.end()
+		}
+		if end.Event != "" || !c.starved.Load() || how.retries == memoryRetries || !t.mayRetry() {
+			return w.conclude(t, c, end)
+		}
+		w.log.Info("a job ran out of memory, and starts again with smaller buffers", "job", t.dispatch.JobID, "job_memory", c.limit)
+		t.earlier = t.figures
 	}
+}
+
+// attempt has one process work on the job.
+func (w *Worker) attempt(t *task, c *child) event {
 	store := storeOf(t.dispatch)
 	t.probed = w.probes.passed(store)
 	end := t.follow(c)
 	if end.Probed {
 		w.probes.pass(store)
 	}
-	if t.short() && t.endedCleanly(c, end) && !c.spent() {
-		kept = c
-	} else {
-		c.end()
-	}
+	return end
+}
+
+// conclude returns the report of a job, given the last event of its last process.
+func (w *Worker) conclude(t *task, c *child, end event) *report.TLanceIndexJobReport {
 	if end.Event == "" {
 		end = t.died(c.death())
+	}
+	if t.checkpointed && errors.Is(context.Cause(t.life), errCancelled) {
+		w.abandon(t)
 	}
 	r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
 	if c.starved.Load() {
 		r.MemoryBytes = new(c.limit) // what the child had, whatever a cluster has
 	}
 	return r
+}
+
+// abandon removes the checkpoint of a cancelled build. What stays goes with a later cleanup.
+func (w *Worker) abandon(t *task) {
+	const timeout = time.Minute
+	c, err := w.start(launch{hidden: t.access.hidden})
+	if err != nil {
+		return
+	}
+	defer c.end()
+	life, cancel := context.WithTimeout(w.stopping, timeout)
+	defer cancel()
+	(&task{dispatch: t.dispatch, access: t.access, life: life, abandons: true}).follow(c)
+}
+
+// plus adds what earlier processes of the job have committed to the figures of the present one.
+func (t *task) plus(figures map[string]int64) map[string]int64 {
+	if len(t.earlier) == 0 {
+		return figures
+	}
+	sum := maps.Clone(t.earlier)
+	for name, n := range figures {
+		sum[name] += n
+	}
+	return sum
 }
 
 // endedCleanly reports whether nothing of the job is left in its process. After an error, Lance may still be writing.
@@ -123,9 +176,10 @@ func (t *task) follow(c *child) event {
 	t.show(c.pid, event{Stage: "starting"})
 	request := struct {
 		backend.TLanceIndexJobDispatch
-		Probed bool     `json:"probed"`
-		Hidden []string `json:"hidden_variables,omitempty"`
-	}{*t.dispatch, t.probed, t.access.hidden}
+		Probed  bool     `json:"probed"`
+		Hidden  []string `json:"hidden_variables,omitempty"`
+		Abandon bool     `json:"abandon,omitempty"`
+	}{*t.dispatch, t.probed, t.access.hidden, t.abandons}
 	request.DatasetURI, request.StorageOptions = t.access.uri, t.access.options
 	request.InvocationSecret = nil // it is for the report alone
 	t.checkMemory(c)
@@ -138,7 +192,9 @@ func (t *task) follow(c *child) event {
 		case "memory":
 			c.need = e.Need
 		case "figures":
-			t.figures = e.Figures
+			t.figures = t.plus(e.Figures)
+		case "checkpoint":
+			t.checkpointed = true
 		case "ready":
 			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")
@@ -146,6 +202,7 @@ func (t *task) follow(c *child) event {
 		case "again":
 			t.again()
 		case "result":
+			e.Figures = t.plus(e.Figures)
 			return e
 		}
 	}
@@ -185,12 +242,13 @@ func (t *task) show(pid int, e event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pid = pid
-	if e.Stage != t.at.Stage {
+	if e.Stage != t.at.Stage || e.Unit != t.at.GetUnit() {
 		t.since = time.Now()
+		t.first = e.Done
 	}
 	t.at.LeftMs = nil
-	if took := time.Since(t.since); took > time.Second && e.Done > 0 && e.Total > e.Done {
-		left := int64(float64(took.Milliseconds()) * float64(e.Total-e.Done) / float64(e.Done))
+	if took := time.Since(t.since); took > time.Second && e.Done > t.first && e.Total > e.Done {
+		left := int64(float64(took.Milliseconds()) * float64(e.Total-e.Done) / float64(e.Done-t.first))
 		t.at.LeftMs = &left
 	}
 	t.at.Stage, t.at.Done, t.at.Total, t.at.Unit = e.Stage, &e.Done, &e.Total, &e.Unit
@@ -224,6 +282,9 @@ func (t *task) died(why error) event {
 		end.Message = fmt.Sprintf("it was not finished: %v", why)
 	default:
 		end.Message = fmt.Sprintf("nothing was committed: %v", why)
+	}
+	if t.checkpointed && !errors.Is(why, errCancelled) {
+		end.Message += "; the next build of this index goes on from its checkpoint"
 	}
 	end.Back = errors.Is(why, errStopped)
 	return end

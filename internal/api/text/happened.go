@@ -119,7 +119,8 @@ var stages = map[string]string{
 	"waiting": "preparing", "starting": "preparing", "choosing": "choosing the index type", "building": "building the index", "verifying": "testing with queries",
 	"train": "training", "train_ivf": "training", "train_quantizer": "training", // Lance reports the last two only when both have ended
 	"shuffle": "assigning rows to partitions", "merge_partitions": "writing partitions", "copy_partitions": "writing partitions",
-	"build_parts": "building parts on Ray", "join_parts": "merging the parts", "load_data": "reading the column",
+	"build_parts": "building in parts", "build_whole": "building in one piece, which cannot be resumed",
+	"join_parts": "merging the parts", "load_data": "reading the column",
 	"sort_values": "sorting values", "tokenize_docs": "tokenizing text", "train_zones": "summarizing zones", "reporting": "finishing",
 }
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sys
 
+from engine import budget
 from engine.protocol import Pipes
 
 OLDEST = 13  # of pylance, even to check indexes; what is older was never tried
 MISSING_PACKAGE = 3  # exit code
 
+budget.apply()
 try:
     import lance
 

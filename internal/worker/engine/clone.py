@@ -9,22 +9,25 @@ from collections.abc import Iterator
 import lance
 from lance import LanceDataset
 
-from engine.table import Table
+from engine.table import Table, new_session
 
 
 @contextlib.contextmanager
-def cloned(table: Table, ds: LanceDataset, cache: int) -> Iterator[LanceDataset]:
-    """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers."""
+def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iterator[LanceDataset]:
+    """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers.
+
+    A clone in a given folder may lack the indexes of old writers.
+    """
     name = uuid.uuid4()
     if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
         ds = lance.dataset(table.uri, ds.version, storage_options=table.options)
 
     def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
-        return ds.shallow_clone(uri, ds.version, options, session=lance.Session(index_cache_size_bytes=cache))
+        return ds.shallow_clone(uri, ds.version, options, session=new_session(cache))
 
     with contextlib.ExitStack() as stack:
-        clone = clone_to(f"memory://{name}", {})
-        if lacks_indexes(clone, ds):
+        clone = clone_to(folder or f"memory://{name}", {})
+        if not folder and lacks_indexes(clone, ds):
             stack.callback(table.discard, f"_indices/{name}")
             clone = clone_to(f"{table.uri}/_indices/{name}", table.options)
         if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:

@@ -35,7 +35,7 @@ def told(error: BaseException, table: Table) -> Failure | None:
         state = "throttling requests" if throttled else "unreachable"
         return Failure(Outcome.UNREACHABLE, f"the store of {table.uri} is {state}: {cause}", retry=True)
     if "KMeans cannot train" in text:
-        return Failure(Outcome.FAILED, "the column has no vectors to train on: all are null or NaN")
+        return Failure(Outcome.FAILED, "the column has no vectors to train on: all are null or NaN; fill it first")
     if re.search(f"already exists with different fields|{UNWRITABLE}", text):
         return Failure(Outcome.FAILED, cause)
     return None

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any, Protocol
-
-from lance import Index, LanceDataset
+from typing import TYPE_CHECKING, Protocol
 
 from engine.protocol import Measurement, Request, Supervisor
 from engine.safety import store
 from engine.table import Table
+
+if TYPE_CHECKING:
+    from engine.indexes.assembly import Assembly
 
 ROUNDS = 10  # how often a job restarts when others win the commit
 
@@ -19,8 +20,8 @@ class Cluster(Protocol):
     def connect(self) -> None:
         """Fail if they cannot be reached."""
 
-    def build(self, job: Job, ds: LanceDataset, index_type: str, settings: dict[str, Any]) -> Index | None:
-        """Write the files of the index, or return None if it is better built in one piece."""
+    def build(self, assembly: Assembly) -> None:
+        """Build the parts that are left, or leave them to the worker."""
 
 
 class Job:
@@ -33,6 +34,8 @@ class Job:
         self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False
+        self.checkpointed = False  # its index has a checkpoint in the table
+        self.resumed = 0.0  # the share of the rows that earlier attempts had indexed
         self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
 
     def count(self, **more: int) -> None:

@@ -10,7 +10,7 @@ import lance
 from lance import LanceDataset
 
 from engine import faults
-from engine.indexes.create import create
+from engine.indexes.create import abandon, create
 from engine.indexes.drop import drop
 from engine.integrity.repair import repair
 from engine.integrity.undo import undo
@@ -93,6 +93,8 @@ def perform(job: Job, operation: Operation) -> Result:
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
         if job.request.get("settle"):
             return settle(job)
+        if job.request.get("abandon"):
+            return abandon(job)
         if operation.on_damage:
             return operation.run(job)
         if operation.idempotent:

@@ -2,8 +2,8 @@
 
 Standard input carries a request, later perhaps a line that allows its commit, and after the result the next request.
 When it closes, the worker is gone, and this process ends at once. Each line of standard output has an event: "memory"
-(what the build needs), "progress", "figures" (of what is committed so far), "ready" (asks to commit), "again" (nothing
-was committed, the job restarts), and at last "result".
+(the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
+committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), and at last "result".
 """
 
 from __future__ import annotations
@@ -58,6 +58,7 @@ class Request(TypedDict, total=False):
     undoes_json: str
     hidden_variables: list[str]  # conflict with the storage options; in upper case
     probed: bool  # the store has passed the probe lately
+    abandon: bool  # the build was cancelled, so only remove its checkpoint
     selftest: bool  # in place of a job
     read_only: bool  # with selftest: the worker will change no table
 
@@ -132,6 +133,7 @@ class Supervisor:
     def progress(self, stage: str, done: int = 0, total: int = 0, unit: str = "") -> None: ...
     def memory(self, need: int) -> None: ...
     def figures(self, figures: dict[str, int]) -> None: ...
+    def checkpoint(self) -> None: ...
     def ready(self) -> None: ...
     def again(self) -> None: ...
 
@@ -173,6 +175,9 @@ class Pipes(Supervisor):
 
     def figures(self, figures: dict[str, int]) -> None:
         self._tell("figures", figures=figures)
+
+    def checkpoint(self) -> None:
+        self._tell("checkpoint")
 
     def ready(self) -> None:
         """Wait until the job may commit. One that was cancelled never may: its process is killed."""

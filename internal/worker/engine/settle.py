@@ -6,6 +6,7 @@ from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
 
 from engine.commit import Guard, added, stub, success
+from engine.indexes import checkpoint
 from engine.indexes.create import committed
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
@@ -25,6 +26,7 @@ def settle(job: Job) -> Result:
         if end and job.request["mutation_type"] == "DROP":
             return dropped(guard, ds)
         if end and added(end[1]):
+            checkpoint.end(job, end[0])
             return committed(job, ds, "committed", *end)
         if end and gap:
             raise Failure(

@@ -17,6 +17,7 @@ import lance
 from lance import LanceDataset
 from lance.file import LanceFileReader, LanceFileSession
 
+from engine import budget
 from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
 from engine.safety import disk, durability, store
 
@@ -24,6 +25,14 @@ OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarte
 LARGEST = 1 << 40  # bytes of a file
 
 T = TypeVar("T")
+
+
+def new_session(index_cache: int = 0) -> lance.Session:
+    """Make a session whose caches fit the budget. Only one that serves queries needs to cache much of an index."""
+    most = budget.current().cache
+    return lance.Session(
+        index_cache_size_bytes=min(index_cache or most // 4, most), metadata_cache_size_bytes=most // 4
+    )
 
 
 class Sessions:
@@ -34,13 +43,13 @@ class Sessions:
     """
 
     def __init__(self) -> None:
-        self._session = lance.Session()
+        self._session = new_session()
         self._served: set[str] = set()
         self.last: LanceDataset | None = None  # a session drops a client that no dataset uses
 
     def lend(self, uri: str) -> lance.Session:
         if uri in self._served:
-            self._session, self._served, self.last = lance.Session(), set(), None
+            self._session, self._served, self.last = new_session(), set(), None
         self._served.add(uri)
         return self._session
 
@@ -90,7 +99,7 @@ class Table:
 
     def open(self, session: lance.Session | None = None) -> LanceDataset:
         """Open the newest version."""
-        session = session or self._session
+        session = session or self._session or new_session()
         read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=session)
         path = disk.local(self.uri)
         try:
@@ -100,7 +109,7 @@ class Table:
             if re.search("was not found|NoSuchBucket", str(error)) and (not path or listable(path)):
                 raise Failure(Outcome.STALE, f"the table is gone: {brief(error)}") from error
             raise
-        if session and session is self._session:
+        if session is self._session:
             SESSIONS.last = ds
         if self._syncer:
             self._syncer.include(durability.bases(ds))

@@ -2,34 +2,21 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
-import pyarrow as pa
 from lance import Index, LanceDataset
 
-from engine import faults
-from engine.indexes import definition
-from engine.indexes.definition import Parameters
+from engine import budget, faults, widths
+from engine.indexes import definition, parts
+from engine.indexes.assembly import Assembly
+from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.kinds import KINDS
 from engine.indexes.parameters import parameters
+from engine.indexes.recipe import Recipe
+from engine.indexes.training import Trainer
 from engine.job import Job
 from engine.outcome import Failure, Outcome, brief
 from engine.safety import disk, readers
 
-
-@dataclass(frozen=True)
-class Recipe:
-    """An index type with all its parameters."""
-
-    type: str
-    settings: Parameters
-    centroids: pa.Array | None = None  # if they are trained already
-
-    def trained(self) -> Parameters:
-        return {} if self.centroids is None else {"ivf_centroids": self.centroids}
-
-    def arguments(self) -> Parameters:
-        return definition.arguments(self.type, self.settings) | self.trained()
+COPIES = 4  # of a partition, while Lance builds it
 
 
 def requested(job: Job, ds: LanceDataset, name: str = "") -> Recipe:
@@ -43,28 +30,17 @@ def requested(job: Job, ds: LanceDataset, name: str = "") -> Recipe:
     return Recipe(name, parameters(job, name, ds, rows, old))
 
 
-def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None) -> Index:
+def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: Checkpoint | None = None) -> Index:
     """Write the files of an index over all rows. Nobody sees them before the commit."""
     recipe = recipe or requested(job, ds)
     column, name, settings = job.request["column_name"], recipe.type, recipe.settings
     readers.check_build(job, ds, name, settings)
-    disk.require_for_index(job.table.uri, ds, column, name)
-    job.supervisor.memory(memory(ds, name, column, ds.count_rows()))
     fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
-    job.supervisor.progress("building")  # Lance reports its training only afterwards
     try:
-        segment = job.cluster.build(job, ds, name, settings | recipe.trained()) if job.cluster else None
-        if not segment:
-            segment = ds.create_index_uncommitted(
-                column,
-                name=job.index,
-                replace=True,
-                fragment_ids=fragments,
-                progress_callback=lambda p: job.supervisor.progress(p.stage, p.completed or 0, p.total or 0, p.unit),
-                **recipe.arguments(),
-            )
-            if name == "INVERTED":  # without this it has no files
-                segment = ds.merge_existing_index_segments([segment])
+        width = widths.of_row(ds, column)
+        job.supervisor.memory(least_memory(recipe, width * ds.count_rows()))
+        with budget.batches(width):
+            segment = written(checkpoint or Checkpoint(job, ds), recipe, width * ds.count_rows())
     except (KeyError, NotImplementedError, TypeError, ValueError) as error:
         if faults.about_storage(error):
             raise
@@ -75,6 +51,55 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None) -> Index:
     return segment
 
 
+def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
+    """Build in parts if the column is large or there is a cluster, unless Lance cannot."""
+    job, ds = checkpoint.job, checkpoint.ds
+    column = job.request["column_name"]
+    job.resumed = 0
+    disk.require_for_index(job.table.uri, ds, column, recipe.type, checkpoint.shelf.size() if job.checkpointed else 0)
+    spread = job.cluster and ds.count_rows() >= parts.ROWS and recipe.type not in parts.NOT_SPREAD
+    sizes = widths.of_fragments(ds, column) if spread or size > parts.PART // 2 else {}
+    large = sum(sizes.values()) > parts.PART
+    obstacle = parts.obstacle(job, ds, recipe.type, recipe.settings) if large or spread else "it is small"
+    if "HNSW" in recipe.type and not job.cluster:
+        obstacle = obstacle or "Lance builds the graphs again when it merges parts"
+    if definition.is_vector(recipe.type) and (size > budget.current().sample or not obstacle):
+        trainer = Trainer(job, ds, recipe.settings.get("metric", "l2"))
+        recipe = trainer.for_one_piece(recipe) if obstacle else trainer.for_parts(recipe)
+    if not obstacle:
+        return in_parts(Assembly(checkpoint, recipe, sizes))
+    if not large:
+        return in_one_piece(job, ds, recipe)
+    loss = "was not spread over Ray" if job.cluster else "would have started over after an interruption"
+    job.warnings.append(f"the build {loss}: {obstacle}")
+    if recipe.models:  # at least the choice and the training are kept
+        checkpoint.begin(recipe)
+    return in_one_piece(job, ds, recipe, "build_whole")
+
+
+def in_parts(assembly: Assembly) -> Index:
+    if assembly.job.cluster and assembly.left:
+        assembly.job.cluster.build(assembly)
+    assembly.build_here()
+    return assembly.merged()
+
+
+def in_one_piece(job: Job, ds: LanceDataset, recipe: Recipe, stage: str = "") -> Index:
+    job.supervisor.progress(stage or "building")  # Lance reports its training only afterwards
+    budget.release()
+    segment = ds.create_index_uncommitted(
+        job.request["column_name"],
+        name=job.index,
+        replace=True,
+        fragment_ids=[fragment.fragment_id for fragment in ds.get_fragments()],
+        progress_callback=lambda p: job.supervisor.progress(stage or p.stage, p.completed or 0, p.total or 0, p.unit),
+        **recipe.arguments(),
+    )
+    if recipe.type == "INVERTED":  # without this it has no files
+        segment = ds.merge_existing_index_segments([segment])
+    return segment
+
+
 def check_files(job: Job, segment: Index) -> None:
     """Look for the new files. If a cleanup took them, the commit would succeed, and queries would fail ever after."""
     paths = [file.path for file in segment.files or []]
@@ -82,11 +107,9 @@ def check_files(job: Job, segment: Index) -> None:
         raise Failure(Outcome.FAILED, f"a cleanup removed files of the new index: {', '.join(missing)}", retry=True)
 
 
-def memory(ds: LanceDataset, name: str, column: str, rows: int) -> int:
-    """Estimate how many bytes a build needs at its peak."""
-    try:
-        some = ds.scanner(columns=[column], limit=100).to_table()
-    except ValueError:  # Lance builds on a name in another case, but does not read it
+def least_memory(recipe: Recipe, column: int) -> int:
+    """Estimate what no smaller buffer saves on a column of so many bytes: a partition must fit. 0 is not known."""
+    if not definition.is_vector(recipe.type):
         return 0
-    least, times = KINDS[name].memory
-    return (least << 20) + times * rows * (some.nbytes // max(1, some.num_rows) + 8)
+    share = 1 if recipe.type.endswith(("FLAT", "HNSW_PQ")) else 1 / 4
+    return int(budget.LIBRARIES + COPIES * share * column / recipe.settings["num_partitions"])

@@ -7,11 +7,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
-from lance.indices import IndicesBuilder
 
+from engine import budget
 from engine.indexes import parts
-from engine.indexes.build import Recipe
+from engine.indexes.build import COPIES
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder
+from engine.indexes.recipe import Recipe
+from engine.indexes.training import Trainer
 from engine.indexes.trials import Sample, Trial, unless_refused
 from engine.job import Job
 from engine.outcome import Failure, Outcome, size
@@ -21,6 +23,8 @@ from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
 ALL_FOUND, HEADROOM = 0.995, 0.015
+# Of k-means. Lance's defaults take four times as long, and bring rows less than 1 % nearer to their centroids.
+RATE, ITERATIONS = 128, 15
 PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
 
 
@@ -133,11 +137,17 @@ class Chooser:
 
     def affordable(self, candidate: Candidate, fastest: Candidate) -> bool:
         """Say whether a search of all rows takes little longer than one of the fastest candidate."""
+        if self.exceeds_budget(candidate):
+            return False
         cost = candidate.cost(self.space, self.rows)
         if not PRICE < cost <= PRICE * fastest.cost(self.space, self.rows):  # however much that one probes
             return cost <= PRICE
         probes = self.trial(Candidate("IVF_FLAT", fastest.partition), False)
         return probes is not None and cost <= PRICE * fastest.cost(self.space, probes.probed * self.rows)
+
+    def exceeds_budget(self, candidate: Candidate) -> bool:
+        """Lance builds and searches a partition as a whole."""
+        return COPIES * self.size(candidate) / self.partitions(candidate) > budget.current().room
 
     def identity(self, candidate: Candidate) -> tuple[str, float, int]:
         return candidate.type, candidate.bits, self.partitions(candidate)
@@ -158,10 +168,9 @@ class Chooser:
         distinct: dict[tuple[str, float, int], Candidate] = {}
         for candidate in filter(self.fits, usable):
             distinct.setdefault(self.identity(candidate), candidate)
-        if self.job.cluster and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {}):
-            # What the worker would have to build alone is the last resort.
-            return sorted(distinct.values(), key=lambda candidate: candidate.type in parts.WHOLE)
-        return list(distinct.values())
+        spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
+        # The last resorts are what the worker would have to build alone, and what may need a larger worker.
+        return sorted(distinct.values(), key=lambda c: (self.exceeds_budget(c), spread and c.type in parts.NOT_SPREAD))
 
     def usable(self, candidate: Candidate) -> bool:
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
@@ -211,16 +220,17 @@ class Chooser:
             settings["num_bits"] = candidate.bits
         if candidate.type == "IVF_PQ":
             settings["num_sub_vectors"] = int(self.space.dimension * candidate.bits / 8)
-        return Recipe(candidate.type, settings, self.centroids(partitions) if partitions > 1 else None)
+        centroids = self.centroids(partitions) if partitions > 1 else None
+        return Recipe(candidate.type, settings, {} if centroids is None else {"ivf_centroids": centroids})
 
     def _centroids(self, partitions: int) -> pa.Array | None:
         """Train on the table, once for the trials and the build. Lance cannot do that for every column."""
         with unless_refused():
-            builder = IndicesBuilder(self.space.ds, self.space.column)
-            return builder.train_ivf(num_partitions=partitions, distance_type=self.space.metric).centroids
+            return Trainer(self.job, self.space.ds, self.space.metric).centroids(partitions, RATE, ITERATIONS)
         return None
 
     def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
+        recipe = self.recipe(candidate)
         self.job.supervisor.progress("choosing")
         least = max(self.bar.target, self.bar.floor)
-        return self.sample(filters).trial(self.recipe(candidate), least, self.bar.depends_on_filters)
+        return self.sample(filters).trial(recipe, least, self.bar.depends_on_filters)

@@ -8,6 +8,7 @@ from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine import figures
 from engine.commit import Guard, added, removed, stub, success
+from engine.indexes import checkpoint
 from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
@@ -19,11 +20,30 @@ from engine.safety import autocleanup, memwal, readers
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
+FINAL = (Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.REFUSED)
 SHORT, LONG = 10, 300  # seconds
 
 
 def create(job: Job) -> Result:
-    """Create or replace the index. When others win the commit, restart, but build only what has to be built."""
+    """Create or replace the index. Its checkpoint stays for as long as another attempt or job could use it."""
+    try:
+        result = rounds(job)
+    except Failure as failure:
+        if job.checkpointed and failure.outcome in FINAL:
+            checkpoint.end(job)
+        raise
+    if job.checkpointed or job.request.get("attempt", 1) > 1:
+        checkpoint.end(job, result["version"])
+    return result
+
+
+def abandon(job: Job) -> Result:
+    checkpoint.end(job)
+    return {"outcome": Outcome.DONE, "message": "removed the checkpoint"}
+
+
+def rounds(job: Job) -> Result:
+    """When others win the commit, restart, but build only what has to be built."""
     guard, segment, built = Guard(job), None, 0
     for _ in range(ROUNDS):
         ds = job.table.open()  # before the look at the history: the other order lets two attempts land
@@ -51,7 +71,8 @@ def create(job: Job) -> Result:
         memwal.check_segment(job, newest, segment)
         job.supervisor.ready()
         if version := guard.commit(tx):
-            return committed(job, ds, summary(job.measurements[0]), version, tx)
+            resumed = f"; resumed at {int(100 * job.resumed)} %" if job.resumed else ""
+            return committed(job, ds, summary(job.measurements[0]) + resumed, version, tx)
         job.supervisor.again()
     raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
 

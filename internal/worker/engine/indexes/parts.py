@@ -4,34 +4,28 @@ from __future__ import annotations
 
 import heapq
 import math
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
-import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import definition
+from engine.budget import MB, Budget
+from engine.indexes import definition, deltas, training
 from engine.indexes.definition import Parameters
 from engine.indexes.kinds import KINDS
-from engine.indexes.parameters import column_of
 from engine.job import Job
-from engine.quality import columns
 
-MB = 1 << 20
 PART = 256 * MB  # of the column, unless a single fragment has more
 ROWS = 100_000  # with fewer, one process is as fast, and there are too few to train a codebook for all parts
-SAMPLES = 256  # rows for each partition, which training wants
-PLACES, PROBES = 64, 16  # fragments that are sampled, and rows of each
-ROW_ID = 8  # bytes
+MOST_PARTS = 100  # about, on one machine: each has its own centroids, and the merge opens all
 OVERHEAD = 200 * MB  # of a task, beyond a build in the worker
 # Lance streams and spills what exceeds its pools, so more memory brings little. Only a graph must fit as a whole.
 STREAMING = 4096 * MB
 MOST_CPUS = 4
 
 # Lance cannot join parts of these, since each learns numbers of its own.
-WHOLE = ("IVF_SQ", "IVF_HNSW_SQ", "IVF_HNSW_RQ")
+WHOLE = ("IVF_HNSW_SQ", "IVF_HNSW_RQ")
+NOT_SPREAD = (*WHOLE, deltas.TYPE)  # a cluster's machines lack the engine
 # No test covers a build of these in parts.
 UNTRIED = ("FM", "RTREE", "MINHASHLSH")
 
@@ -45,16 +39,9 @@ class Resources:
 
     def environment(self) -> dict[str, str]:
         """Return the variables that keep a process within these resources. By default, pools follow the machine."""
-        threads = ["LANCE_CPU_THREADS", "LANCE_FTS_NUM_SHARDS", "LANCE_NGRAM_TOKENIZE_PARALLELISM"]
-        threads += ["TOKIO_WORKER_THREADS", "RAYON_NUM_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"]
-        sizes = dict.fromkeys(threads, self.cpus) | {
-            "LANCE_IO_THREADS": 8 * self.cpus,
-            "LANCE_DEFAULT_IO_BUFFER_SIZE": self.memory // 8,
-            "LANCE_SHUFFLE_BATCH_BYTES": min(self.memory // 16, 128 * MB),
-            "LANCE_MEM_POOL_SIZE": self.memory // 3,  # for sorting
-            "LANCE_FTS_PARTITION_SIZE": max(1, self.memory // 3 // self.cpus // MB),
-        }
-        return {name: str(size) for name, size in sizes.items()}
+        threads = dict.fromkeys(("TOKIO_WORKER_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"), self.cpus)
+        sizes = threads | {"LANCE_IO_THREADS": 8 * self.cpus, "LANCE_MEM_POOL_SIZE": self.memory // 3}
+        return Budget(self.memory, self.cpus).environment() | {name: str(size) for name, size in sizes.items()}
 
 
 @dataclass(frozen=True)
@@ -72,41 +59,26 @@ def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) 
         return "a build in parts would lose some of its parameters"
     if len(ds.get_fragments()) == 1:
         return "the table has only one fragment"
-    if ds.count_rows() < max(ROWS, settings.get("sample_rate", SAMPLES) * partitions):
-        return "the table has too few rows"
-    if definition.is_vector(index_type) and not trainable(job, ds):
-        return "its vectors are nested, or neither float16 nor float32"
+    if definition.is_vector(index_type):
+        if ds.count_rows() < max(ROWS, settings.get("sample_rate", training.RATE) * partitions):
+            return "the table has too few rows"
+        if not training.separable(job, ds):
+            return "its vectors are nested, or neither float16 nor float32"
     return ""
 
 
-def trainable(job: Job, ds: LanceDataset) -> bool:
-    """Say whether Lance trains a model for all parts on the column: on no nested one, and on few types."""
-    element = getattr(column_of(job, ds).to_arrow().type, "value_type", None)
-    return "." not in job.request["column_name"] and element in (pa.float16(), pa.float32())
-
-
-def sizes(ds: LanceDataset, column: str) -> dict[int, int]:
-    """Estimate the bytes of a column in each fragment. One that is not sampled has rows like the one before."""
-    fragments, value = ds.get_fragments(), {"value": readable(ds, column)}
-    step = math.ceil(len(fragments) / PLACES)
-    found, offset, width = {}, 0, 0
-    for i, fragment in enumerate(fragments):
-        rows = fragment.count_rows()
-        if rows and (i % step == 0 or not width):
-            some = ds.take(list(range(offset, offset + rows, math.ceil(rows / PROBES))), columns=value)
-            width = some.nbytes // some.num_rows + ROW_ID
-        found[fragment.fragment_id] = rows * width
-        offset += rows
-    return found
-
-
-def readable(ds: LanceDataset, column: str) -> str:
-    """Spell a column for SQL, which reaches into structs only. A list stands for a field of its elements."""
-    names = re.findall(columns.NAME, columns.path(ds, column))
-    paths = [".".join(names[: i + 1]) for i in range(len(names))]
-    fields: list[Any] = [ds.lance_schema.field(path) for path in paths]
-    ends = (path for path, field in zip(paths, fields, strict=True) if not pa.types.is_struct(field.to_arrow().type))
-    return next(ends, paths[-1])
+def consecutive(fragments: Mapping[int, int], total: int) -> list[list[int]]:
+    """Divide what is left of so many bytes for one machine. A compaction of neighbours then spoils few parts."""
+    limit = min(max(PART, total // MOST_PARTS), total - 1)  # a merge needs two
+    groups: list[list[int]] = []
+    room = 0
+    for fragment, size in fragments.items():
+        if not groups or size > room:
+            groups.append([])
+            room = limit
+        groups[-1].append(fragment)
+        room -= size
+    return groups
 
 
 def plan(fragments: Mapping[int, int], index_type: str, node: Resources | None) -> list[Part]:

@@ -20,24 +20,18 @@ import lance
 import ray
 from lance import Index, LanceDataset
 from lance.file import LanceFileSession
-from lance.indices import IndicesBuilder, IvfModel
-from lance.lance import indices
 from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 
-from engine.indexes import definition, parts
+from engine.indexes import parts
+from engine.indexes.assembly import OWN_IDS, Assembly
 from engine.indexes.definition import Parameters
 from engine.indexes.parts import Part, Resources
-from engine.job import Job
 from engine.outcome import Failure, Outcome, size
-from engine.quality import columns
 from engine.safety import disk
 
-# Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
-OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
 PULSE = 1  # seconds between two signs of life
 PATIENCE = 900  # seconds without a running task, in which an autoscaler has to start a node
-RQ_BITS = 5  # Lance's default
 
 
 class UnfitError(Exception):
@@ -84,27 +78,17 @@ class Ray:
     def connect(self) -> None:
         ray.init(log_to_driver=False, ignore_reinit_error=True)  # RAY_ADDRESS says where
 
-    def build(self, job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> Index | None:
-        column = columns.spelled(ds, job.request["column_name"])
-        fragments = parts.sizes(ds, column)
-        large = sum(fragments.values()) > parts.PART
-        if obstacle := parts.obstacle(job, ds, index_type, settings):
-            if large:
-                job.warnings.append(f"the build was not spread over Ray: {obstacle}")
-            return None
+    def build(self, assembly: Assembly) -> None:
+        if assembly.type in parts.NOT_SPREAD:
+            assembly.job.warnings.append(f"the build was not spread over Ray: only a worker builds {assembly.type}")
+            return
         self.connect()
-        if definition.is_vector(index_type):
-            job.supervisor.progress("train")
-            settings = settings | trained(ds, column, index_type, settings)
-        settings = settings | {"column": column, "index_type": index_type, "name": job.index, "replace": True}
         try:
-            return in_parts(job, ds, parts.plan(fragments, index_type, largest_node()), settings)
+            in_tasks(assembly, parts.plan(assembly.left, assembly.type, largest_node()))
         except (UnfitError, StarvedError) as error:
-            if large and isinstance(error, StarvedError):
+            if sum(assembly.left.values()) > parts.PART and isinstance(error, StarvedError):
                 raise Failure(Outcome.FAILED, str(error), retry=True) from None
-            job.warnings.append(f"the build was not spread over Ray: {error}")
-            job.supervisor.progress("building")
-            return None
+            assembly.job.warnings.append(f"the build was not spread over Ray: {error}")
 
 
 def largest_node() -> Resources | None:
@@ -121,27 +105,24 @@ def identity() -> tuple[int, int, int]:
     return os.geteuid(), os.getegid(), umask
 
 
-def in_parts(job: Job, ds: LanceDataset, plan: list[Part], settings: Parameters) -> Index:
-    """Build the parts, and join them. Their files go, however this ends."""
+def in_tasks(assembly: Assembly, plan: list[Part]) -> None:
+    """Build the parts. The files of those that the assembly has not taken go, however this ends."""
+    job, ds = assembly.job, assembly.ds
     table, hidden = job.table, job.request.get("hidden_variables", [])
     access = Access(table.uri, ds.version, table.options, hidden, disk.local(table.uri), identity())
     # An autoscaler or a preemption can take any other node away.
     here = NodeAffinitySchedulingStrategy(ray.get_runtime_context().get_node_id(), soft=True)
     pulse = Pulse.options(scheduling_strategy=here).remote()  # type: ignore[attr-defined]
     sweeper = Sweeper.options(scheduling_strategy=here).remote(pulse)  # type: ignore[attr-defined]
-    shared = ray.put(settings)  # centroids can have many MB
+    shared = ray.put(assembly.arguments)  # centroids can have many MB
     # Lance sizes its pools once, and keeps memory that it has used, so each part gets a new process.
     task = ray.remote(max_calls=1)(build_part)
     # All are submitted at once: an autoscaler grows the cluster by what waiting tasks declare.
     running = {task.options(**declared(p.needs)).remote(sweeper, access, p.fragments, shared): p for p in plan}
     try:
-        built = finished(job, sweeper, running)
-        job.supervisor.progress("join_parts")
-        whole = ds.merge_existing_index_segments(built)
-        ray.get(pulse.beat.remote())  # if Ray took this process for dead, files may have gone during the join
+        collect(assembly, sweeper, running)
         ray.get(sweeper.sweep.remote())
         ray.kill(sweeper)
-        return whole
     except ray.exceptions.RayTaskError as error:
         raise error.cause from None  # as if it had happened here
     except ray.exceptions.OutOfMemoryError:
@@ -157,9 +138,8 @@ def declared(needs: Resources) -> Parameters:
     return {"num_cpus": needs.cpus, "memory": needs.memory, "runtime_env": {"env_vars": needs.environment()}}
 
 
-def finished(job: Job, sweeper: Any, running: dict[Any, Part]) -> list[Index]:
+def collect(assembly: Assembly, sweeper: Any, running: dict[Any, Part]) -> None:
     """Wait for the tasks, and take each out of running when it has built its part."""
-    built: list[Index] = []
     while running:
         idle = ray.get(sweeper.idle.remote())
         if idle > PATIENCE:
@@ -169,11 +149,12 @@ def finished(job: Job, sweeper: Any, running: dict[Any, Part]) -> list[Index]:
                 f"{size(needs.memory)} free: add one, or let the autoscaler start one (see: ray status)"
             )
         stage = "waiting for Ray nodes" if idle > 10 * PULSE else "build_parts"
-        job.supervisor.progress(stage, len(built), len(built) + len(running), "parts")
+        assembly.report(stage)
         for done in ray.wait(list(running), timeout=PULSE)[0]:
-            built.append(ray.get(done))
+            part = ray.get(done)
+            assembly.add(part)
+            ray.get(sweeper.forget.remote(part.uuid))
             del running[done]
-    return sorted(built, key=lambda part: min(part.fragment_ids, default=0))
 
 
 def build_part(sweeper: Any, access: Access, fragments: list[int], settings: Parameters) -> Index:
@@ -218,6 +199,9 @@ class Sweeper:
     def note(self, access: Access, part: str) -> None:
         self.parts[part] = access  # not an argument of __init__, since Ray stores those and it has secrets
 
+    def forget(self, part: str) -> None:
+        del self.parts[part]
+
     def sweep(self) -> None:
         for part, access in list(self.parts.items()):
             access.remove(part)
@@ -233,24 +217,6 @@ class Sweeper:
             self.sweep()
         finally:
             os._exit(0)
-
-
-def trained(ds: LanceDataset, column: str, name: str, settings: Parameters) -> Parameters:
-    """Learn once what all parts share. Only so can they be joined."""
-    builder = IndicesBuilder(ds, column)
-    metric = settings.get("metric", "l2")
-    effort = {key: settings[key] for key in ("sample_rate", "max_iters") if key in settings}
-    if "ivf_centroids" in settings:  # the type was chosen by trials with these
-        ivf = IvfModel(settings["ivf_centroids"], metric)
-    else:
-        ivf = builder.train_ivf(num_partitions=settings["num_partitions"], distance_type=metric, **effort)
-    shared: Parameters = {"ivf_centroids": ivf.centroids}
-    if "num_sub_vectors" in settings:
-        shared["pq_codebook"] = builder.train_pq(ivf, settings["num_sub_vectors"], **effort).codebook
-    if name == "IVF_RQ":
-        shared["num_bits"] = bits = settings.get("num_bits", RQ_BITS)
-        shared["rabitq_model"] = indices.build_rq_model(builder.dimension, bits)
-    return shared
 
 
 ray.cloudpickle.register_pickle_by_value(sys.modules[__name__])

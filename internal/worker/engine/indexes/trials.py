@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
 from engine import faults
-from engine.indexes.build import Recipe
+from engine.indexes.recipe import Recipe
 from engine.quality import columns, truth
 from engine.quality.query import Query
 from engine.quality.selection import Selection

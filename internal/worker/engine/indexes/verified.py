@@ -12,8 +12,10 @@ from collections.abc import Iterator
 from lance import Index, LanceDataset
 
 from engine.indexes import definition, rescoring, scalars
-from engine.indexes.build import Recipe, build, check_files, requested
+from engine.indexes.build import build, check_files, requested
+from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.choice import Chooser
+from engine.indexes.recipe import Recipe
 from engine.job import Job
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
@@ -35,6 +37,7 @@ class Verifier:
         self.target = job.request.get("min_recall") or (DEFAULT_TARGET if self.chooses else 0)
         self.started = time.monotonic()
         self.long_texts = False  # under an index for whole values
+        self.checkpoint = Checkpoint(job, ds)
         self._old: dict[str, Measurement] = {}
 
     def build(self) -> Index:
@@ -42,14 +45,18 @@ class Verifier:
         objection = ""
         for recipe in itertools.islice(self.recipes(), BUILDS):
             with contextlib.ExitStack() as unless_passed:
-                segment = build(self.job, self.ds, recipe)
+                segment = build(self.job, self.ds, recipe, self.checkpoint)
                 unless_passed.callback(self.job.table.discard, f"_indices/{segment.uuid}")
                 check_files(self.job, segment)
-                found = self.measure(recipe, segment)
+                with self.checkpoint.verifying(segment):
+                    found = self.measure(recipe, segment)
                 self.job.measurements = [found]
                 if not (objection := self.objection(recipe, found)):
                     unless_passed.pop_all()
                     return segment
+            if "wrong" in found and self.job.resumed:  # a part may have been damaged while it waited
+                self.checkpoint.shelf.empty()
+                raise Failure(Outcome.FAILED, f"the resumed build starts over, since {found['wrong']}", retry=True)
             if "wrong" in found or self.too_large(found):  # the next candidate is no cure
                 break
         raise Failure(Outcome.REJECTED, f"{self.job.index} is not committed, and the table is as it was: {objection}")
@@ -57,23 +64,32 @@ class Verifier:
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request
         if not self.chooses:
-            yield requested(self.job, self.ds)
+            yield self.checkpoint.resumed(requested(self.job, self.ds))
         elif not definition.is_vector(request["index_type"].upper()):
             name, hints = scalars.choose(self.job, self.ds)
             self.job.warnings += hints
             self.long_texts = bool(hints)
-            yield requested(self.job, self.ds, name)
+            yield self.checkpoint.resumed(requested(self.job, self.ds, name))
         else:
             old = definition.replaced(self.job, self.ds)
             named = json.loads(request.get("properties_json") or "{}")
             metric = named.get("metric") or (old.parameters.get("metric") if old else None) or "l2"
-            column = columns.spelled(self.ds, request["column_name"])
-            space = Space(self.ds, column, metric, vectors.reader_of(request))
-            floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
-            chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
-            for recipe in chooser.recipes():
+            yield from self.choices(metric)
+
+    def choices(self, metric: str) -> Iterator[Recipe]:
+        """Go on with the choice of an earlier attempt, and repeat none that has missed the target."""
+        request, checkpoint = self.job.request, self.checkpoint
+        if earlier := checkpoint.chosen(metric):
+            yield earlier
+            checkpoint.missed[label(earlier)] = self.binding_recall(self.job.measurements[0])
+        space = Space(self.ds, columns.spelled(self.ds, request["column_name"]), metric, vectors.reader_of(request))
+        floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
+        chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
+        for recipe in chooser.recipes():
+            if label(recipe) not in checkpoint.missed:
                 yield recipe
-                chooser.missed(self.binding_recall(self.job.measurements[0]))
+                checkpoint.missed[label(recipe)] = self.binding_recall(self.job.measurements[0])
+            chooser.missed(checkpoint.missed[label(recipe)])
 
     def binding_recall(self, found: Measurement) -> float:
         """Return the recall that has to reach the target: with named filter columns, also that under filters."""
@@ -163,6 +179,11 @@ class Verifier:
             return f"{way}; with that index, {line}"
         lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
         return f"{way}, or ask for --recall {lower:g}: {line}" if line else way
+
+
+def label(recipe: Recipe) -> str:
+    """Name a chosen recipe, whatever its training has drawn."""
+    return json.dumps([recipe.type, recipe.settings], sort_keys=True)
 
 
 def low_recall(found: Measurement) -> str:

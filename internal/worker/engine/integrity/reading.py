@@ -11,13 +11,14 @@ from lance import LanceDataset
 from lance.file import LanceFileReader
 from lance.fragment import FragmentMetadata
 
+from engine import budget
 from engine.integrity import sandbox
 from engine.integrity.flaws import CorruptError, File, Flaw, decoding, stands_alone
 from engine.integrity.lines import Location, Roots, Version
 from engine.maintenance.blobs import holds_blobs
 
-BATCH, MOST_ROWS = 8 << 20, 8192  # bytes and rows of a batch
-BUFFER = 64 << 20  # bytes; Lance would read 2 GB ahead
+BATCH, MOST_ROWS = min(8 << 20, budget.current().batch), budget.current().rows(1)  # bytes and rows of a batch
+BUFFER = min(64 << 20, budget.current().read_ahead)  # bytes; Lance would read 2 GB ahead
 GROUP, GROUP_FRAGMENTS = 1 << 30, 256  # what one scan takes; small fragments would spend their time on starting scans
 PACKED, DEDICATED = 1, 2  # kinds of blobs that are in files beside their data file
 EXTERNAL = 3  # the kind that is only a URI

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, cast
 import lance
 from lance import LanceDataset
 
+from engine.indexes import shelf
 from engine.integrity import gates
 from engine.job import Job
 from engine.maintenance.report import report
@@ -38,7 +39,8 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     the retention, however old it is.
     """
     job.supervisor.progress("cleaning up")
-    check_no_table_inside(job.table)
+    files = job.table.files.under("")
+    check_no_table_inside(files)
     if ds.branches.list() and not spares_branches(lambda ds: remove(ds, timedelta(0), set(range(ds.version)))):
         raise Failure(
             Outcome.REFUSED,
@@ -54,10 +56,13 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
         check_deletes(job)
     if unpinned := going - pinned(ds):
         gates.check_cleanup(job, ds, unpinned)
+    parts = shelf.sweep(job.table, ds, files)
     with job.table.synced():  # until then an old version may be the only one on disk
         stats = remove(ds, age, going)
-    job.count(bytes_freed=stats.bytes_removed)
+    job.count(bytes_freed=stats.bytes_removed + parts)
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
+    if parts:
+        done.append(f"removed {size(parts)} of abandoned builds")
     if stats.failed_deletes:
         job.table.open()  # raises if the cause is a store that went down
         failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"
@@ -68,9 +73,9 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     return done, "nothing is old enough"
 
 
-def check_no_table_inside(table: Table) -> None:
+def check_no_table_inside(files: list[str]) -> None:
     """Lance takes each old file whose path begins with "data" for its own, and deletes it if no version has it."""
-    for path in table.files.under(""):
+    for path in files:
         inner, found, _ = path.partition("/_versions/")
         if found and inner.startswith("data"):
             raise Failure(

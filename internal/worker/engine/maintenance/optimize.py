@@ -22,6 +22,7 @@ def optimize(job: Job) -> Result:
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
     names, unsafe = [job.index] if job.index else sorted(there), spoiled(ds) | readers.unreadable(job.request, ds)
+    # The master reads these words, in internal/job/table_refusals.go.
     skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []

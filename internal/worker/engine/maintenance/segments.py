@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from lance import LanceDataset
 
-from engine import figures
+from engine import budget, figures, widths
 from engine.indexes.definition import type_of
 from engine.indexes.kinds import KINDS
 from engine.job import Job
@@ -124,7 +124,7 @@ class Index:
         disk.require(self.job.table.uri, self.need(len(self.segments) if count is None else count))
         options: dict[str, Any] = {} if count is None else {"num_indices_to_merge": count}
         read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
-        with self.job.table.synced():
+        with self.job.table.synced(), budget.batches(self.row_bytes()):
             self.ds.optimize.optimize_indices(index_names=[self.name], **options)
         self.read()
         if self.ds.version > read + 1:
@@ -132,6 +132,13 @@ class Index:
         self.indexed += max(self.description.num_rows_indexed - rows, 0)
         most = max(self.indexed - self.job.figures.get("rows_indexed", 0), 0)  # the figure is that of one index
         figures.count(self.job, before, figures.segments(self.ds), rows_indexed=most)
+
+    def row_bytes(self) -> int:
+        """A small write fits any batch, and is not worth the requests for a sample."""
+        covered = {fragment for segment in self.description.segments for fragment in segment.fragment_ids}
+        new = [live_bytes(f.metadata) for f in self.ds.get_fragments() if f.fragment_id not in covered]
+        small = all(new) and sum(new) < budget.MB
+        return 1 if small else widths.of_row(self.ds, self.description.field_names[0])
 
     def need(self, count: int) -> int:
         """Estimate the bytes that a merge writes. An index of unknown size is taken to be as large as the data."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import lance
 from lance import LanceDataset
 
 from engine.indexes import definition
@@ -13,6 +12,7 @@ from engine.outcome import Failure, Outcome
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
 from engine.quality.exam import Exam
+from engine.table import new_session
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -26,7 +26,7 @@ def check(job: Job) -> Result:
     listed = job.table.open()
     indexes = chosen(job, listed)
     cache = max(vectors.cache_for(listed, index) for index in indexes)
-    ds = job.table.open(lance.Session(index_cache_size_bytes=cache))  # a shared session would keep the indexes
+    ds = job.table.open(new_session(cache))  # a shared session would keep the indexes
     exam = Exam(job, ds)
     measured = chosen(job, ds)[:MOST]
     for index in measured:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine import figures
+from engine import budget, figures
 from engine.indexes import definition
 from engine.job import Job
 from engine.outcome import share
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 TEXT = "INVERTED"
+MANY_ROWS = 100_000  # from which the exact search is a stage of its own
 
 
 class Exam:
@@ -33,12 +34,14 @@ class Exam:
         self.seconds = 0.0
         self.done = self.total = 0  # indexes, where a job measures several
         self._fetches = True  # whole rows can be read
+        self._rows = ds.count_rows()
         self._workloads: dict[tuple[str, str], Workload] = {}
 
     @contextmanager
     def timed(self) -> Iterator[None]:
         before, start = self.seconds, time.monotonic()
         self.job.supervisor.progress("verifying", self.done, self.total, "indexes")
+        budget.release()
         yield
         self.seconds = before + time.monotonic() - start
 
@@ -46,8 +49,13 @@ class Exam:
         key = (space.column, space.metric)
         if key not in self._workloads:
             with self.timed():
-                self._workloads[key] = draw(replace(space, ds=self.ds, segments=None), self.job.request)
+                self._workloads[key] = draw(replace(space, ds=self.ds, segments=None), self.job.request, self._read)
+            self.job.supervisor.progress("verifying", self.done, self.total, "indexes")
         return self._workloads[key]
+
+    def _read(self, rows: int) -> None:
+        if rows > MANY_ROWS:
+            self.job.supervisor.progress("finding exact neighbours", rows, self._rows, "rows")
 
     def measure(self, ds: LanceDataset, index: IndexDescription) -> Measurement:
         """Query an index. `ds` has the rows of the exam's version: it is that version, or a preview of it."""

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
+import functools
 import importlib.util
 import math
-import os
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
 import pyarrow as pa
 
+from engine import budget
 from engine.quality import columns
 from engine.quality.query import Hits, Query, Vector
 from engine.quality.selection import Region, Selection, in_share
 from engine.quality.space import STREAMED, Space
 
 VALUES = 1 << 20  # in a batch
-THREADS = min(os.cpu_count() or 1, 16)
+THREADS = min(budget.current().threads, 16)
 # Squared distances, as shares of the query's squared length. A product rounds too much for close rows.
 CLOSE, SAME = 1e-3, 1e-12
 MOST_COPIES = 20_000  # of a query; one with more is left out
+
+Progress = Callable[[int], None]  # hears how many rows were read
 
 
 @dataclass(frozen=True)
@@ -40,11 +43,11 @@ def possible(space: Space) -> bool:
     return space.metric == "hamming" or pa.types.is_floating(space.type.value_type)
 
 
-def find(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
+def find(space: Space, queries: Sequence[Query], progress: Progress = lambda _: None) -> list[Shortlist]:
     """Return the k nearest rows of each query, among those that pass its filter."""
     if not queries:
         return []
-    return Pass(space, queries).run() if possible(space) else scanned(space, queries)
+    return Pass(space, queries, progress).run() if possible(space) else scanned(space, queries)
 
 
 def scanned(space: Space, queries: Sequence[Query]) -> list[Shortlist]:
@@ -76,7 +79,7 @@ def by_filter(queries: Sequence[Query]) -> dict[Selection | None, list[int]]:
 class Pass:
     """One read of the column. Queries that differ only in their filter share a vector, and so its distances."""
 
-    def __init__(self, space: Space, queries: Sequence[Query]) -> None:
+    def __init__(self, space: Space, queries: Sequence[Query], progress: Progress) -> None:
         import numpy as np  # noqa: PLC0415
 
         self.np: Any = np
@@ -91,6 +94,8 @@ class Pass:
         self.close = np.array([CLOSE * size if i in stored else -1 for i, size in enumerate(self.sizes)])
         self.copies: list[list[int]] = [[] for _ in vectors]
         self.groups = {among: self.group(numbers) for among, numbers in by_filter(queries).items()}
+        self.progress = progress
+        self.read = 0
         self.reading = threading.Lock()
 
     def place(self, vector: Vector) -> int:
@@ -136,8 +141,10 @@ class Pass:
         while True:
             with self.reading:
                 batch = next(batches, None)
-            if batch is None:
-                return
+                if batch is None:
+                    return
+                self.read += len(batch)
+                self.progress(self.read)
             present = batch.filter(batch["vector"].is_valid()) if batch["vector"].null_count else batch
             with self.np.errstate(all="ignore"):  # a row with NaN is near nothing
                 self.take(self.vectors(present["vector"]), present["_rowid"])
@@ -159,7 +166,7 @@ class Pass:
 
     def take(self, vectors: Any, rows: pa.Array) -> None:
         distances, ids = self.distances(vectors), rows.to_numpy()
-        passing = {among: self.passing(among, distances, rows) for among in self.groups if among}
+        passing = dict(self.passing(distances, rows))
         self.set_copies_aside(vectors, distances, ids)
         for among, group in self.groups.items():
             if among:
@@ -167,17 +174,24 @@ class Pass:
             else:
                 group.merge(distances[group.places], ids)
 
-    def passing(self, among: Selection, distances: Any, rows: pa.Array) -> Any:
-        """Return the positions of the rows that pass a filter."""
-        np = self.np
-        if isinstance(among, Region):
-            anchors = [self.place(anchor) for anchor in among.anchors]
-            apart = distances[anchors] if self.euclidean else distances[anchors] - self.sizes[anchors, None]
-            inside = (apart.argmin(axis=0) == among.place) & in_share(rows, among.share).to_numpy(zero_copy_only=False)
-            among.add(rows.filter(inside))
-            return np.flatnonzero(inside)
-        known, ids = among.ids.to_numpy(), rows.to_numpy()
-        return np.flatnonzero(np.searchsorted(known, ids, "right") > np.searchsorted(known, ids))
+    def passing(self, distances: Any, rows: pa.Array) -> Iterator[tuple[Selection, Any]]:
+        """Yield each filter with the positions of the rows that pass it."""
+        np, ids = self.np, rows.to_numpy()
+
+        @functools.cache
+        def regions(anchors: tuple[int, ...], share: float) -> Any:
+            places = list(anchors)
+            apart = distances[places] if self.euclidean else distances[places] - self.sizes[places, None]
+            return np.where(in_share(rows, share).to_numpy(zero_copy_only=False), apart.argmin(axis=0), -1)
+
+        for among in filter(None, self.groups):
+            if isinstance(among, Region):
+                inside = np.flatnonzero(regions(tuple(map(self.place, among.anchors)), among.share) == among.place)
+                among.add(pa.array(ids[inside]))
+                yield among, inside
+            else:
+                known = among.ids.to_numpy()
+                yield among, np.flatnonzero(np.searchsorted(known, ids, "right") > np.searchsorted(known, ids))
 
     def set_copies_aside(self, vectors: Any, distances: Any, ids: Any) -> None:
         """Measure close rows by their difference. However many are copies, they take no place in a query's list."""
@@ -206,21 +220,32 @@ class Best:
         self.k = k
         self.distances = np.full((len(places), k), np.inf, precision)
         self.ids = np.zeros(self.distances.shape, np.uint64)
+        self.radius = self.distances[:, :1].copy()  # of the farthest kept row
+        self.waiting: list[tuple[Any, Any]] = []  # distances and ids; to rank a few costs as much as to rank k
         self.merging = threading.Lock()
 
     def merge(self, distances: Any, ids: Any) -> None:
         np = self.np
-        nearer = np.flatnonzero((distances < self.distances.max(axis=1, keepdims=True)).any(axis=0))
+        nearer = np.flatnonzero((distances < self.radius).any(axis=0))
         if not len(nearer):
             return
         with self.merging:
-            distances = np.hstack([self.distances, distances[:, nearer]])
-            ids = np.hstack([self.ids, np.broadcast_to(ids[nearer], (len(distances), len(nearer)))])
-            kept = np.argpartition(distances, self.k - 1, axis=1)[:, : self.k]
-            self.distances = np.take_along_axis(distances, kept, axis=1)
-            self.ids = np.take_along_axis(ids, kept, axis=1)
+            self.waiting.append((distances[:, nearer], ids[nearer]))
+            if sum(len(some) for _, some in self.waiting) > 4 * self.k:
+                self.rank()
+
+    def rank(self) -> None:
+        np = self.np
+        distances = np.hstack([self.distances, *(some for some, _ in self.waiting)])
+        ids = np.hstack([self.ids, *(np.broadcast_to(rows, some.shape) for some, rows in self.waiting)])
+        kept = np.argpartition(distances, self.k - 1, axis=1)[:, : self.k]
+        self.distances = np.take_along_axis(distances, kept, axis=1)
+        self.ids = np.take_along_axis(ids, kept, axis=1)
+        self.radius = self.distances.max(axis=1, keepdims=True)
+        self.waiting = []
 
     def hits(self) -> Iterator[Hits]:
+        self.rank()
         for ids, distances in zip(self.ids, self.distances, strict=True):
             order = [i for i in self.np.lexsort((ids, distances)) if math.isfinite(distances[i])]
             yield list(zip(ids[order].tolist(), distances[order].tolist(), strict=True))

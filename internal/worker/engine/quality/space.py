@@ -15,6 +15,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 
+from engine import budget
 from engine.quality import columns
 from engine.quality.query import Answer, Query, Vector
 from engine.quality.selection import Selection, encode
@@ -28,8 +29,11 @@ FIXED_PROBES = 20
 PAIRS = 20_000
 THREADS = 3  # for small searches, each of which leaves the processors idle half of the time
 
-# Lance would read 2 GB ahead.
-STREAMED: dict[str, Any] = {"io_buffer_size": 64 << 20, "batch_readahead": 2, "fragment_readahead": 2}
+STREAMED: dict[str, Any] = {
+    "io_buffer_size": min(64 << 20, budget.current().read_ahead),
+    "batch_readahead": 2,
+    "fragment_readahead": 2,
+}
 
 
 @dataclass(frozen=True)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import ctypes
 import statistics
 from collections.abc import Callable, Iterable, Sequence
 
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
+from engine import budget
 from engine.outcome import brief
 from engine.protocol import Measurement
 from engine.quality import columns
@@ -42,15 +42,9 @@ def settled(scan: Scan) -> float:
     """Time a query without an index, as the best of some runs."""
     times: list[float] = []
     while len(times) < SETTLING and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
-        trim_heap()
-        times.append(run(scan))
+        with budget.ordinary_heap():
+            times.append(run(scan))
     return min(times)
-
-
-def trim_heap() -> None:
-    """Much of a scan's time is page faults. An application pays for them, while the heap of a build may spare them."""
-    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):  # only glibc has it
-        trim(0)
 
 
 def run(scan: Scan) -> float:

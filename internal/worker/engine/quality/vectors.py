@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 DEFAULT_TARGET = 0.95
 TIMED = 9  # queries
 FEW = 50  # queries that tell a wrong index from a coarse one
-SCANNED = 256 << 20  # values, from which the time of a scan is extrapolated
+SCANNED = 128 << 20  # values, from which the time of a scan is extrapolated
 CACHE = 1 << 30
 # An index is wrong if it loses the nearest row of so many queries, and so many of its rows are worse than random ones.
 LOST, STRAY, WIDE = 0.25, 0.1, 100

@@ -9,7 +9,7 @@ from engine.protocol import Request
 from engine.quality import copies, prefilters, shortlist, truth
 from engine.quality.prefilters import Prefilter
 from engine.quality.query import Hits, K, Query
-from engine.quality.shortlist import Shortlist
+from engine.quality.shortlist import Progress, Shortlist
 from engine.quality.space import Space
 
 LONG = 100  # the limit of a query for many rows
@@ -47,7 +47,7 @@ class Workload:
         return [self.plain, self.with_near_copies]
 
 
-def draw(space: Space, request: Request) -> Workload:
+def draw(space: Space, request: Request, progress: Progress = lambda _: None) -> Workload:
     """Read the column once, or twice if it is full of duplicates."""
     own = request.get("queries")
     drawn = truth.given(space, own) if own else truth.stored(space)
@@ -57,7 +57,7 @@ def draw(space: Space, request: Request) -> Workload:
     probes = {query: replace(query, k=DEPTH) for query in drawn}
     tries = [{query: filtered(query, n, kind) for n, query in enumerate(share(drawn, kind))} for kind in filters]
     asked = [*probes.values(), *(option for kind in tries for options in kind.values() for option in options)]
-    found = dict(zip(asked, shortlist.find(space, asked), strict=True))
+    found = dict(zip(asked, shortlist.find(space, asked, progress), strict=True))
     lists = {query: found[probe] for query, probe in probes.items()}
     repeated = sum(len(found.copies) > K // 2 for found in lists.values())
     if repeated > REPEATED * len(drawn) and shortlist.possible(space):

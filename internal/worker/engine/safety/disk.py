@@ -55,14 +55,14 @@ def require(uri: str, need: int) -> None:
         )
 
 
-def require_for_index(uri: str, ds: LanceDataset, column: str, kind: str) -> None:
-    """Require room for a new index. A vector index passes through the temporary folder first."""
+def require_for_index(uri: str, ds: LanceDataset, column: str, kind: str, written: int = 0) -> None:
+    """Require room for the rest of a new index. A vector index passes through the temporary folder first."""
     need, table, temporary = index_size(ds, column, kind), local(uri), Path(tempfile.gettempdir())
     if kind.startswith("IVF"):
         require(str(temporary), need)
         if table and table.stat().st_dev == temporary.stat().st_dev:
             need *= 2
-    require(uri, need)
+    require(uri, max(0, need - written))
 
 
 def index_size(ds: LanceDataset, column: str, kind: str) -> int:

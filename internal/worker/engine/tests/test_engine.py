@@ -109,9 +109,8 @@ def test_every_type_is_built_and_used(uri, column, kind, properties, query, plan
 
 def test_a_build_says_how_much_memory_it_needs(uri):
     for column, kind, need in (
-        ("id", "BTREE", (170 << 20) + 2 * ROWS * 16),
-        ("vector", "IVF_PQ", (350 << 20) + ROWS * 40),
-        ("ID", "BTREE", 0),  # not known
+        ("vector", "IVF_FLAT", (300 << 20) + 4 * ROWS * 40),
+        ("ID", "BTREE", 0),  # it spills
     ):
         others = Others()
         assert (

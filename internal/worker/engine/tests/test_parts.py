@@ -8,6 +8,7 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine import widths
 from engine.indexes import parts
 from engine.indexes.parts import MB, PART, Resources
 
@@ -38,11 +39,11 @@ def test_fragments_are_weighed_by_their_values(tmp_path):
     table = pa.table({"id": range(3000), "my:Text": texts, "other": ["y" * 500] * 3000})
     ds = lance.write_dataset(table, tmp_path, max_rows_per_file=1000)
     ds.delete("id >= 1000 AND id < 1500")
-    assert parts.sizes(ds, "my:text") == pytest.approx({0: 22_000, 1: 506_000, 2: 12_000}, rel=0.1)
+    assert widths.of_fragments(ds, "my:text") == pytest.approx({0: 22_000, 1: 506_000, 2: 12_000}, rel=0.1)
 
 
 @pytest.mark.parametrize("column", ["doc.text", "doc.pages.item.text"])
 def test_a_nested_column_is_weighed_without_its_siblings(tmp_path, column):
     doc = {"text": "x" * 100, "pages": [{"text": "x" * 100}], "image": b"x" * 5000}
     ds = lance.write_dataset(pa.table({"doc": [doc] * 100}), tmp_path)
-    assert parts.sizes(ds, column) == pytest.approx({0: 11_200}, rel=0.1)
+    assert widths.of_fragments(ds, column) == pytest.approx({0: 11_200}, rel=0.1)

@@ -187,7 +187,7 @@ def test_the_choice_avoids_what_cannot_be_joined(tmp_path, dimension, more):
     vectors = clustered(ROWS, dimension)
     uri = write_vectors(tmp_path, vectors, fragments=2)
     asked = {"column": "vector", "kind": "IVF_PQ", "choose": True, "min_recall": 0.9} | more
-    assert build(request(twin_of(uri), **asked), None)[1]["type"] in parts.WHOLE
+    assert build(request(twin_of(uri), **asked), None)[1]["type"] in parts.NOT_SPREAD
     assert count_parts(request(uri, **asked)) == 2
     assert recall(uri, vectors) >= 0.9
 
@@ -232,7 +232,7 @@ def test_joined_vectors_find_their_neighbours(table, large, kind, metric):
     properties |= {"m": 12, "ef_construction": 30} if "HNSW" in kind else {}  # quicker to build
     asked = request(large, column="vector", kind=kind, properties_json=json.dumps(properties))
     twin = twin_of(large)
-    assert count_parts(asked) == (0 if kind in parts.WHOLE else 2)
+    assert count_parts(asked) == (0 if kind in parts.NOT_SPREAD else 2)
     build(asked | {"dataset_uri": twin}, None)
 
     def near(uri: str, row: int, **how) -> set[int]:

@@ -41,7 +41,7 @@ def seeded(create: Callable[..., Any]) -> Callable[..., Any]:
     return with_models
 
 
-def train_ivf(builder: IndicesBuilder, num_partitions: int, distance_type: str) -> IvfModel:
+def train_ivf(builder: IndicesBuilder, num_partitions: int, distance_type: str, **_effort: int) -> IvfModel:
     vectors = read(builder.dataset, builder.column, distance_type)
     return IvfModel(as_list(kmeans(vectors, num_partitions)), distance_type)
 

@@ -1,0 +1,107 @@
+"""Builds an index in parts, here or on a cluster, and merges them into one segment."""
+
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+from lance import Index, LanceDataset
+
+from engine import budget
+from engine.indexes import deltas, parts
+from engine.indexes.checkpoint import Checkpoint
+from engine.indexes.recipe import SEED, Recipe
+from engine.job import Job
+from engine.outcome import Failure, Outcome, brief
+from engine.quality import columns
+from engine.safety import disk
+
+# Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
+OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
+
+
+class Assembly:
+    def __init__(self, checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> None:
+        """The sizes are the bytes of the column in each fragment."""
+        self.checkpoint = checkpoint
+        self.job: Job = checkpoint.job
+        self.ds: LanceDataset = checkpoint.ds
+        self.type = recipe.type
+        self.sizes = sizes
+        column = columns.spelled(self.ds, self.job.request["column_name"])
+        self.arguments: dict[str, Any] = {
+            **recipe.arguments(),
+            "column": column,
+            "name": self.job.index,
+            "replace": True,
+        }
+        self._seed = recipe.models.get(SEED)
+        self._rows = checkpoint.sources.rows
+        self._total = sum(self._rows.values())
+        checkpoint.begin(recipe)
+        self.built = checkpoint.parts()
+        self._done = sum(self._rows[fragment] for part in self.built for fragment in part.fragment_ids)
+        self.job.resumed = self._done / self._total
+
+    @property
+    def left(self) -> dict[int, int]:
+        covered = {fragment for part in self.built for fragment in part.fragment_ids}
+        return {fragment: size for fragment, size in self.sizes.items() if fragment not in covered}
+
+    def report(self, stage: str = "build_parts", more: int = 0) -> None:
+        self.job.supervisor.progress(stage, self._done + more, self._total, "rows")
+
+    def add(self, part: Index) -> None:
+        if self.type == "INVERTED":  # this gives its files their final names
+            self.checkpoint.expect(part.uuid)
+            part = self.ds.merge_existing_index_segments([part])
+        self.checkpoint.keep(part)
+        self.built.append(part)
+        self._done += sum(self._rows[fragment] for fragment in part.fragment_ids)
+
+    def build_here(self) -> None:
+        """Build the parts that are left, one after the other."""
+        self.report()
+        for fragments in parts.consecutive(self.left, sum(self.sizes.values())):
+            budget.release()
+            with budget.batches(max(self.sizes[f] / max(1, self._rows[f]) for f in fragments)):
+                self.add(self._part(fragments))
+            self.report()
+
+    def _part(self, fragments: list[int]) -> Index:
+        arguments = {"fragment_ids": fragments, "progress_callback": self._advanced, **self.arguments}
+        if self.type in OWN_IDS:
+            return self.ds.create_index_uncommitted(**arguments)
+        name = str(uuid.uuid4())
+        self.checkpoint.expect(name)
+        if self._seed:
+            return deltas.build(self.job, self.ds, self._seed, fragments, name)
+        return self.ds.create_index_uncommitted(index_uuid=name, **arguments)
+
+    def _advanced(self, progress: Any) -> None:
+        if progress.unit == "rows" and progress.completed:
+            self.report(more=min(progress.completed, self._total - self._done))
+
+    def merged(self) -> Index:
+        """Copy the parts into a new segment. They stay until the job is over, since it may yet be interrupted."""
+        self.job.supervisor.progress("join_parts")
+        budget.release()
+        disk.require(self.job.table.uri, sum(file.size_bytes for part in self.built for file in part.files or []))
+        try:
+            whole = self.ds.merge_existing_index_segments(
+                sorted(self.built, key=lambda part: min(part.fragment_ids, default=0))
+            )
+        except BaseException as error:  # a panic in Lance is no Exception
+            if not self.job.resumed or columns.may_pass(error) or disk.is_full(str(error)):
+                raise
+            raise self._spoiled(brief(error)) from error
+        if any(part.uuid == whole.uuid for part in self.built):  # it would be removed with the parts
+            raise self._spoiled("only one is left")
+        if not all(map(self.checkpoint.whole, self.built)):
+            self.job.table.discard(f"_indices/{whole.uuid}")
+            raise Failure(Outcome.FAILED, "a cleanup removed parts of the new index", retry=True)
+        return whole
+
+    def _spoiled(self, why: str) -> Failure:
+        self.checkpoint.shelf.empty()
+        return Failure(Outcome.FAILED, f"the kept parts cannot be merged, so the build starts over: {why}", retry=True)

@@ -1,0 +1,107 @@
+"""The files of checkpoints, and their removal.
+
+A checkpoint's folder looks like an uncommitted index, like its parts, so no reader sees it and any cleanup of Lance may
+take it. It has a plan, and a note for each segment that is being written or is finished. Notes are separate files, so
+two attempts at once lose none of each other's.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import time
+import uuid
+from collections.abc import Iterator
+from typing import Any
+
+from lance import LanceDataset
+
+from engine.indexes.sources import digest
+from engine.integrity.place import place
+from engine.table import Table
+
+PLAN, PART, MERGED = "plan", "part", "merged"
+NOTE = re.compile(r"_indices/([0-9a-f-]{36})/checkpoint-(plan|part|merged)-([0-9a-f-]{36})\.json")
+ABANDONED = 7 * 86_400  # seconds without progress; from then on Lance's cleanup takes the parts anyway
+
+Note = dict[str, Any]
+
+
+def folder_of(index: str) -> str:
+    return str(uuid.uuid5(uuid.NAMESPACE_OID, f"lancemaster checkpoint {index}"))
+
+
+class Shelf:
+    def __init__(self, table: Table, folder: str) -> None:
+        self.table = table
+        self.place = place(table.uri, table.options)
+        self._folder = f"_indices/{folder}"
+
+    def _path(self, kind: str, name: str) -> str:
+        return f"{self._folder}/checkpoint-{kind}-{name}.json"
+
+    def names(self, kind: str) -> list[str]:
+        found = filter(None, map(NOTE.fullmatch, sorted(self.place.under(self._folder))))
+        return [match[3] for match in found if match[2] == kind]
+
+    def notes(self, kind: str) -> Iterator[tuple[str, Note]]:
+        """Yield the notes that are whole."""
+        for name in self.names(kind):
+            content = self.place.content(self._path(kind, name)) or b""
+            try:
+                checksum, note = json.loads(content)
+            except (TypeError, ValueError):
+                continue
+            if checksum == digest(json.dumps(note)):
+                yield name, note
+
+    def write(self, kind: str, name: str, note: Note) -> None:
+        note = note | {"written": time.time()}
+        self.place.write(self._path(kind, name), json.dumps([digest(json.dumps(note)), note]).encode())
+
+    def forget(self, kind: str, name: str) -> None:
+        self.place.remove(self._path(kind, name))
+
+    def discard(self, kind: str, name: str) -> None:
+        """Remove a segment, and then its note."""
+        self.table.discard(f"_indices/{name}")
+        self.forget(kind, name)
+
+    def empty(self) -> None:
+        """Remove the plan and its parts. That is always safe, since only a merged copy of them is ever committed."""
+        for name in self.names(PLAN):
+            self.forget(PLAN, name)
+        for name in self.names(PART):
+            self.discard(PART, name)
+
+    def remove(self) -> None:
+        with contextlib.suppress(OSError, RuntimeError, ValueError):  # what stays goes with a later cleanup
+            self.empty()
+            self.table.discard(self._folder)
+
+    def size(self) -> int:
+        folders = [self._folder, *(f"_indices/{name}" for name in self.names(PART))]
+        return sum(self.place.size(file) or 0 for folder in folders for file in self.place.under(folder))
+
+    def abandoned(self, ds: LanceDataset) -> bool:
+        plans = [plan for _, plan in self.notes(PLAN)]
+        indexes = {index.name for index in ds.describe_indices()}
+        if not any(
+            ds.lance_schema.field_case_insensitive(plan["column"]) and plan["replaces"] == (plan["index"] in indexes)
+            for plan in plans
+        ):
+            return True
+        notes = [*plans, *(note for _, note in self.notes(PART))]
+        return bool(max(note["written"] for note in notes) < time.time() - ABANDONED)
+
+
+def sweep(table: Table, ds: LanceDataset, files: list[str]) -> int:
+    """Remove the checkpoints among a table's files from which no build will go on. Return their bytes."""
+    freed = 0
+    for folder in {match[1] for match in map(NOTE.fullmatch, files) if match}:
+        shelf = Shelf(table, folder)
+        if shelf.abandoned(ds):
+            freed += shelf.size()
+            shelf.remove()
+    return freed

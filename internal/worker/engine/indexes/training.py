@@ -1,0 +1,95 @@
+"""Trains the models of a vector index, on samples that fit the budget."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pyarrow as pa
+from lance import LanceDataset
+from lance.indices import IndicesBuilder, IvfModel
+from lance.lance import indices
+
+from engine import budget
+from engine.indexes import deltas
+from engine.indexes.kinds import STREAMING
+from engine.indexes.parameters import column_of
+from engine.indexes.recipe import SEED, Recipe
+from engine.job import Job
+from engine.quality import columns
+from engine.quality.space import Space
+
+RATE, ITERATIONS, RQ_BITS = 256, 50, 5  # Lance's defaults; the rate is in rows for each centroid
+LOW_RATE, LEAST_RATE = 32, 16
+CODES = 256  # centroids of a quantizer
+
+
+def separable(job: Job, ds: LanceDataset) -> bool:
+    """Say whether Lance trains on the column apart from a build: on no nested one, and on few types."""
+    element = getattr(column_of(job, ds).to_arrow().type, "value_type", None)
+    return "." not in job.request["column_name"] and element in (pa.float16(), pa.float32())
+
+
+class Trainer:
+    def __init__(self, job: Job, ds: LanceDataset, metric: str) -> None:
+        self.job = job
+        self.space = Space(ds, columns.spelled(ds, job.request["column_name"]), metric)
+
+    def rate(self, centroids: int, wanted: int) -> int:
+        """Lower a sample rate to fit the budget, unless the request names it."""
+        fitting = budget.current().sample // (self.space.dimension * 4)
+        named = json.loads(self.job.request.get("properties_json") or "{}")
+        if min(centroids * wanted, self.space.ds.count_rows()) <= fitting or {"sample_rate", *STREAMING} & named.keys():
+            return wanted
+        rate = min(wanted, max(LEAST_RATE, fitting // centroids))
+        if rate < min(wanted, LOW_RATE):
+            self.job.warnings.append(
+                f"it was trained on only {rate} rows for each centroid, which can make searches slower or less exact; "
+                "to train on more, raise --job-memory and rebuild it"
+            )
+        return rate
+
+    def centroids(self, partitions: int, rate: int = RATE, iterations: int = ITERATIONS) -> pa.Array:
+        self.job.supervisor.progress("train")
+        budget.release()
+        builder = IndicesBuilder(self.space.ds, self.space.column)
+        rate = self.rate(partitions, rate)
+        model = builder.train_ivf(partitions, distance_type=self.space.metric, sample_rate=rate, max_iters=iterations)
+        return model.centroids
+
+    def with_centroids(self, recipe: Recipe) -> Recipe:
+        if "ivf_centroids" in recipe.models:
+            return recipe
+        settings = recipe.settings
+        effort = settings.get("sample_rate", RATE), settings.get("max_iters", ITERATIONS)
+        return replace(recipe, models={"ivf_centroids": self.centroids(settings["num_partitions"], *effort)})
+
+    def for_parts(self, recipe: Recipe) -> Recipe:
+        """Learn once what all parts share. Only so can they be merged."""
+        settings, models = recipe.settings, dict(self.with_centroids(recipe).models)
+        if "num_sub_vectors" in settings and "pq_codebook" not in models:
+            trained = IndicesBuilder(self.space.ds, self.space.column).train_pq(
+                IvfModel(models["ivf_centroids"], self.space.metric),
+                settings["num_sub_vectors"],
+                sample_rate=self.rate(2 * CODES, settings.get("sample_rate", RATE)),  # their residuals are a copy
+                max_iters=settings.get("max_iters", ITERATIONS),
+            )
+            models["pq_codebook"] = trained.codebook
+        if recipe.type == "IVF_RQ" and "rabitq_model" not in models:
+            models["num_bits"] = settings.get("num_bits", RQ_BITS)
+            models["rabitq_model"] = indices.build_rq_model(self.space.dimension, models["num_bits"])
+        if recipe.type == deltas.TYPE and SEED not in models:
+            models[SEED] = deltas.seed(self.space.ds, self.space.column, replace(recipe, models=models))
+        return replace(recipe, models=models)
+
+    def for_one_piece(self, recipe: Recipe) -> Recipe:
+        """Leave the training to the build, if its sample fits.
+
+        The index notes a rate that its build is given, and rebuilds inherit it. So that is the last resort.
+        """
+        wanted, partitions = recipe.settings.get("sample_rate", RATE), recipe.settings["num_partitions"]
+        if self.rate(partitions, wanted) < wanted and separable(self.job, self.space.ds):
+            recipe = self.with_centroids(recipe)
+        untrained = 1 if "ivf_centroids" in recipe.models else partitions
+        rate = self.rate(max(untrained, CODES if recipe.type.endswith(("PQ", "SQ")) else 1), wanted)
+        return recipe if rate == wanted else replace(recipe, models=recipe.models | {"sample_rate": rate})
