@@ -16,6 +16,7 @@ from lance.fragment import FragmentMetadata, LanceFragment
 from engine.clone import cloned
 from engine.commit import stub
 from engine.job import Job
+from engine.maintenance import reuse
 from engine.outcome import Failure, Outcome
 from engine.safety import compatibility, manifest
 from engine.safety.manifest import Flags
@@ -63,9 +64,9 @@ def check_optimize(job: Job, ds: LanceDataset, name: str) -> None:
 def check_compaction(job: Job, ds: LanceDataset) -> None:
     if not needed(job):
         return
-    large = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE}
-    with trial(job, ds, {f.fragment_id for f in ds.get_fragments()[:2]}, large, COPIED_ROWS) as clone:
-        clone.optimize.compact_files()
+    dropped = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE or d.name == reuse.NAME}
+    with trial(job, ds, {f.fragment_id for f in ds.get_fragments()[:2]}, dropped, COPIED_ROWS) as clone:
+        clone.optimize.compact_files(defer_index_remap=False, compaction_mode="reencode")
 
 
 @contextlib.contextmanager

@@ -13,6 +13,7 @@ from engine.table import Table
 
 # Fields of Lance's protobuf messages.
 INDEX_SECTION, READER_FLAGS, WRITER_FLAGS = 6, 9, 10  # of Manifest
+CONFIG = 16  # of Manifest
 SEGMENT_ID, SEGMENT_NAME = 1, 3  # of IndexMetadata
 VARINT, DELIMITED, WIDTHS = 0, 2, {1: 8, 5: 4}  # wire types
 LENGTH = 4  # bytes before each message of the file
@@ -40,6 +41,11 @@ def flags(ds: LanceDataset) -> Flags:
 
 def segments(table: Table, ds: LanceDataset) -> dict[str, str]:
     """Return the name of the index for the id of each segment."""
+    return {uid: entry.get(SEGMENT_NAME, b"").decode() for uid, entry in entries(table, ds).items()}
+
+
+def entries(table: Table, ds: LanceDataset) -> dict[str, dict[int, Any]]:
+    """Return the fields of the IndexMetadata for the id of each segment."""
     offset = top(ds).get(INDEX_SECTION)
     if offset is None:
         return {}
@@ -54,12 +60,26 @@ def segments(table: Table, ds: LanceDataset) -> dict[str, str]:
         length = table.files.read(path, offset, LENGTH)
     size = int.from_bytes(length, "little")
     section = table.files.read(path, offset + LENGTH, size) if size else b""
-    entries = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
-    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e.get(SEGMENT_NAME, b"").decode() for e in entries}
+    found = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
+    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e for e in found}
 
 
 def top(ds: LanceDataset) -> dict[int, Any]:
     return dict(fields(ds._ds.serialized_manifest()))
+
+
+def with_setting(ds: LanceDataset, key: str, value: str) -> bytes:
+    """Return the manifest with one more entry in its config."""
+    return ds._ds.serialized_manifest() + delimited(CONFIG, delimited(1, key.encode()) + delimited(2, value.encode()))
+
+
+def delimited(number: int, value: bytes) -> bytes:
+    return encoded(8 * number + DELIMITED) + encoded(len(value)) + value
+
+
+def encoded(number: int) -> bytes:
+    more, bits = divmod(number, 128)
+    return bytes([128 + bits]) + encoded(more) if more else bytes([bits])
 
 
 def fields(message: bytes) -> Iterator[tuple[int, Any]]:
