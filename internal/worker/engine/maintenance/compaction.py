@@ -7,10 +7,12 @@ are seen to change them, the commits become small: on a busy table a large one w
 from __future__ import annotations
 
 import contextlib
+import copy
 import itertools
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
@@ -19,9 +21,8 @@ from lance.optimize import Compaction, CompactionOptions, CompactionTask, Rewrit
 from engine import figures
 from engine.integrity import gates
 from engine.job import Job
-from engine.maintenance import tiers
+from engine.maintenance import copying, deferred, remap, tiers
 from engine.maintenance.blobs import Blobs, folder_of
-from engine.maintenance.remap import Remap
 from engine.maintenance.report import report
 from engine.maintenance.rewrite import lost
 from engine.outcome import Failure, Outcome
@@ -41,11 +42,9 @@ def compact(job: Job) -> Result:
     readers.check_foreign_indexes(job, "would point to wrong rows after a compaction")
     for name, why in readers.unreadable(job.request, ds).items():
         raise Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {why}")
-    if any(d.name == "__lance_frag_reuse" for d in ds.describe_indices()):
-        raise Failure(
-            Outcome.REFUSED,
-            "somebody compacted with defer_index_remap; replace all indexes, then drop __lance_frag_reuse",
-        )
+    caught_up = deferred.finish(job, ds)
+    if caught_up:
+        ds = job.table.open()
     blobs = Blobs(job.table, ds)
     fragments = describe(ds, blobs, own_bases(job.table, ds))
     run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(fragments)])
@@ -55,11 +54,11 @@ def compact(job: Job) -> Result:
     while run.groups:
         run.step()
     if run.postponed and not run.removed:
-        raise Failure(Outcome.CONFLICT, run.postponed)
+        raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
     if run.busy and not run.removed:
         raise Failure(
             Outcome.CONFLICT, f"others were changing {len(run.busy):,} fragments; try again when the table is less busy"
-        )
+        ).after(caught_up)
     rewritten = "1 fragment" if run.removed == 1 else f"{run.removed:,} fragments"
     done = [f"rewrote {rewritten} into {run.added:,}"] if run.removed else []
     if run.busy:
@@ -73,7 +72,7 @@ def compact(job: Job) -> Result:
         stay = f"{placed:,} fragments stay in the table's other bases, since Lance would move their rows to its root"
         idle = f"nothing to compact: {stay}"
         done += [stay] if done else []
-    return report(job, run.ds, done, idle, run.written)
+    return report(job, run.ds, caught_up + done, idle, run.written)
 
 
 class Run:
@@ -109,15 +108,15 @@ class Run:
     def step(self) -> None:
         """Rewrite and commit some fragments. Whether that lands or not, fewer remain."""
         ds = self.ds
-        remap = Remap(ds)
-        tasks = self.tasks(ds, remap.reach(self.groups[0]))
+        affected = remap.Affected(ds)
+        tasks = self.tasks(ds, affected.reach(self.groups[0]))
         first = next(tasks, None)
         if not first or (not self.removed and self.yields(ds)):
             return
         autocleanup.check(self.job, ds, COMMITS)
         results: list[RewriteResult] = []
         try:
-            for task in self.batch(remap, itertools.chain([first], tasks)):
+            for task in self.batch(affected, itertools.chain([first], tasks)):
                 results += self.execute(ds, task, sum(len(result.original_fragments) for result in results))
                 self.ds = self.job.table.open()
                 if self.ds.version != ds.version:
@@ -128,8 +127,8 @@ class Run:
             if self.writers.waited:
                 self.ds = self.job.table.open()
                 results = self.unchanged(results)
-            if results and self.ds.version != ds.version:
-                autocleanup.check(self.job, self.ds, COMMITS)
+            if results:
+                self.check_cleanup(results)
         except BaseException:
             self.discard(results)
             raise
@@ -137,17 +136,21 @@ class Run:
 
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
-        stored = {f.fragment_id for f in ds.get_fragments()}
+        stored = metadata(ds)
         for group in [group for group in self.groups if group & reach]:
-            planned = Compaction.plan(ds, self.options() | {"excluded_fragment_ids": list(stored - group)}).tasks
+            options = self.options(ds, [stored[number] for number in group & stored.keys()])
+            planned = Compaction.plan(ds, options | {"excluded_fragment_ids": list(stored.keys() - group)}).tasks
             self.take(group - {f.id for task in planned for f in task.fragments})
             yield from planned
 
-    def options(self) -> CompactionOptions:
+    def options(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> CompactionOptions:
         """Return the options of each plan. They override the table's own lance.compaction settings."""
-        return {"defer_index_remap": False}
+        return {
+            "defer_index_remap": False,
+            "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
+        }
 
-    def batch(self, remap: Remap, tasks: Iterable[CompactionTask]) -> Iterator[CompactionTask]:
+    def batch(self, affected: remap.Affected, tasks: Iterable[CompactionTask]) -> Iterator[CompactionTask]:
         """Yield the tasks of one commit, each when the one before it is done."""
         began = time.monotonic()
         ids: set[int] = set()
@@ -156,7 +159,7 @@ class Run:
             more = {f.id for f in task.fragments}
             size = sum(map(self.blobs.live_bytes, task.fragments))
             try:
-                disk.require(self.job.table.uri, size + remap.size(ids | more))
+                disk.require(self.job.table.uri, size + affected.size(ids | more))
             except disk.NoSpace:
                 if ids:  # what fits is committed first
                     return
@@ -165,7 +168,7 @@ class Run:
             ids |= more
             data += size
             hurried = self.busy or time.monotonic() - began > CHECKPOINT
-            if not remap.segments(ids) or (hurried and remap.outweighed(ids, data)):
+            if not affected.segments(ids) or (hurried and affected.outweighed(ids, data)):
                 return
 
     def execute(self, ds: LanceDataset, task: CompactionTask, pending: int) -> list[RewriteResult]:
@@ -195,6 +198,9 @@ class Run:
                 self.discard([result])
         return valid
 
+    def check_cleanup(self, results: list[RewriteResult]) -> None:
+        autocleanup.check(self.job, self.ds, COMMITS + remap.is_large(self.ds, results))
+
     def commit(self, results: list[RewriteResult]) -> None:
         if not results:
             return
@@ -202,12 +208,13 @@ class Run:
         segments = figures.segments(ds)
         try:
             with self.job.table.synced():
-                metrics = Compaction.commit(ds, results, {"defer_index_remap": False})
+                ds, metrics = remap.commit(self.job.table, ds, results)
         except BaseException as error:
             if not lost(error):
                 raise
             self.salvage(results)
         else:
+            self.ds = ds
             self.take({f.id for f in sources})
             self.removed += metrics.fragments_removed
             self.added += metrics.fragments_added
@@ -228,8 +235,8 @@ class Run:
         middle = len(valid) // 2
         for half in (valid[:middle], valid[middle:]):
             if rest := self.unchanged(half, offered=True):
-                autocleanup.check(self.job, self.ds, COMMITS)
-                disk.require(self.job.table.uri, Remap(self.ds).size({f.id for f in sources_of(rest)}))
+                self.check_cleanup(rest)
+                disk.require(self.job.table.uri, remap.Affected(self.ds).size({f.id for f in sources_of(rest)}))
                 self.commit(rest)
 
     def abandon(self, results: list[RewriteResult]) -> None:
@@ -264,7 +271,19 @@ def metadata(ds: LanceDataset) -> dict[int, FragmentMetadata]:
 
 
 def changed(fragments: list[FragmentMetadata], stored: dict[int, FragmentMetadata]) -> set[int]:
-    return {f.id for f in fragments if stored.get(f.id) != f}
+    return {f.id for f in fragments if f.id not in stored or not same(f, stored[f.id])}
+
+
+def same(one: FragmentMetadata, other: FragmentMetadata) -> bool:
+    """Ignore file sizes: where an old writer noted none, Lance adds them when it reads the file."""
+
+    def unsized(fragment: FragmentMetadata) -> FragmentMetadata:
+        files = [copy.copy(file) for file in fragment.files]
+        for file in files:
+            file.file_size_bytes = None
+        return replace(fragment, files=files)
+
+    return one == other or unsized(one) == unsized(other)
 
 
 def changed_since(ds: LanceDataset, version: int) -> set[int]:

@@ -1,11 +1,24 @@
-"""Tells which index segments the commit of a compaction rewrites, to give them the new addresses of their rows."""
+"""The commit of a compaction rewrites index segments, to give them the new addresses of their rows."""
 
 from __future__ import annotations
 
-from lance import LanceDataset
+import uuid
+
+from lance import LanceDataset, LanceOperation, Session, Transaction
+from lance.optimize import Compaction, CompactionMetrics, RewriteResult
+
+from engine.commit import stub
+from engine.safety import manifest
+from engine.table import Table
+
+MANY_ROWS = 500_000  # from which the compact mode is worth its extra commit
+CACHE = 32 << 20  # bytes; a remap reads each part of an index once
+MODE = "lance.compaction.index_remap_mode"
 
 
-class Remap:
+class Affected:
+    """Tells which segments those are."""
+
     def __init__(self, ds: LanceDataset) -> None:
         self._segments = [(set(s.fragment_ids), s.size_bytes) for d in ds.describe_indices() for s in d.segments]
 
@@ -27,3 +40,34 @@ class Remap:
     def outweighed(self, fragments: set[int], data: int) -> bool:
         """Say whether so many bytes of data are worth the rewrite of the segments."""
         return None not in self.segments(fragments) and data >= self.size(fragments)
+
+
+def is_large(ds: LanceDataset, results: list[RewriteResult]) -> bool:
+    """Say whether to remap in Lance's compact mode, with bitmaps. The default hash map takes 70 bytes for each row."""
+    groups = [[f.id for f in result.original_fragments] for result in results]
+    if MODE in ds.config() or ds.has_stable_row_ids or any(ids != sorted(ids) for ids in groups):
+        return False
+    rows = sum(f.physical_rows for result in results for f in result.original_fragments)
+    return rows >= MANY_ROWS and bool(Affected(ds).segments({number for ids in groups for number in ids}))
+
+
+def commit(table: Table, ds: LanceDataset, results: list[RewriteResult]) -> tuple[LanceDataset, CompactionMetrics]:
+    """Commit a compaction, and return the new version."""
+    if is_large(ds, results):
+        ds = in_compact_mode(table, ds)
+    return ds, Compaction.commit(ds, results, {"defer_index_remap": False})
+
+
+def in_compact_mode(table: Table, ds: LanceDataset) -> LanceDataset:
+    """pylance takes the mode only from the table's config, so return a handle whose copy of the manifest has it.
+
+    The setting must not reach the table. Lance bases each commit on the newest manifest, so an empty commit first makes
+    sure that this copy is not the newest.
+    """
+    nothing = LanceOperation.CreateIndex([], [stub(str(uuid.uuid4()), "__lancemaster_nothing")])
+    LanceDataset.commit(table.address, Transaction(ds.version, nothing), storage_options=table.options)
+    changed = manifest.with_setting(ds, MODE, "compact")
+    own = Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)  # no other handle may get the copy
+    return LanceDataset(
+        table.address, ds.version, storage_options=table.options, serialized_manifest=changed, session=own
+    )

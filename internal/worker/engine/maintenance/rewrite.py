@@ -9,8 +9,8 @@ from lance.fragment import FragmentMetadata
 
 
 def lost(error: BaseException) -> bool:
-    """Say whether others won the commit, or removed the version that was read."""
-    told = re.search(r"Retryable commit conflict|/_versions/\S+ was not found", str(error))
+    """Say whether others won the commit, removed the version that was read, or deferred a remap meanwhile."""
+    told = re.search(r"Retryable commit conflict|Cannot eagerly compact|/_versions/\S+ was not found", str(error))
     return isinstance(error, CommitConflictError) or told is not None
 
 

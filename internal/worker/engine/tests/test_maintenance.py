@@ -138,18 +138,6 @@ def test_compact_beside_others(uri):
     assert sorted(ids(uri), key=str) == sorted([i for i in before if i not in gone] + new, key=str)
 
 
-def test_compact_refuses_a_table_with_a_deferred_remap(uri):
-    build(uri)
-    lance.dataset(uri).optimize.compact_files(defer_index_remap=True)
-    ended = keep(uri, "COMPACT")
-    assert (ended["outcome"], "__lance_frag_reuse" in ended["message"]) == (Outcome.REFUSED, True)
-    append(uri)  # new rows are still indexed, and then there is nothing to do
-    assert keep(uri, "OPTIMIZE")["outcome"] == Outcome.DONE
-    ds = lance.dataset(uri)
-    assert ds.count_rows("id = 5") == ds.count_rows("id = 10005") == 1
-    assert (keep(uri, "OPTIMIZE")["outcome"], lance.dataset(uri).version) == (Outcome.NOTHING_TO_DO, ds.version)
-
-
 def test_cleanup_keeps_what_jobs_need(uri):
     for _ in range(5):
         append(uri)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,9 +13,10 @@ import pyarrow.compute as pc
 import pytest
 from lance.optimize import Compaction
 
-from engine.maintenance import compaction
+from engine.maintenance import compaction, remap
 from engine.outcome import Outcome
-from engine.safety import disk
+from engine.safety import disk, manifest
+from engine.tests.test_deferred import answers, index
 from engine.tests.test_maintenance import keep
 
 FRAGMENTS, ROWS = 6, 400
@@ -46,7 +48,27 @@ def test_an_index_is_rewritten_once(sparse):
     assert remaps(sparse) == 1
 
 
-def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch):
+def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch):
+    index(uri).delete("id % 3 = 0 or id > 550")
+    expected, first = answers(uri), lance.dataset(uri)
+    modes = []
+
+    def commit(ds, *args):
+        modes.append(json.loads(Compaction.plan(ds, {}).json())["options"]["index_remap_mode"])
+        return Compaction.commit(ds, *args)
+
+    monkeypatch.setattr(remap, "Compaction", SimpleNamespace(commit=commit))
+    monkeypatch.setattr(remap, "MANY_ROWS", 0)
+    assert (keep(uri, "COMPACT")["outcome"], modes, answers(uri)) == (Outcome.DONE, ["Compact"], expected)
+    for version in range(first.version, first.latest_version):
+        ds = lance.dataset(uri, version + 1)
+        assert (ds.config(), manifest.flags(ds) - manifest.flags(first)) == ({}, manifest.Flags())
+        assert [d.num_rows_indexed for d in ds.describe_indices()] == [ds.count_rows()] * 4
+
+
+@pytest.mark.parametrize("many", [0, remap.MANY_ROWS])
+def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch, many):
+    monkeypatch.setattr(remap, "MANY_ROWS", many)
     deletes = ["id = 402", "id = 2"]
 
     def commit(*args):
@@ -54,11 +76,21 @@ def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch)
             lance.dataset(sparse).delete(deletes.pop())
         return Compaction.commit(*args)
 
-    monkeypatch.setattr(compaction, "Compaction", SimpleNamespace(plan=Compaction.plan, commit=commit))
+    monkeypatch.setattr(remap, "Compaction", SimpleNamespace(commit=commit))
     assert keep(sparse, "COMPACT")["message"] == "rewrote 4 fragments into 4; left out 2 that others were changing"
     assert remaps(sparse)
     assert lance.dataset(sparse).count_rows() == FRAGMENTS * 300 - 2
     assert len(list(Path(sparse, "data").iterdir())) == 2 * FRAGMENTS
+
+
+def test_a_file_size_that_becomes_known_is_no_change(uri):
+    ds = lance.dataset(uri)
+    fragments = [f.metadata for f in ds.get_fragments()]
+    for fragment in fragments:
+        fragment.files[0].file_size_bytes = None
+    assert not compaction.changed(fragments, compaction.metadata(ds))
+    ds.delete("id = 5")
+    assert compaction.changed(fragments, compaction.metadata(ds)) == {0}
 
 
 def test_what_fits_on_the_disk_is_committed(sparse, monkeypatch):

@@ -1,0 +1,193 @@
+"""Finishes compactions that were made with defer_index_remap. Until then, Lance refuses an ordinary one.
+
+Each index that depends on the fragment reuse index is remapped or rebuilt, and then that is removed. The table is right
+after each of these commits.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from lance import Index, LanceDataset, LanceOperation, Transaction
+
+from engine import damage
+from engine.indexes import definition
+from engine.indexes.create import create
+from engine.indexes.kinds import KINDS
+from engine.integrity import rebuild
+from engine.integrity.lines import Line, Roots
+from engine.job import Job
+from engine.maintenance import reuse, segments
+from engine.maintenance.optimize import spoiled
+from engine.maintenance.rewrite import lost
+from engine.outcome import Failure, Outcome
+from engine.safety import autocleanup, compatibility, flags, readers
+from engine.safety.features import Features
+from engine.safety.writers import Writers
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription
+
+CAUSE = "the table was compacted with defer_index_remap"
+# With Lance 3 and 7, upserts and text searches failed after a rebuild and a compaction, and not on the untouched twin.
+REBUILDS_SINCE = "10.0.0"
+
+
+def finish(job: Job, ds: LanceDataset) -> list[str]:
+    """Remove the fragment reuse index, if the table has one. Return what was done."""
+    record = reuse.entry(job.table, ds)
+    if not record:
+        return []
+    if record.index_version or ds.has_stable_row_ids:
+        raise Failure(
+            Outcome.REFUSED,
+            f"{CAUSE}, in a form that pylance cannot finish; keep compacting it with the program that did so, "
+            "and give its rule --never compact",
+        )
+    damage.check_indexes(job.table, ds)
+    work = CatchUp(job, record)
+    try:
+        work.run(ds)
+    except Failure as failure:
+        raise failure.after(work.done) from failure
+    except BaseException as error:  # a panic in Lance is no Exception
+        if not lost(error):
+            raise
+        raise overtaken().after(work.done) from error
+    return [*work.done, "finished a compaction that was made with defer_index_remap"]
+
+
+class CatchUp:
+    """The work for one state of the reuse index. Another deferred compaction ends it."""
+
+    def __init__(self, job: Job, record: Index) -> None:
+        self.job = job
+        self.record = record
+        self.cleared: set[str] = set()  # segments that do not need the reuse index
+        self.done: list[str] = []
+
+    def run(self, ds: LanceDataset) -> None:
+        indexes = self.dependents(ds)
+        remappable = {index.name for index in indexes if self.remappable(ds, index)}
+        for index in indexes:
+            if index.name not in remappable:
+                self.builder(ds, index)  # refuses before anything is written
+        self.check_writers(ds)
+        for index in indexes:
+            if index.name not in remappable or not self.remap(index.name):
+                self.rebuild(index.name)
+        self.remove()
+
+    def dependents(self, ds: LanceDataset) -> list[IndexDescription]:
+        if reuse.entry(self.job.table, ds) != self.record:
+            raise overtaken()
+        return reuse.dependents(self.job.table, ds, self.cleared)
+
+    def check_writers(self, ds: LanceDataset) -> None:
+        """An index build that began before the deferred compaction needs the reuse index to commit."""
+        if file := Writers(self.job.table).at_work(ds):
+            raise Failure(Outcome.CONFLICT, f"postponed: somebody is preparing a commit; {file} is not committed yet")
+
+    def remappable(self, ds: LanceDataset, index: IndexDescription) -> bool:
+        """A merge translates the addresses of a vector index and keeps its training, so searches find the same rows."""
+        kind = definition.type_of(index)
+        if not definition.is_vector(kind) or index.name in spoiled(ds):
+            return False
+        return not readers.objection(self.job.request, "optimize", kind, Features.of(ds, index), {})
+
+    def remap(self, name: str) -> bool:
+        """Merge the segments of an index, and say whether that has made it independent."""
+        self.job.supervisor.progress(f"remapping {name}")
+        ds = self.job.table.open()
+        count = len(described(ds, name).segments)
+        flags.check_optimize(self.job, ds, name)
+        try:
+            segments.Index(self.job, ds, name).optimize(count)
+        except OSError as error:
+            if "do not share" not in str(error):  # the segments were trained apart
+                raise
+            return False
+        if any(index.name == name for index in self.dependents(ds)):
+            return False
+        self.done.append(f"remapped {name}")
+        return True
+
+    def builder(self, ds: LanceDataset, index: IndexDescription) -> Job:
+        """Return the job that rebuilds an index as it is, or refuse."""
+        head = Line(Roots(self.job.table)).at(ds.version)
+        if not head:
+            raise overtaken()
+        if (kind := definition.type_of(index)) not in KINDS:
+            raise refusal(index.name, f"this worker builds no index of type {kind}")
+        if compatibility.reader(self.job.request) < compatibility.version(REBUILDS_SINCE):
+            raise refusal(index.name, "that is safe only once the application has Lance 10 (lancedb 0.37.1) or newer")
+        found = rebuild.assess(self.job, head, index.name)
+        if found.obstacle:
+            raise refusal(index.name, found.obstacle)
+        build = rebuild.builder(self.job, found)
+        build.table = self.job.table
+        build.request["no_worse"] = True
+        return build
+
+    def rebuild(self, name: str) -> None:
+        ds = self.job.table.open()
+        autocleanup.check(self.job, ds)
+        build = self.builder(ds, described(ds, name))
+        try:
+            version = create(build)["version"]
+        except Failure as failure:
+            if failure.outcome in (Outcome.STALE, Outcome.UNKNOWN):  # the next compaction sees what is left to do
+                raise overtaken() from failure
+            raise refusal(name, rebuild.obstacle_in(failure)) from failure
+        self.cleared.update(s.uuid for s in described(ds.checkout_version(version), name).segments)
+        self.job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
+        self.done.append(f"rebuilt {name}")
+
+    def remove(self) -> None:
+        """Drop the reuse index by its id, which another deferred compaction changes.
+
+        An index with old addresses cannot be committed after the drop. But Lance sees no conflict with one that lands
+        between our last check and the drop, and has no way to ask for that. Then the reuse index is put back at once.
+        """
+        table = self.job.table
+        self.check_writers(table.open())
+        ds = table.open()
+        if self.dependents(ds):
+            raise overtaken()
+        autocleanup.check(self.job, ds)
+        readers.check_segments(self.job, ds)
+        with table.synced():
+            ds = table.open()
+            if self.has_unknown_segments(ds):
+                raise overtaken()
+            ds = self.commit(ds, [], [self.record])
+            if reuse.entry(table, ds):
+                raise overtaken()
+            if self.has_unknown_segments(ds):
+                self.commit(ds, [self.record], [])
+                raise overtaken()
+
+    def has_unknown_segments(self, ds: LanceDataset) -> bool:
+        return any(s.uuid not in self.cleared for d in reuse.indexes(ds) for s in d.segments)
+
+    def commit(self, ds: LanceDataset, new: list[Index], old: list[Index]) -> LanceDataset:
+        tx = Transaction(ds.version, LanceOperation.CreateIndex(new, old))
+        return LanceDataset.commit(self.job.table.address, tx, storage_options=self.job.table.options)
+
+
+def described(ds: LanceDataset, name: str) -> IndexDescription:
+    for index in ds.describe_indices():
+        if index.name == name:
+            return index
+    raise overtaken()
+
+
+def refusal(index: str, why: str) -> Failure:
+    return Failure(
+        Outcome.REFUSED,
+        f"{CAUSE}, so {index} has to be rebuilt first, but {why}; drop that index, compact, and create it again",
+    )
+
+
+def overtaken() -> Failure:
+    return Failure(Outcome.CONFLICT, f"{CAUSE}, and others changed its indexes while they were caught up; try again")
