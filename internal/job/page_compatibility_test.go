@@ -122,6 +122,8 @@ whole and partial rows, and optimize. Each answer is judged by the rows of a pla
 | build | the table without the index; for text search, with the application's own |
 | optimize, compaction, cleanup | the table with the application's own index and unindexed rows, before the job |
 
+Compaction by binary copy is tried on tables without indexes and deleted rows.
+
 If a release cannot build a type itself, our index stands in. If that is unsafe, so is every job that rewrites such an index.
 
 To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other

@@ -23,13 +23,17 @@ def opened(path: Path) -> Any:
     return lancedb.connect(path.parent).open_table(path.stem)
 
 
-def create(path: Path, case: Case) -> None:
-    """Write three fragments, and delete some rows of each."""
+def fill(path: Path, case: Case) -> None:
+    """Write three fragments."""
     options = {"storage_options": {"new_table_enable_stable_row_ids": "true"}} if STABLE in case.features else {}
     table = lancedb.connect(path.parent, **options).create_table(path.stem, schema=rows.schema(case))
     for start in range(0, 3 * FRAGMENT, FRAGMENT):
         Probes(case, table).add([rows.row(case, key, key) for key in range(start, start + FRAGMENT)])
-    table.delete("id % 37 = 36")
+
+
+def create(path: Path, case: Case) -> None:
+    fill(path, case)
+    opened(path).delete("id % 37 = 36")
 
 
 def index(path: Path, case: Case) -> None:
@@ -68,7 +72,7 @@ def append(path: Path, case: Case) -> None:
 
 def main() -> None:
     warnings.simplefilter("ignore")
-    functions = {function.__name__: function for function in (create, index, grow, probe, read, append)}
+    functions = {function.__name__: function for function in (fill, create, index, grow, probe, read, append)}
     for line in sys.stdin:
         name, path, case = json.loads(line)
         try:

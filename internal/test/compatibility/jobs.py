@@ -9,6 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 import lance
+from lance.file import LanceFileReader
 
 from cases import Case
 from client import Failed
@@ -17,7 +18,7 @@ from engine.commit import Guard
 from engine.indexes.build import build
 from engine.indexes.create import attempt
 from engine.job import Job
-from engine.maintenance import tiers
+from engine.maintenance import copying, tiers
 from engine.maintenance.optimize import spoiled
 from engine.maintenance.segments import Index
 from engine.outcome import Outcome
@@ -68,3 +69,15 @@ def maintain(table: Path, job: str, split: bool) -> None:
     # A job that does nothing proves nothing, unless the engine leaves that index alone for every reader.
     if result["outcome"] != Outcome.DONE and not spoiled(lance.dataset(table)):
         raise Failed(result["message"])
+
+
+def copy_pages(table: Path) -> None:
+    """Compact by binary copy, as if the fragments were large."""
+    with mock.patch.object(copying, "LEAST_ROWS", 0):
+        maintain(table, "compact", split=False)
+    ds = lance.dataset(table)
+    if ds.data_storage_version == "0.1":  # Lance cannot copy that format
+        return
+    file = table / "data" / ds.get_fragments()[0].data_files()[0].path
+    if all(len(column.pages) <= 1 for column in LanceFileReader(str(file)).metadata().columns):
+        raise Failed("the rows were encoded again, so nothing is proven")

@@ -13,7 +13,7 @@ import lance
 
 import flags
 import jobs
-from cases import FIRST, JOBS, NO_INDEX, SEGMENTS, STABLE, TEXT_SEARCH, Case
+from cases import FIRST, JOBS, NO_INDEX, NULLS, SEGMENTS, STABLE, TEXT_SEARCH, Case
 from client import Client, Failed
 from engine.outcome import brief
 from engine.safety import manifest
@@ -21,6 +21,7 @@ from engine.table import Table
 
 Wrong = dict[str, str]  # "symptom: probe", and the error if there was one
 MAINTENANCE = JOBS[1:]
+COPIED = ("LABEL_LIST", "NGRAM", "IVF_FLAT")  # for their columns: lists, texts and vectors
 MISSING = r"(?i)not ?found|no such file"
 TRIES = 3  # some releases hang at random, on the twin as well
 
@@ -89,7 +90,10 @@ class Release:
 
     def compare(self, case: Case, plain: Path, wanted: list[str]) -> dict[str, Wrong]:
         if not case.type:
-            return self.after_maintenance(case, plain, wanted)
+            harm = self.after_maintenance(case, plain, wanted)
+            if "compact" in wanted and not harm.get("compact"):
+                harm["compact"] = self.after_copy(case)
+            return harm
         own = functools.cache(lambda: self.own_index(case, plain))
         ours = self.copy(plain)
         failed = attempt(lambda: jobs.index(ours, case))
@@ -143,6 +147,20 @@ class Release:
             return {probe: error for probe, error in self.probe(table, case).items() if is_new(probe, excused())}
 
         return worse
+
+    def after_copy(self, case: Case) -> Wrong:
+        """The other tables have deleted rows, which rule out a binary copy. These have each common kind of column."""
+        for kind in COPIED:
+            columns = Case(kind, (*case.features, NULLS))
+            twin = self.place()
+            self.client.call("fill", twin, columns)
+            table = self.copy(twin)
+            if failed := attempt(functools.partial(jobs.copy_pages, table)):
+                return failed
+            excused = self.probe(twin, columns)
+            if wrong := {probe: error for probe, error in self.probe(table, columns).items() if is_new(probe, excused)}:
+                return wrong
+        return {}
 
     def after_split(self, case: Case, indexed: Path) -> Wrong:
         return self.trial(case, indexed)("optimize", split=True)
