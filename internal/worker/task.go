@@ -108,7 +108,7 @@ func (w *Worker) perform(t *task) *report.TLanceIndexJobReport {
 		if end.Event != "" || !c.starved.Load() || how.retries == memoryRetries || !t.mayRetry() {
 			return w.conclude(t, c, end)
 		}
-		w.log.Info("a job ran out of memory, and starts again with smaller buffers", "job", t.dispatch.JobID, "job_memory", c.limit)
+		w.log.Warn("a job ran out of memory, and starts again with smaller buffers", "job", t.dispatch.JobID, "job_memory", c.limit)
 		t.earlier = t.figures
 	}
 }

@@ -64,9 +64,13 @@ class Budget:
         """Return the free bytes that each heap keeps. Without them, half of a scan's time is page faults."""
         return self.share(8 * self.threads, MB, 64 * MB)
 
+    def pages(self, columns: int) -> int:
+        """Return the bytes in which a writer gathers pages. Lance would take 8 MB for each column."""
+        return min(8 * MB * columns, self.room // 4)
+
     def rows(self, row_bytes: float) -> int:
-        """Return how many rows make a batch."""
-        return int(max(1, min(MOST_ROWS >> 2 * self.retries, self.batch // max(row_bytes, 1))))
+        """Return how many rows make a batch. A retry distrusts the width, since a sample can miss wide rows."""
+        return int(max(1, min(MOST_ROWS >> 4 * self.retries, self.batch // max(row_bytes, 1))))
 
     def environment(self) -> dict[str, str]:
         """Return the variables that keep Lance within this budget."""
@@ -79,7 +83,7 @@ class Budget:
             "LANCE_IVF_PQ_MERGE_PARTITION_WINDOW_SIZE": self.share(8, PARTITION, 64 * PARTITION) // PARTITION,
             "LANCE_FTS_PARTITION_SIZE": self.share(4 * self.threads, 16 * MB, 2048 * MB) // MB,
         }
-        if self.room < 8 * THREAD * self.threads:  # Lance then builds one partition in each thread, not many
+        if self.room < 4 * THREAD * self.threads:  # Lance then builds one partition in each thread, not many
             sizes["LANCE_SHUFFLE_MAX_PRELOADED_OFFSETS_BYTES"] = 0
         return {name: str(size) for name, size in sizes.items()} | {"ARROW_DEFAULT_MEMORY_POOL": "system"}
 

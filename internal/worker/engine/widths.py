@@ -12,6 +12,7 @@ from lance import LanceDataset
 from engine.quality import columns
 
 PLACES, PROBES = 64, 16  # fragments that are sampled, and rows of each
+FEW = 100  # rows, which are not worth the requests for a sample
 ROW_ID = 8  # bytes
 
 
@@ -33,6 +34,15 @@ def of_fragments(ds: LanceDataset, column: str) -> dict[int, int]:
         found[fragment.fragment_id] = rows * width
         offset += rows
     return found
+
+
+def of_all_columns(ds: LanceDataset, fragment: int) -> int:
+    """Return the mean bytes of a whole row in a fragment, without its blobs."""
+    found = ds.get_fragment(fragment)
+    if not found or not (rows := found.count_rows()):
+        return 0
+    some = found.take(sorted({0, rows // 3, 2 * rows // 3, rows - 1}))
+    return int(some.nbytes // some.num_rows)
 
 
 def fixed(ds: LanceDataset, column: str) -> int:

@@ -62,7 +62,9 @@ class Assembly:
     def build_here(self) -> None:
         """Build the parts that are left, one after the other."""
         self.report()
-        for fragments in parts.consecutive(self.left, sum(self.sizes.values())):
+        size = sum(self.sizes.values())
+        least = size * parts.PARTITION_ROWS * self.arguments.get("num_partitions", 0) // self._total
+        for fragments in parts.consecutive(self.left, size, least):
             budget.release()
             with budget.batches(max(self.sizes[f] / max(1, self._rows[f]) for f in fragments)):
                 self.add(self._part(fragments))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import math
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
@@ -25,6 +26,9 @@ SMALL = 10_000  # rows; so few are searched exactly in about the time that any q
 ALL_FOUND, HEADROOM = 0.995, 0.015
 # Of k-means. Lance's defaults take four times as long, and bring rows less than 1 % nearer to their centroids.
 RATE, ITERATIONS = 128, 15
+# From so many values in all centroids, Lance assigns rows to them through a graph. That halves the time of a build,
+# which is worth a few more partitions.
+CENTROID_GRAPH, STRETCH = 1_000_000, 1.5
 PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
 
 
@@ -193,7 +197,10 @@ class Chooser:
         return candidate.size(self.space, self.rows, self.partitions(candidate))
 
     def partitions(self, candidate: Candidate) -> int:
-        return max(1, min(round(self.rows / candidate.partition), self.job.request.get("max_num_partitions", 4096)))
+        count, with_graph = round(self.rows / candidate.partition), math.ceil(CENTROID_GRAPH / self.space.dimension)
+        if count < with_graph <= STRETCH * count:
+            count = with_graph
+        return max(1, min(count, self.job.request.get("max_num_partitions", 4096)))
 
     def promising(self, candidate: Candidate) -> bool:
         """Skip partitions whose probes alone miss the target, and all but narrow ones where those lose nothing."""

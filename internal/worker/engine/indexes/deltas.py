@@ -59,7 +59,7 @@ def build(job: Job, ds: LanceDataset, model: Seed, fragments: list[int], name: s
         clone = LanceDataset.commit(empty, Transaction(empty.version, LanceOperation.CreateIndex([planted], old)))
         clone.optimize.optimize_indices(index_names=[job.index], num_indices_to_merge=0)
         commit = clone.read_transaction(clone.version)
-        (part,) = added(commit) if commit else ()
+        (part,) = added(commit) if commit else []
         if set(part.fragment_ids) != set(fragments):
             raise ValueError("Lance has indexed other fragments than those of the part")
         for file in (indexes / part.uuid).iterdir():

@@ -16,6 +16,7 @@ from engine.indexes.kinds import KINDS
 from engine.job import Job
 
 PART = 256 * MB  # of the column, unless a single fragment has more
+PARTITION_ROWS = 64  # of a part, on average; with fewer, the fixed cost of each partition shows
 ROWS = 100_000  # with fewer, one process is as fast, and there are too few to train a codebook for all parts
 MOST_PARTS = 100  # about, on one machine: each has its own centroids, and the merge opens all
 OVERHEAD = 200 * MB  # of a task, beyond a build in the worker
@@ -67,9 +68,9 @@ def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) 
     return ""
 
 
-def consecutive(fragments: Mapping[int, int], total: int) -> list[list[int]]:
+def consecutive(fragments: Mapping[int, int], total: int, least: int = 0) -> list[list[int]]:
     """Divide what is left of so many bytes for one machine. A compaction of neighbours then spoils few parts."""
-    limit = min(max(PART, total // MOST_PARTS), total - 1)  # a merge needs two
+    limit = min(max(PART, least, total // MOST_PARTS), total - 1)  # a merge needs two
     groups: list[list[int]] = []
     room = 0
     for fragment, size in fragments.items():

@@ -18,8 +18,9 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 from lance.optimize import Compaction, CompactionOptions, CompactionTask, RewriteResult
 
-from engine import figures
+from engine import budget, figures, widths
 from engine.integrity import gates
+from engine.integrity.reading import leaves
 from engine.job import Job
 from engine.maintenance import copying, deferred, remap, tiers
 from engine.maintenance.blobs import Blobs, folder_of
@@ -148,7 +149,19 @@ class Run:
         return {
             "defer_index_remap": False,
             "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
+            "batch_size": budget.current().rows(self.row_bytes(ds, fragments)),
+            "io_buffer_size": budget.current().read_ahead,
+            "data_cache_bytes": budget.current().pages(sum(len(leaves(field)) for field in ds.lance_schema.fields())),
         }
+
+    def row_bytes(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> int:
+        """Return the width of the widest rows: in their files, or decoded if that is more."""
+        batch = budget.current().batch
+        sizes = [(self.blobs.live_bytes(f), max(f.num_rows, 1)) for f in fragments]
+        sizes.append((sum(size for size, _ in sizes), sum(rows for _, rows in sizes)))  # a batch may span small ones
+        stored = max((size // rows for size, rows in sizes if size > batch), default=0)
+        longest = max(fragments, key=lambda f: f.num_rows, default=None)
+        return max(stored, widths.of_all_columns(ds, longest.id) if longest and longest.num_rows > widths.FEW else 0)
 
     def batch(self, affected: remap.Affected, tasks: Iterable[CompactionTask]) -> Iterator[CompactionTask]:
         """Yield the tasks of one commit, each when the one before it is done."""
@@ -206,6 +219,8 @@ class Run:
             return
         ds, sources = self.ds, sources_of(results)
         segments = figures.segments(ds)
+        self.job.supervisor.progress("updating indexes")
+        budget.release()
         try:
             with self.job.table.synced():
                 ds, metrics = remap.commit(self.job.table, ds, results)

@@ -139,6 +139,7 @@ class CatchUp:
             if failure.outcome in (Outcome.STALE, Outcome.UNKNOWN):  # the next compaction sees what is left to do
                 raise overtaken() from failure
             raise refusal(name, rebuild.obstacle_in(failure)) from failure
+        self.job.supervisor.again()  # the compaction may be stopped again, as at its memory limit
         self.cleared.update(s.uuid for s in described(ds.checkout_version(version), name).segments)
         self.job.count(indexes_rebuilt=1, **{key: n for key, n in build.figures.items() if key.startswith("bytes_")})
         self.done.append(f"rebuilt {name}")

@@ -134,11 +134,7 @@ class Index:
         figures.count(self.job, before, figures.segments(self.ds), rows_indexed=most)
 
     def row_bytes(self) -> int:
-        """A small write fits any batch, and is not worth the requests for a sample."""
-        covered = {fragment for segment in self.description.segments for fragment in segment.fragment_ids}
-        new = [live_bytes(f.metadata) for f in self.ds.get_fragments() if f.fragment_id not in covered]
-        small = all(new) and sum(new) < budget.MB
-        return 1 if small else widths.of_row(self.ds, self.description.field_names[0])
+        return 1 if self.new_rows <= widths.FEW else widths.of_row(self.ds, self.description.field_names[0])
 
     def need(self, count: int) -> int:
         """Estimate the bytes that a merge writes. An index of unknown size is taken to be as large as the data."""

@@ -9,6 +9,7 @@ import resource
 import shutil
 import stat
 import threading
+import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -17,7 +18,8 @@ import lance
 from engine.outcome import Failure, Outcome
 from engine.safety import disk
 
-POLL = 0.01  # seconds
+POLL, SLOW_POLL = 0.01, 0.05  # seconds
+LONG_JOB = 10  # seconds, after which it is polled slowly: the polls took a tenth of its CPU
 HELD = 100  # files; those of a long job's earlier steps are committed anyway
 
 Inode = tuple[int, int]
@@ -61,7 +63,8 @@ class Watch:
         self._table, done = table, threading.Event()
 
         def run() -> None:
-            while not done.wait(POLL):
+            began = time.monotonic()
+            while not done.wait(POLL if time.monotonic() - began < LONG_JOB else SLOW_POLL):
                 with contextlib.suppress(OSError):
                     self.poll()
 
