@@ -402,6 +402,12 @@ $(BIN)/recall/$(LANCEDB_PYTHON):
 bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
 	$(MAKE) bench SCALE=0.02 ONLY='Tables|Syncing|Jobs|Event|Day|Admissions'
 	$(MAKE) bench-recall ONLY=fashion
+	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
+
+.PHONY: bench-large
+bench-large: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Large tables in 1.5 GB, beside pylance and LanceDB; ROWS=1000000, ALONE=1, ONLY=regexp (Linux, 45 GB in TMPDIR)
+	LANCE_LOG=error '$(LANCEMASTER_PYTHON)' -B -u internal/test/large/bench.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
+		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) --only '$(ONLY)'
 
 .PHONY: bench-build
 bench-build: build pylance ## Overhead of a job over bare pylance
