@@ -37,10 +37,11 @@ type runResult struct {
 	Failed  int          `json:"failed_jobs"`
 	Gains   report.Gains `json:"gains"`
 	report.Remainder
-	Finished bool    `json:"finished"`
-	Left     int     `json:"tables_left"`
-	Seconds  float64 `json:"seconds"`
-	Advice   string  `json:"advice,omitzero"` // what only the application can do
+	Finished bool      `json:"finished"`
+	Left     int       `json:"tables_left"`
+	Open     []api.Job `json:"open_jobs,omitzero"` // that were at work when the run was cut short
+	Seconds  float64   `json:"seconds"`
+	Advice   string    `json:"advice,omitzero"` // what only the application can do
 
 	Unprotected   []unprotected `json:"unprotected,omitzero"`
 	IndexWarnings []string      `json:"index_warnings,omitzero"` // of the workers that built or checked them
@@ -161,6 +162,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	finished := res.Finished
 	if b, err := r.master.CatchUp(ctx, res.ask); err == nil {
 		cause = cmp.Or(cause, r.take(b))
+		res.Open = slices.DeleteFunc(b.OpenJobs, func(j api.Job) bool { return finished || j.Progress == nil })
 	}
 	if res.Finished = finished; finished {
 		res.Left = 0
@@ -202,7 +204,10 @@ func (r *runner) countUnruled(ctx context.Context) {
 
 func (r *runner) resultText(out *page) {
 	res := &r.result
-	if len(res.Jobs) > 0 {
+	for _, j := range res.Open {
+		fmt.Fprintf(out, "%s: job %d is not finished: %s\n", text.TableName(j.Target), j.ID, text.Standing(j))
+	}
+	if len(res.Jobs)+len(res.Open) > 0 {
 		fmt.Fprintln(out)
 	}
 	did := text.Counted(len(res.Jobs), "job")
