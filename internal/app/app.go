@@ -257,6 +257,13 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		return err
 	}
 	a.admission = admission.New(a.machine, requestJournal{servingJournal{leading{a}, a.journal}}, a.tables, guard, a.now, a.members.Members, a.readBarrier)
+	a.admission.StoredWidth = a.tables.StoredWidth
+	a.admission.JobMemory = func(id job.BackendID) int64 {
+		if heard, _ := a.monitor.Status(id); heard.Alive && heard.Worker != nil {
+			return heard.Worker.JobMemory
+		}
+		return 0
+	}
 	a.admission.Repeats = func(sub job.Submission) (*job.Record, error) { return compat.RepeatedRequest(a.machine, sub) }
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{

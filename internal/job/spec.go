@@ -124,6 +124,8 @@ func (s *Spec) NeedsOldTextFormat() bool {
 }
 
 // Estimate estimates the job's build on a column, or returns nil if its rows are not known.
-func (s *Spec) Estimate(c indextype.Column) *estimate.Estimate {
-	return estimate.Of(estimate.Build{Mutation: s.Mutation, Type: s.IndexType, Properties: s.Properties(), Goal: s.Goal, OldestReader: s.OldestReader}, c)
+func (s *Spec) Estimate(c indextype.Column, setting estimate.Setting) *estimate.Estimate {
+	return estimate.Of(estimate.Build{
+		Setting: setting, Mutation: s.Mutation, Type: s.IndexType, Properties: s.Properties(), Goal: s.Goal, OldestReader: s.OldestReader,
+	}, c)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
-// Estimate is what a build will roughly take. The factors are from runs of pylance 15; time can be off by a factor of 3.
+// Estimate is what a build will roughly take. The factors are from runs of pylance 15, and make bench-large checks them.
 type Estimate struct {
 	Type     indextype.Type `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
 	Seconds  float64        `json:"cpu_seconds" doc:"of all processors together, with verification"`
@@ -24,8 +24,8 @@ type Estimate struct {
 const (
 	// losslessRows is the size of a table up to which a worker chooses an index that loses nothing.
 	losslessRows = 10_000
-	// textBytes stands for the length of a string, which no manifest tells.
-	textBytes = 100
+	// textBytes stands for the stored bytes of a string, where the data files do not tell.
+	textBytes = 60
 	// startSeconds is what a job takes on any table.
 	startSeconds = 1
 	// trialSeconds is what the test queries of a vector index take, and the choice of one as much again.
@@ -33,11 +33,22 @@ const (
 	// fileBytes is what the files of a vector index take without rows.
 	fileBytes = 16_000
 	// likelyBits for each dimension give IVF_RQ the default recall on most embeddings.
-	likelyBits = 5
+	likelyBits = 6
+	// defaultBits are those of an IVF_RQ that names none.
+	defaultBits = 5
+	// trainingRate is how many rows for each partition Lance trains on.
+	trainingRate = 256
 )
+
+// Setting is what the master knows of the data files and the workers. 0 is not known.
+type Setting struct {
+	StoredWidth float64 // bytes of a value in the data files
+	JobMemory   int64
+}
 
 // Build is what an estimate depends on beside the column.
 type Build struct {
+	Setting
 	Mutation     mutation.Kind
 	Type         indextype.Type
 	Properties   map[string]string
@@ -58,21 +69,21 @@ func Of(b Build, c indextype.Column) *Estimate {
 		kind = likely.kind
 		properties = likely.properties
 	}
-	row := scalarCost(kind, c)
-	least := 170 << 20
+	rows := float64(c.Rows)
+	row := scalarCost(kind, c, b.StoredWidth)
+	memory := scalarMemory(b.room(), rows*row.memory)
 	fixed := float64(startSeconds)
 	if vector {
 		row = vectorCost(kind, properties, c)
-		least = 350 << 20
+		sample := min(rows, trainingRate*row.partitions) * row.memory
+		memory = vectorMemory(b.room(), rows*row.memory, rows*row.bytes, sample, row.partitions)
 		fixed += trialSeconds
 	}
 	if vector && b.Goal.Choose && c.Rows > losslessRows {
 		fixed += trialSeconds
 	}
-	rows := float64(c.Rows)
 	return &Estimate{
-		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6),
-		Memory: int64(least) + int64(rows*row.memory), Bytes: int64(rows * row.bytes),
+		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6), Memory: int64(memory), Bytes: int64(rows * row.bytes),
 		TooLarge: b.Goal.MaxSize > 0 && rows*row.bytes > float64(b.Goal.MaxSize),
 	}
 }

@@ -48,6 +48,9 @@ type Service struct {
 	// Repeats, if set, is asked about a request id that the hash of its request does not lead to. It returns the job
 	// that the request repeats nevertheless, a refusal, or neither.
 	Repeats func(job.Submission) (*job.Record, error)
+	// StoredWidth and JobMemory, if set, make estimates more exact; see estimate.Setting.
+	StoredWidth func(ctx context.Context, table job.Target, column string) float64
+	JobMemory   func(job.BackendID) int64
 
 	state   State
 	journal Journal
@@ -166,7 +169,9 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 		limits = append(limits, p.spec.CheckProtocol(p.level))
 	}
 	if sub.DryRun {
-		return p.dryRun(append(limits, gate), s.now()), nil
+		out := p.dryRun(append(limits, gate), s.now())
+		out.Estimate = s.estimate(ctx, p)
+		return out, nil
 	}
 	for _, refusal := range limits {
 		if refusal != nil {
@@ -283,9 +288,6 @@ func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) job.SubmissionO
 		State: job.StatePending, Refresh: job.Refresh{State: job.RefreshNotRequired},
 		LateRefresh: job.Refresh{State: job.RefreshNotRequired},
 	}}
-	if p.spec.Mutation.Builds() {
-		out.Estimate = p.spec.Estimate(p.column)
-	}
 	for _, r := range refusals {
 		if r != nil {
 			out.Advice = append(out.Advice, job.Advice{Code: r.Code, Message: r.Error()})

@@ -57,6 +57,15 @@ func (r *Reader) Open(ctx context.Context, table job.Target) (*lance.Dataset, er
 	return d, err
 }
 
+// StoredWidth is [lance.Reader.StoredWidth] for a table of a catalog.
+func (r *Reader) StoredWidth(ctx context.Context, table job.Target, column string) float64 {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return 0
+	}
+	return r.datasets.StoredWidth(ctx, table.Locator, options, column)
+}
+
 // Examine is Open with all that upkeep needs to know.
 func (r *Reader) Examine(ctx context.Context, table job.Target) (*lance.Dataset, error) {
 	_, options, err := r.options(ctx, table)

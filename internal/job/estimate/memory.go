@@ -1,0 +1,29 @@
+package estimate
+
+import "cmp"
+
+const (
+	mb = 1 << 20
+	// usualBudget stands for that of a worker that has not registered yet.
+	usualBudget = 8 << 30
+	// libraries is the part of a budget that no job plans with.
+	libraries = 300 * mb
+)
+
+// room returns the bytes that a worker divides among its buffers; the shares below are those of the engine's budget.py.
+func (b Build) room() float64 {
+	budget := float64(cmp.Or(b.JobMemory, usualBudget))
+	return max(budget-libraries, budget/4)
+}
+
+// vectorMemory is the peak of the largest stage: training, building a partition, or querying the index.
+func vectorMemory(room, column, index, sample, partitions float64) float64 {
+	buffers := min(column, room/4, 400*mb)
+	training := min(sample, room/4)
+	building := 3 * index / partitions
+	querying := min(index, room/4, 1024*mb)
+	return libraries + buffers + max(training, building, querying)
+}
+
+// scalarMemory is for a build that would hold so many bytes if it did not spill.
+func scalarMemory(room, held float64) float64 { return 220*mb + min(held, room/2) }
