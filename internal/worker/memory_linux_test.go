@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -24,7 +25,7 @@ func TestMemoryIsLimitedWithoutACgroup(t *testing.T) {
 	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	w := &Worker{python: script, folder: &folder{path: t.TempDir()}}
+	w := &Worker{python: script, folder: &folder{path: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
 	w.resize(Config{JobMemory: 80 << 20}.sizes(1, 1<<30))
 	c, err := w.start(launch{})
 	if err != nil {

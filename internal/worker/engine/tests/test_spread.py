@@ -79,14 +79,19 @@ def folders(uri: str) -> int:
 
 
 def build(asked: dict, cluster: spread.Ray | None) -> tuple[int, dict]:
-    """Build an index, of which one whole segment must be left. Return how many parts it had, and its measurement."""
-    supervisor, totals = Supervisor(), {}
-    supervisor.progress = lambda stage, _done=0, total=0, _unit="": totals.update({stage: total})
-    end = operations.run(asked, supervisor, cluster)
+    """Build an index, of which one whole segment must be left. Return how many tasks it had, and its measurement."""
+    counts, collect = [0], spread.collect
+
+    def counted(assembly, sweeper, running):
+        counts.append(len(running))
+        collect(assembly, sweeper, running)
+
+    with mock.patch.object(spread, "collect", counted):
+        end = operations.run(asked, Supervisor(), cluster)
     assert end["outcome"] == Outcome.DONE, end
     assert coverage(asked["dataset_uri"]) == [lance.dataset(asked["dataset_uri"]).count_rows()]
     until(lambda: folders(asked["dataset_uri"]) == 1)
-    return totals.get("build_parts", 0), end["measurements"][0]
+    return counts[-1], end["measurements"][0]
 
 
 def count_parts(asked: dict) -> int:
@@ -270,12 +275,15 @@ operations.run(json.loads(sys.argv[1]), Killer(), Ray())
 
 
 @pytest.mark.parametrize(("column", "kind"), [("text", "INVERTED"), ("vector", "IVF_FLAT")])
-def test_a_killed_build_leaves_nothing(large, column, kind):
+def test_a_killed_build_keeps_only_its_finished_part(large, column, kind):
     command = [sys.executable, "-B", "-c", KILLED, json.dumps(request(large, column=column, kind=kind))]
     assert subprocess.run(command, cwd=Path(__file__).parents[2], timeout=300, check=False).returncode == -9
     until(lambda: all(actor["State"] == "DEAD" for actor in ray._private.state.actors().values()))
-    assert folders(large) == 0
+    assert folders(large) == 2  # with the checkpoint
     until(lambda: ray.available_resources().get("CPU") == ray.cluster_resources()["CPU"])
+    end = operations.run(request(large, column=column, kind=kind), Supervisor(), spread.Ray())
+    assert "resumed at" in end["message"]
+    assert (coverage(large), folders(large)) == ([ROWS], 1)
 
 
 def test_a_task_fails_as_the_worker_would(large):
@@ -298,7 +306,7 @@ def test_the_wait_for_a_node_ends(large, monkeypatch):
     with monkeypatch.context() as too_large_for_the_worker:
         too_large_for_the_worker.setattr(parts, "PART", parts.MB)
         end = operations.run(request(large, column="id", kind="BTREE"), Supervisor(), spread.Ray())
-    assert (end["outcome"], end["retry"], folders(large)) == (Outcome.FAILED, True, 0)
+    assert (end["outcome"], end["retry"], folders(large)) == (Outcome.FAILED, True, 1)  # the checkpoint
     assert "needs a node with 1 CPU and 2.33 GB" in end["message"]
     _, found = build(request(large, column="id", kind="BTREE"), spread.Ray())
     assert "not spread" in found["warnings"][0]

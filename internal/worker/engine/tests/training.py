@@ -42,7 +42,7 @@ def seeded(create: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def train_ivf(builder: IndicesBuilder, num_partitions: int, distance_type: str, **_effort: int) -> IvfModel:
-    vectors = read(builder.dataset, builder.column, distance_type)
+    vectors = read(builder.dataset, builder.column[0], distance_type)
     return IvfModel(as_list(kmeans(vectors, num_partitions)), distance_type)
 
 

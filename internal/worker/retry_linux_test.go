@@ -1,0 +1,78 @@
+package worker
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lancemaster/lancemaster/gen-go/backend"
+	"github.com/lancemaster/lancemaster/gen-go/shared"
+	"github.com/lancemaster/lancemaster/internal/test/await"
+	"github.com/lancemaster/lancemaster/internal/worker/workertest"
+)
+
+// scriptedEngine returns a worker with 80 MB whose engine is a shell script. Its tests are not parallel, since they write that.
+func scriptedEngine(t *testing.T, kind shared.TLanceIndexMutationType, script string) (*Worker, *task) {
+	t.Helper()
+	w := &Worker{python: filepath.Join(t.TempDir(), "python"), folder: &folder{path: t.TempDir()}, log: slog.New(slog.DiscardHandler), stopping: t.Context()}
+	if err := os.WriteFile(w.python, []byte("#!/bin/sh\nread request\n"+script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	w.resize(Config{JobMemory: 80 << 20}.sizes(3, 1<<30))
+	bounded, cancel := context.WithTimeout(t.Context(), workertest.Bound)
+	t.Cleanup(cancel)
+	tk := &task{dispatch: &backend.TLanceIndexJobDispatch{MutationType: kind}}
+	tk.life, tk.stop = context.WithCancelCause(bounded)
+	return w, tk
+}
+
+func TestAJobThatRunsOutOfMemoryStartsAgainWithLess(t *testing.T) {
+	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_COMPACT, `
+case $ENGINE_BUDGET in
+"83886080 3 2") echo '{"event": "result", "outcome": "done", "figures": {"fragments_rewritten": 1}}' ;;
+*) echo '{"event": "figures", "figures": {"fragments_rewritten": 10}}'
+   '`+testPython()+`' -c 'import time; a = b"a" * (100 << 20); time.sleep(600)' ;;
+esac`)
+	r := w.perform(tk)
+	if r.GetOutcome() != "done" || r.Figures["fragments_rewritten"] != 21 || r.IsSetMemoryBytes() {
+		t.Errorf("got %v", r)
+	}
+	if len(w.pool.idle) > 0 {
+		t.Error("other jobs would get the smaller buffers")
+	}
+}
+
+func TestOnlyACancelledBuildLosesItsCheckpoint(t *testing.T) {
+	for why, kept := range map[error]bool{errCancelled: false, errStopped: true, errDeadline: true} {
+		w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `
+case $request in
+*'"abandon":true'*) rm "$0.checkpoint" ;;
+*) : >"$0.checkpoint"; echo '{"event": "checkpoint"}'; echo '{"event": "progress", "stage": "build_parts"}'; read never ;;
+esac`)
+		message := make(chan string, 1)
+		go func() { message <- w.perform(tk).GetSanitizedMessage() }()
+		await.Until(t, workertest.Bound, "the first part", func() bool { return tk.progress().Stage == "build_parts" })
+		tk.cancel(why)
+		said := <-message
+		if _, err := os.Stat(w.python + ".checkpoint"); (err == nil) != kept || strings.Contains(said, "checkpoint") != kept {
+			t.Errorf("%v: %v, and it says %q", why, err, said)
+		}
+	}
+}
+
+func TestTheTimeLeftIgnoresWhatEarlierAttemptsDid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tk task
+		tk.show(1, event{Stage: "build_parts", Done: 60, Total: 100})
+		time.Sleep(time.Minute)
+		tk.show(1, event{Stage: "build_parts", Done: 70, Total: 100})
+		if left := tk.progress().GetLeftMs(); left != 180_000 {
+			t.Errorf("%d ms are left", left)
+		}
+	})
+}
