@@ -110,6 +110,8 @@ struct TMasterInfo {
   8: optional i64 backend_id
   /** Ids of invocations to stop, unless their commit has begun. */
   20001: optional list<string> cancelled_invocations
+  /** Those of them whose jobs were cancelled. The others may go on elsewhere, from what they have written. */
+  20002: optional list<string> abandoned_invocations
 }
 
 /** A job that a worker has accepted and not yet reported. */

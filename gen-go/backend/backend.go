@@ -2357,6 +2357,7 @@ func (p *TLanceIndexJobDispatch) String() string {
 //   - HeartbeatFlags
 //   - BackendID
 //   - CancelledInvocations: Ids of invocations to stop, unless their commit has begun.
+//   - AbandonedInvocations: Those of them whose jobs were cancelled. The others may go on elsewhere, from what they have written.
 type TMasterInfo struct {
 	NetworkAddress *shared.TNetworkAddress `thrift:"network_address,1,required" db:"network_address" json:"network_address"`
 	ClusterID      int32                   `thrift:"cluster_id,2,required" db:"cluster_id" json:"cluster_id"`
@@ -2368,6 +2369,7 @@ type TMasterInfo struct {
 	BackendID      *int64                  `thrift:"backend_id,8" db:"backend_id" json:"backend_id,omitempty"`
 	// unused fields # 9 to 20000
 	CancelledInvocations []string `thrift:"cancelled_invocations,20001" db:"cancelled_invocations" json:"cancelled_invocations,omitempty"`
+	AbandonedInvocations []string `thrift:"abandoned_invocations,20002" db:"abandoned_invocations" json:"abandoned_invocations,omitempty"`
 }
 
 func NewTMasterInfo() *TMasterInfo {
@@ -2441,6 +2443,12 @@ var TMasterInfo_CancelledInvocations_DEFAULT []string
 func (p *TMasterInfo) GetCancelledInvocations() []string {
 	return p.CancelledInvocations
 }
+
+var TMasterInfo_AbandonedInvocations_DEFAULT []string
+
+func (p *TMasterInfo) GetAbandonedInvocations() []string {
+	return p.AbandonedInvocations
+}
 func (p *TMasterInfo) IsSetNetworkAddress() bool {
 	return p.NetworkAddress != nil
 }
@@ -2467,6 +2475,10 @@ func (p *TMasterInfo) IsSetBackendID() bool {
 
 func (p *TMasterInfo) IsSetCancelledInvocations() bool {
 	return p.CancelledInvocations != nil
+}
+
+func (p *TMasterInfo) IsSetAbandonedInvocations() bool {
+	return p.AbandonedInvocations != nil
 }
 
 func (p *TMasterInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -2573,6 +2585,16 @@ func (p *TMasterInfo) Read(ctx context.Context, iprot thrift.TProtocol) error {
 		case 20001:
 			if fieldTypeId == thrift.LIST {
 				if err := p.ReadField20001(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20002:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20002(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -2697,6 +2719,28 @@ func (p *TMasterInfo) ReadField20001(ctx context.Context, iprot thrift.TProtocol
 	return nil
 }
 
+func (p *TMasterInfo) ReadField20002(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]string, 0, size)
+	p.AbandonedInvocations = tSlice
+	for i := 0; i < size; i++ {
+		var _elem11 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem11 = v
+		}
+		p.AbandonedInvocations = append(p.AbandonedInvocations, _elem11)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
 func (p *TMasterInfo) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TMasterInfo"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -2727,6 +2771,9 @@ func (p *TMasterInfo) Write(ctx context.Context, oprot thrift.TProtocol) error {
 			return err
 		}
 		if err := p.writeField20001(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20002(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2876,6 +2923,29 @@ func (p *TMasterInfo) writeField20001(ctx context.Context, oprot thrift.TProtoco
 	return err
 }
 
+func (p *TMasterInfo) writeField20002(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetAbandonedInvocations() {
+		if err := oprot.WriteFieldBegin(ctx, "abandoned_invocations", thrift.LIST, 20002); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20002:abandoned_invocations: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.STRING, len(p.AbandonedInvocations)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.AbandonedInvocations {
+			if err := oprot.WriteString(ctx, string(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20002:abandoned_invocations: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 	if p == other {
 		return true
@@ -2935,8 +3005,17 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.CancelledInvocations {
-		_src11 := other.CancelledInvocations[i]
-		if _tgt != _src11 {
+		_src12 := other.CancelledInvocations[i]
+		if _tgt != _src12 {
+			return false
+		}
+	}
+	if len(p.AbandonedInvocations) != len(other.AbandonedInvocations) {
+		return false
+	}
+	for i, _tgt := range p.AbandonedInvocations {
+		_src13 := other.AbandonedInvocations[i]
+		if _tgt != _src13 {
 			return false
 		}
 	}
@@ -3879,13 +3958,13 @@ func (p *TBackendInfo) ReadField20001(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.IndexTypes = tSlice
 	for i := 0; i < size; i++ {
-		var _elem12 string
+		var _elem14 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem12 = v
+			_elem14 = v
 		}
-		p.IndexTypes = append(p.IndexTypes, _elem12)
+		p.IndexTypes = append(p.IndexTypes, _elem14)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3928,11 +4007,11 @@ func (p *TBackendInfo) ReadField20006(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]*TLanceIndexJobProgress, 0, size)
 	p.Jobs = tSlice
 	for i := 0; i < size; i++ {
-		_elem13 := &TLanceIndexJobProgress{}
-		if err := _elem13.Read(ctx, iprot); err != nil {
-			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem13), err)
+		_elem15 := &TLanceIndexJobProgress{}
+		if err := _elem15.Read(ctx, iprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem15), err)
 		}
-		p.Jobs = append(p.Jobs, _elem13)
+		p.Jobs = append(p.Jobs, _elem15)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3957,13 +4036,13 @@ func (p *TBackendInfo) ReadField20008(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.Mutations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem14 string
+		var _elem16 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem14 = v
+			_elem16 = v
 		}
-		p.Mutations = append(p.Mutations, _elem14)
+		p.Mutations = append(p.Mutations, _elem16)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4342,8 +4421,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.IndexTypes {
-		_src15 := other.IndexTypes[i]
-		if _tgt != _src15 {
+		_src17 := other.IndexTypes[i]
+		if _tgt != _src17 {
 			return false
 		}
 	}
@@ -4375,8 +4454,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Jobs {
-		_src16 := other.Jobs[i]
-		if !_tgt.Equals(_src16) {
+		_src18 := other.Jobs[i]
+		if !_tgt.Equals(_src18) {
 			return false
 		}
 	}
@@ -4392,8 +4471,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Mutations {
-		_src17 := other.Mutations[i]
-		if _tgt != _src17 {
+		_src19 := other.Mutations[i]
+		if _tgt != _src19 {
 			return false
 		}
 	}
@@ -4653,17 +4732,17 @@ func (p *BackendServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Dispatch
 func (p *BackendServiceClient) SubmitLanceIndexJob(ctx context.Context, dispatch *TLanceIndexJobDispatch) (_r *shared.TStatus, _err error) {
-	var _args18 BackendServiceSubmitLanceIndexJobArgs
-	_args18.Dispatch = dispatch
-	var _result20 BackendServiceSubmitLanceIndexJobResult
-	var _meta19 thrift.ResponseMeta
-	_meta19, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args18, &_result20)
-	p.SetLastResponseMeta_(_meta19)
+	var _args20 BackendServiceSubmitLanceIndexJobArgs
+	_args20.Dispatch = dispatch
+	var _result22 BackendServiceSubmitLanceIndexJobResult
+	var _meta21 thrift.ResponseMeta
+	_meta21, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args20, &_result22)
+	p.SetLastResponseMeta_(_meta21)
 	if _err != nil {
 		return
 	}
-	if _ret21 := _result20.GetSuccess(); _ret21 != nil {
-		return _ret21, nil
+	if _ret23 := _result22.GetSuccess(); _ret23 != nil {
+		return _ret23, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "submit_lance_index_job failed: unknown result")
 }
@@ -4688,9 +4767,9 @@ func (p *BackendServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFun
 
 func NewBackendServiceProcessor(handler BackendService) *BackendServiceProcessor {
 
-	self22 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self22.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
-	return self22
+	self24 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self24.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
+	return self24
 }
 
 func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -4703,12 +4782,12 @@ func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thri
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x23 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x25 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x23.Write(ctx, oprot)
+	x25.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x23
+	return false, x25
 
 }
 
@@ -4717,7 +4796,7 @@ type backendServiceProcessorSubmitLanceIndexJob struct {
 }
 
 func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err24 error
+	var _write_err26 error
 	args := BackendServiceSubmitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -4763,21 +4842,21 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc25 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
+		_exc27 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err24 = thrift.WrapTException(err2)
+			_write_err26 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc25.Write(ctx, oprot); _write_err24 == nil && err2 != nil {
-			_write_err24 = thrift.WrapTException(err2)
+		if err2 := _exc27.Write(ctx, oprot); _write_err26 == nil && err2 != nil {
+			_write_err26 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err24 == nil && err2 != nil {
-			_write_err24 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err26 == nil && err2 != nil {
+			_write_err26 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err24 == nil && err2 != nil {
-			_write_err24 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err26 == nil && err2 != nil {
+			_write_err26 = thrift.WrapTException(err2)
 		}
-		if _write_err24 != nil {
-			return false, thrift.WrapTException(_write_err24)
+		if _write_err26 != nil {
+			return false, thrift.WrapTException(_write_err26)
 		}
 		return true, err
 	} else {
@@ -4785,19 +4864,19 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.REPLY, seqId); err2 != nil {
-		_write_err24 = thrift.WrapTException(err2)
+		_write_err26 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err24 == nil && err2 != nil {
-		_write_err24 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err26 == nil && err2 != nil {
+		_write_err26 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err24 == nil && err2 != nil {
-		_write_err24 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err26 == nil && err2 != nil {
+		_write_err26 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err24 == nil && err2 != nil {
-		_write_err24 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err26 == nil && err2 != nil {
+		_write_err26 = thrift.WrapTException(err2)
 	}
-	if _write_err24 != nil {
-		return false, thrift.WrapTException(_write_err24)
+	if _write_err26 != nil {
+		return false, thrift.WrapTException(_write_err26)
 	}
 	return true, err
 }
@@ -5064,17 +5143,17 @@ func (p *HeartbeatServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) 
 // Parameters:
 //   - MasterInfo
 func (p *HeartbeatServiceClient) Heartbeat(ctx context.Context, master_info *TMasterInfo) (_r *THeartbeatResult_, _err error) {
-	var _args26 HeartbeatServiceHeartbeatArgs
-	_args26.MasterInfo = master_info
-	var _result28 HeartbeatServiceHeartbeatResult
-	var _meta27 thrift.ResponseMeta
-	_meta27, _err = p.Client_().Call(ctx, "heartbeat", &_args26, &_result28)
-	p.SetLastResponseMeta_(_meta27)
+	var _args28 HeartbeatServiceHeartbeatArgs
+	_args28.MasterInfo = master_info
+	var _result30 HeartbeatServiceHeartbeatResult
+	var _meta29 thrift.ResponseMeta
+	_meta29, _err = p.Client_().Call(ctx, "heartbeat", &_args28, &_result30)
+	p.SetLastResponseMeta_(_meta29)
 	if _err != nil {
 		return
 	}
-	if _ret29 := _result28.GetSuccess(); _ret29 != nil {
-		return _ret29, nil
+	if _ret31 := _result30.GetSuccess(); _ret31 != nil {
+		return _ret31, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "heartbeat failed: unknown result")
 }
@@ -5099,9 +5178,9 @@ func (p *HeartbeatServiceProcessor) ProcessorMap() map[string]thrift.TProcessorF
 
 func NewHeartbeatServiceProcessor(handler HeartbeatService) *HeartbeatServiceProcessor {
 
-	self30 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self30.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
-	return self30
+	self32 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self32.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
+	return self32
 }
 
 func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -5114,12 +5193,12 @@ func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot th
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x31 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x33 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x31.Write(ctx, oprot)
+	x33.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x31
+	return false, x33
 
 }
 
@@ -5128,7 +5207,7 @@ type heartbeatServiceProcessorHeartbeat struct {
 }
 
 func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err32 error
+	var _write_err34 error
 	args := HeartbeatServiceHeartbeatArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -5174,21 +5253,21 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc33 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
+		_exc35 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err32 = thrift.WrapTException(err2)
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc33.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
-			_write_err32 = thrift.WrapTException(err2)
+		if err2 := _exc35.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
-			_write_err32 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
-			_write_err32 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
+			_write_err34 = thrift.WrapTException(err2)
 		}
-		if _write_err32 != nil {
-			return false, thrift.WrapTException(_write_err32)
+		if _write_err34 != nil {
+			return false, thrift.WrapTException(_write_err34)
 		}
 		return true, err
 	} else {
@@ -5196,19 +5275,19 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.REPLY, seqId); err2 != nil {
-		_write_err32 = thrift.WrapTException(err2)
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err32 == nil && err2 != nil {
-		_write_err32 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err32 == nil && err2 != nil {
-		_write_err32 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err32 == nil && err2 != nil {
-		_write_err32 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
+		_write_err34 = thrift.WrapTException(err2)
 	}
-	if _write_err32 != nil {
-		return false, thrift.WrapTException(_write_err32)
+	if _write_err34 != nil {
+		return false, thrift.WrapTException(_write_err34)
 	}
 	return true, err
 }

@@ -55,6 +55,7 @@ type HeartbeatRequest struct {
 	HTTPPort   int32
 	Token      string
 	Cancelled  []string // ids of invocations that a worker is to stop
+	Abandoned  []string // those of them whose jobs were cancelled
 }
 
 // String names the heartbeat without its token.

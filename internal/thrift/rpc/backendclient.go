@@ -309,7 +309,7 @@ func masterInfoOf(req job.HeartbeatRequest) *backend.TMasterInfo {
 	id := int64(req.Backend)
 	m := &backend.TMasterInfo{
 		NetworkAddress: &shared.TNetworkAddress{Hostname: req.ReportHost, Port: req.ReportPort},
-		ClusterID:      req.ClusterID, Epoch: req.Epoch, BackendID: &id, CancelledInvocations: req.Cancelled,
+		ClusterID:      req.ClusterID, Epoch: req.Epoch, BackendID: &id, CancelledInvocations: req.Cancelled, AbandonedInvocations: req.Abandoned,
 	}
 	if req.Token != "" {
 		m.Token = &req.Token

@@ -39,9 +39,9 @@ def of_fragments(ds: LanceDataset, column: str) -> dict[int, int]:
 def of_all_columns(ds: LanceDataset, fragment: int) -> int:
     """Return the mean bytes of a whole row in a fragment, without its blobs."""
     found = ds.get_fragment(fragment)
-    if not found or not (rows := found.count_rows()):
+    if not found or not found.count_rows():
         return 0
-    some = found.take(sorted({0, rows // 3, 2 * rows // 3, rows - 1}))
+    some = found.to_table(limit=PROBES // 4)
     return int(some.nbytes // some.num_rows)
 
 

@@ -89,21 +89,29 @@ class Assembly:
         self.job.supervisor.progress("join_parts")
         budget.release()
         disk.require(self.job.table.uri, sum(file.size_bytes for part in self.built for file in part.files or []))
+        self._check_parts()
         try:
             whole = self.ds.merge_existing_index_segments(
                 sorted(self.built, key=lambda part: min(part.fragment_ids, default=0))
             )
         except BaseException as error:  # a panic in Lance is no Exception
+            self._check_parts()
             if not self.job.resumed or columns.may_pass(error) or disk.is_full(str(error)):
                 raise
             raise self._spoiled(brief(error)) from error
         if any(part.uuid == whole.uuid for part in self.built):  # it would be removed with the parts
             raise self._spoiled("only one is left")
-        if not all(map(self.checkpoint.whole, self.built)):
+        try:
+            self._check_parts()
+        except Failure:
             self.job.table.discard(f"_indices/{whole.uuid}")
-            raise Failure(Outcome.FAILED, "a cleanup removed parts of the new index", retry=True)
+            raise
         return whole
 
+    def _check_parts(self) -> None:
+        if not all(map(self.checkpoint.whole, self.built)):
+            raise Failure(Outcome.FAILED, "a cleanup or another build removed parts of the new index", retry=True)
+
     def _spoiled(self, why: str) -> Failure:
-        self.checkpoint.shelf.empty()
+        self.checkpoint.clear()
         return Failure(Outcome.FAILED, f"the kept parts cannot be merged, so the build starts over: {why}", retry=True)

@@ -16,6 +16,7 @@ from engine.job import Job
 from engine.outcome import Failure, Outcome, brief
 from engine.safety import disk, readers
 
+REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
 COPIES = 4  # of a partition, while Lance builds it
 
 
@@ -41,7 +42,7 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: 
         job.supervisor.memory(least_memory(recipe, width * ds.count_rows()))
         with budget.batches(width):
             segment = written(checkpoint or Checkpoint(job, ds), recipe, width * ds.count_rows())
-    except (KeyError, NotImplementedError, TypeError, ValueError) as error:
+    except REFUSALS as error:
         if faults.about_storage(error):
             raise
         raise Failure(Outcome.UNSUPPORTED, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
@@ -63,11 +64,16 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     obstacle = parts.obstacle(job, ds, recipe.type, recipe.settings) if large or spread else "it is small"
     if "HNSW" in recipe.type and not job.cluster:
         obstacle = obstacle or "Lance builds the graphs again when it merges parts"
-    if definition.is_vector(recipe.type) and (size > budget.current().sample or not obstacle):
-        trainer = Trainer(job, ds, recipe.settings.get("metric", "l2"))
-        recipe = trainer.for_one_piece(recipe) if obstacle else trainer.for_parts(recipe)
     if not obstacle:
-        return in_parts(Assembly(checkpoint, recipe, sizes))
+        try:
+            return in_parts(checkpoint, recipe, sizes)
+        except REFUSALS as error:
+            if faults.about_storage(error):
+                raise
+            obstacle = f"Lance cannot build it in parts ({brief(error)})"
+            checkpoint.clear()
+    if definition.is_vector(recipe.type) and size > budget.current().sample:
+        recipe = Trainer(job, ds, recipe.metric).for_one_piece(recipe)
     if not large:
         return in_one_piece(job, ds, recipe)
     loss = "was not spread over Ray" if job.cluster else "would have started over after an interruption"
@@ -77,7 +83,10 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     return in_one_piece(job, ds, recipe, "build_whole")
 
 
-def in_parts(assembly: Assembly) -> Index:
+def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> Index:
+    if definition.is_vector(recipe.type):
+        recipe = Trainer(checkpoint.job, checkpoint.ds, recipe.metric).for_parts(recipe)
+    assembly = Assembly(checkpoint, recipe, sizes)
     if assembly.job.cluster and assembly.left:
         assembly.job.cluster.build(assembly)
     assembly.build_here()

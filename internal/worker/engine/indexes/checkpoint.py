@@ -82,25 +82,32 @@ class Checkpoint:
 
     def begin(self, recipe: Recipe) -> None:
         """Make this the recipe to resume. Parts of another one are removed."""
-        if recipe == self.recipe:
-            return
-        self._announce()
+        if recipe != self.recipe:
+            self._announce()
+            self.clear()
+            self.recipe = recipe
+            self._name = str(uuid.uuid4())
+            self._plan = self._planned(recipe)
+        latest = {"goal": self._goal(), "missed": self.missed, "guard": Guard(self.job).id}
+        self.shelf.write(PLAN, self._name, self._plan | latest)
+
+    def clear(self) -> None:
+        self.recipe = None
+        self.job.resumed = 0
         self.shelf.empty()
-        self.recipe, self._name = recipe, str(uuid.uuid4())
-        self._plan = {
+
+    def _planned(self, recipe: Recipe) -> Note:
+        return {
             "index": self.job.index,
             "replaces": any(index.name == self.job.index for index in self.ds.describe_indices()),
             "column": self.job.request["column_name"],
             "subject": self._subject(),
-            "goal": self._goal(),
-            "missed": self.missed,
             "rows": self.ds.count_rows(),
             "stamps": self.sources.stamps(self.sources.rows),
             "type": recipe.type,
             "settings": recipe.settings,
             "models": {key: encoded(model) for key, model in recipe.models.items()},
         }
-        self.shelf.write(PLAN, self._name, self._plan)
 
     def parts(self) -> list[Index]:
         """Return the finished parts that are right for this version, and remove those that are not."""
@@ -110,8 +117,9 @@ class Checkpoint:
             if note.get("plan") != self._name:  # it is unfinished, and another attempt may still be at work on it
                 continue
             part = self._segment(name, note)
-            if self.sources.unchanged(note["stamps"], note["version"]) and self.whole(part):
+            if self.sources.unchanged(note["stamps"], note["live"]) and self.whole(part):
                 if covered.isdisjoint(part.fragment_ids):
+                    self.shelf.renew(name)
                     found.append(part)
                     covered.update(part.fragment_ids)
             elif note["version"] <= self.ds.version:
@@ -132,6 +140,7 @@ class Checkpoint:
             "plan": self._name,
             "version": self.ds.version,
             "stamps": self.sources.stamps(part.fragment_ids),
+            "live": self.sources.masks(part.fragment_ids),
             "fields": part.fields,
             "index_version": part.index_version,
             "details": (url, details.hex()),
@@ -177,7 +186,9 @@ def end(job: Job, committed: int = 0) -> None:
             beaten = note["version"] < committed and (note["creates"] or note["guard"] == Guard(job).id)
             if beaten or note["invocation"] == job.request.get("invocation_id"):
                 shelf.discard(MERGED, name)
-    shelf.remove()
+        taken_over = any(plan.get("guard") != Guard(job).id for _, plan in shelf.notes(PLAN))
+        if committed or not taken_over:
+            shelf.remove()
 
 
 def encoded(model: object) -> object:

@@ -46,7 +46,7 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
         found = with_tokenizer(job, ds, found)
     if name == "JSON" and "path" not in found:
         raise Failure(Outcome.REFUSED, "a JSON index needs the key whose values it holds; give it as --set path=KEY")
-    if name == "RTREE" and not is_geometry(column_of(job, ds).to_arrow()):
+    if name == "RTREE" and not extension_of(column_of(job, ds).to_arrow()).startswith("geoarrow."):
         raise Failure(Outcome.UNSUPPORTED, f"column {job.request['column_name']!r} has no GeoArrow extension type")
     if kind.partition and "num_partitions" not in found:
         found |= definition.partitioning(old, name, rows, kind.partition, job.request.get("max_num_partitions", 4096))
@@ -57,10 +57,10 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
     return found
 
 
-def is_geometry(column: pa.Field) -> bool:
-    """The extension is part of the type only where a GeoArrow package has registered it."""
+def extension_of(column: pa.Field) -> str:
+    """The extension is part of the type only where a package has registered it."""
     extension = (column.metadata or {}).get(b"ARROW:extension:name", b"").decode()
-    return str(getattr(column.type, "extension_name", extension)).startswith("geoarrow.")
+    return str(getattr(column.type, "extension_name", extension))
 
 
 def sub_vectors(job: Job, ds: LanceDataset, step: int) -> int:

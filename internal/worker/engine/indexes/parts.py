@@ -13,6 +13,7 @@ from engine.budget import MB, Budget
 from engine.indexes import definition, deltas, training
 from engine.indexes.definition import Parameters
 from engine.indexes.kinds import KINDS
+from engine.indexes.parameters import column_of, extension_of
 from engine.job import Job
 
 PART = 256 * MB  # of the column, unless a single fragment has more
@@ -53,18 +54,22 @@ class Part:
 
 def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) -> str:
     """Say why an index cannot be built in parts."""
-    partitions = settings.get("num_partitions", 0)
     if index_type in WHOLE + UNTRIED:
         return f"{index_type} cannot be built in parts"
+    if extension_of(column_of(job, ds).to_arrow()).endswith(".json"):
+        return "Lance cannot merge parts over a JSON column"
     if not definition.divisible(index_type, settings):
         return "a build in parts would lose some of its parameters"
     if len(ds.get_fragments()) == 1:
         return "the table has only one fragment"
-    if definition.is_vector(index_type):
-        if ds.count_rows() < max(ROWS, settings.get("sample_rate", training.RATE) * partitions):
-            return "the table has too few rows"
-        if not training.separable(job, ds):
-            return "its vectors are nested, or neither float16 nor float32"
+    return vector_obstacle(job, ds, settings) if definition.is_vector(index_type) else ""
+
+
+def vector_obstacle(job: Job, ds: LanceDataset, settings: Parameters) -> str:
+    if ds.count_rows() < max(ROWS, settings.get("sample_rate", training.RATE) * settings.get("num_partitions", 0)):
+        return "the table has too few rows"
+    if not training.separable(job, ds):
+        return "its vectors are nested, or neither float16 nor float32"
     return ""
 
 

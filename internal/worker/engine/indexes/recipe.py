@@ -16,6 +16,10 @@ class Recipe:
     settings: Parameters
     models: Parameters = field(default_factory=dict)  # what is trained already, as arguments of a build
 
+    @property
+    def metric(self) -> str:
+        return str(self.settings.get("metric", "l2"))
+
     def arguments(self) -> Parameters:
         models = {name: model for name, model in self.models.items() if name != SEED}
         return definition.arguments(self.type, self.settings) | models

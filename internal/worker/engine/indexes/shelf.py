@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import time
 import uuid
@@ -19,6 +20,7 @@ from lance import LanceDataset
 
 from engine.indexes.sources import digest
 from engine.integrity.place import place
+from engine.safety import disk
 from engine.table import Table
 
 PLAN, PART, MERGED = "plan", "part", "merged"
@@ -59,6 +61,13 @@ class Shelf:
     def write(self, kind: str, name: str, note: Note) -> None:
         note = note | {"written": time.time()}
         self.place.write(self._path(kind, name), json.dumps([digest(json.dumps(note)), note]).encode())
+
+    def renew(self, part: str) -> None:
+        """Keep Lance's cleanup from taking a part for a leftover. An object store would have to copy it for that."""
+        if folder := disk.local(self.table.uri):
+            for file in [self._path(PART, part), *self.place.under(f"_indices/{part}")]:
+                with contextlib.suppress(OSError):
+                    os.utime(folder / file)
 
     def forget(self, kind: str, name: str) -> None:
         self.place.remove(self._path(kind, name))

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
+import zlib
 from collections.abc import Iterable
 from typing import Any
 
@@ -13,6 +15,7 @@ from lance import LanceDataset
 from engine.integrity.reading import ids
 
 Stamps = list[tuple[int, str, str]]  # of each fragment: its id, and hashes of the column's files and of its deletions
+Masks = dict[str, str]  # the remaining rows of each fragment with deletions; a cleanup may take its deletion file
 
 
 class Sources:
@@ -39,27 +42,32 @@ class Sources:
         same = sum(self.rows[number] for number, files, _ in stamps if self._files.get(number) == files)
         return same / max(1, sum(self.rows.values()))
 
-    def unchanged(self, stamps: Stamps, version: int) -> bool:
-        """Say whether at most rows were deleted since a version. A restore can bring back rows that a part lacks."""
+    def unchanged(self, stamps: Stamps, masks: Masks) -> bool:
+        """Say whether at most rows were deleted since. A restore can bring back rows that a part lacks."""
         if any(self._files.get(number) != files for number, files, _ in stamps):
             return False
         changed = {number: deletions for number, _, deletions in stamps if self._deletions[number] != deletions}
         if changed and self.ds.has_stable_row_ids:  # an updated row keeps its id, which has the old value in the part
             return False
-        return all(not deletions or self._only_lost_rows(number, version) for number, deletions in changed.items())
+        return not any(self._live(n) & ~unpacked(masks[str(n)]) for n, deletions in changed.items() if deletions)
 
-    def _only_lost_rows(self, fragment: int, version: int) -> bool:
-        if all(ref["version"] != version for ref in self.ds.version_refs()):
-            return False
-        before = addresses(self.ds.checkout_version(version), fragment)
-        return bool(pc.all(pc.is_in(addresses(self.ds, fragment), before)).as_py())
+    def masks(self, fragments: Iterable[int]) -> Masks:
+        return {str(number): packed(self._live(number)) for number in fragments if self._deletions[number]}
+
+    def _live(self, number: int) -> int:
+        """Return a bit for each row of a fragment that is not deleted."""
+        fragment: Any = self.ds.get_fragment(number)
+        addresses = fragment.to_table(columns=[], with_row_address=True)["_rowaddr"].combine_chunks()
+        every = pa.array(range(number << 32, (number << 32) + fragment.physical_rows), pa.uint64())
+        return int.from_bytes(pc.is_in(every, addresses).buffers()[1], "little") & ((1 << len(every)) - 1)
 
 
-def addresses(ds: LanceDataset, number: int) -> pa.Array:
-    fragment = ds.get_fragment(number)
-    if not fragment:
-        return pa.array([], pa.uint64())
-    return fragment.to_table(columns=[], with_row_address=True)["_rowaddr"].combine_chunks()
+def packed(bits: int) -> str:
+    return base64.b64encode(zlib.compress(bits.to_bytes(bits.bit_length() // 8 + 1, "little"))).decode()
+
+
+def unpacked(text: str) -> int:
+    return int.from_bytes(zlib.decompress(base64.b64decode(text)), "little")
 
 
 def digest(value: object) -> str:

@@ -21,6 +21,7 @@ from engine.quality.space import Space
 
 RATE, ITERATIONS, RQ_BITS = 256, 50, 5  # Lance's defaults; the rate is in rows for each centroid
 LOW_RATE, LEAST_RATE = 32, 16
+PROBES = 2048  # rows that tell how many are null
 CODES = 256  # centroids of a quantizer
 
 
@@ -67,11 +68,17 @@ class Trainer:
     def for_parts(self, recipe: Recipe) -> Recipe:
         """Learn once what all parts share. Only so can they be merged."""
         settings, models = recipe.settings, dict(self.with_centroids(recipe).models)
+        rows = self.space.ds.count_rows()
+        if "target_partition_size" not in settings:
+            # A build in one piece notes this by itself. Without it, the next optimize would repartition the index.
+            models.setdefault("target_partition_size", max(1, self.vectors() // settings["num_partitions"]))
         if "num_sub_vectors" in settings and "pq_codebook" not in models:
             trained = IndicesBuilder(self.space.ds, self.space.column).train_pq(
                 IvfModel(models["ivf_centroids"], self.space.metric),
                 settings["num_sub_vectors"],
-                sample_rate=self.rate(2 * CODES, settings.get("sample_rate", RATE)),  # their residuals are a copy
+                sample_rate=self.rate(
+                    2 * CODES, min(settings.get("sample_rate", RATE), rows // CODES)
+                ),  # residuals too
                 max_iters=settings.get("max_iters", ITERATIONS),
             )
             models["pq_codebook"] = trained.codebook
@@ -82,6 +89,12 @@ class Trainer:
             models[SEED] = deltas.seed(self.space.ds, self.space.column, replace(recipe, models=models))
         return replace(recipe, models=models)
 
+    def vectors(self) -> int:
+        """Estimate the rows that have a vector. To count them would read the whole column."""
+        ds, value = self.space.ds, {"value": columns.quoted(self.space.column)}
+        some = ds.take(sorted(columns.drawn([0], [ds.count_rows()], PROBES)), value)["value"]
+        return int(ds.count_rows() * max(1, len(some) - some.null_count) // len(some))
+
     def for_one_piece(self, recipe: Recipe) -> Recipe:
         """Leave the training to the build, if its sample fits.
 
@@ -90,6 +103,6 @@ class Trainer:
         wanted, partitions = recipe.settings.get("sample_rate", RATE), recipe.settings["num_partitions"]
         if self.rate(partitions, wanted) < wanted and separable(self.job, self.space.ds):
             recipe = self.with_centroids(recipe)
-        untrained = 1 if "ivf_centroids" in recipe.models else partitions
-        rate = self.rate(max(untrained, CODES if recipe.type.endswith(("PQ", "SQ")) else 1), wanted)
+        untrained = 0 if "ivf_centroids" in recipe.models else partitions
+        rate = self.rate(max(untrained, CODES if recipe.type.endswith(("PQ", "SQ")) else 0), wanted)
         return recipe if rate == wanted else replace(recipe, models=recipe.models | {"sample_rate": rate})

@@ -11,8 +11,9 @@ from collections.abc import Iterator
 
 from lance import Index, LanceDataset
 
+from engine import budget, widths
 from engine.indexes import definition, rescoring, scalars
-from engine.indexes.build import build, check_files, requested
+from engine.indexes.build import build, check_files, least_memory, requested
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.choice import Chooser
 from engine.indexes.recipe import Recipe
@@ -55,7 +56,7 @@ class Verifier:
                     unless_passed.pop_all()
                     return segment
             if "wrong" in found and self.job.resumed:  # a part may have been damaged while it waited
-                self.checkpoint.shelf.empty()
+                self.checkpoint.clear()
                 raise Failure(Outcome.FAILED, f"the resumed build starts over, since {found['wrong']}", retry=True)
             if "wrong" in found or self.too_large(found):  # the next candidate is no cure
                 break
@@ -79,7 +80,8 @@ class Verifier:
     def choices(self, metric: str) -> Iterator[Recipe]:
         """Go on with the choice of an earlier attempt, and repeat none that has missed the target."""
         request, checkpoint = self.job.request, self.checkpoint
-        if earlier := checkpoint.chosen(metric):
+        earlier = checkpoint.chosen(metric)
+        if earlier and self.still_fits(earlier):
             yield earlier
             checkpoint.missed[label(earlier)] = self.binding_recall(self.job.measurements[0])
         space = Space(self.ds, columns.spelled(self.ds, request["column_name"]), metric, vectors.reader_of(request))
@@ -87,9 +89,14 @@ class Verifier:
         chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
         for recipe in chooser.recipes():
             if label(recipe) not in checkpoint.missed:
-                yield recipe
+                yield checkpoint.resumed(recipe)
                 checkpoint.missed[label(recipe)] = self.binding_recall(self.job.measurements[0])
             chooser.missed(checkpoint.missed[label(recipe)])
+
+    def still_fits(self, recipe: Recipe) -> bool:
+        """After a lack of memory, another choice may have smaller partitions."""
+        column = widths.of_row(self.ds, self.job.request["column_name"]) * self.ds.count_rows()
+        return not budget.current().retries or least_memory(recipe, column) <= budget.LIBRARIES + budget.current().room
 
     def binding_recall(self, found: Measurement) -> float:
         """Return the recall that has to reach the target: with named filter columns, also that under filters."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
+from unittest import mock
 
 import lance
 import numpy as np
@@ -90,7 +91,7 @@ def test_a_resumed_vector_index_is_like_one_of_a_single_build(uri, monkeypatch, 
     monkeypatch.setattr(training, "RATE", 4)
     lance.write_dataset(pa.table({"id": range(200)}), uri, mode="append")  # a part without vectors
     codes = ', "num_sub_vectors": 8' if kind == "IVF_PQ" else ""
-    properties = f'{{"metric": "{metric}", "target_partition_size": 500{codes}}}'
+    properties = f'{{"metric": "{metric}", "num_partitions": 3{codes}}}'
     asked = {"column": "vector", "kind": kind, "properties_json": properties}
     twin = shutil.copytree(uri, f"{uri}-twin")
     interrupt(uri, **asked)
@@ -134,6 +135,7 @@ def recreate(ds: lance.LanceDataset) -> None:
 CHANGES = {  # and how many of the two finished parts stay, without and with stable row ids
     "append": (lambda ds: ds.insert(rows(100, ROWS)), 2, 2),
     "delete": (lambda ds: ds.delete("id IN (3, 303)"), 2, 0),
+    "cleanup": (lambda ds: (ds.delete("id = 3"), ds.cleanup_old_versions(retain_versions=1)), 2, 1),
     "update": (lambda ds: ds.update({"id": "-3"}, "id = 3"), 2, 1),
     "other column": (lambda ds: ds.add_columns({"twice": "2 * id"}), 2, 2),
     "same column": (rewrite_column, None, None),
@@ -197,14 +199,28 @@ def test_abandoned_parts_are_removed(uri, monkeypatch):
     with monkeypatch.context() as later:
         later.setattr(shelf, "ABANDONED", 0)
         assert not clean()
-    interrupt(uri)
+    job = request(uri)["job_uuid"]
+    interrupt(uri, job_uuid=job)
     operations.run(request(uri, abandon=True), Supervisor())
+    assert len(folders(uri)) == 3, "another job was cancelled"
+    operations.run(request(uri, abandon=True, job_uuid=job), Supervisor())
     assert not folders(uri)
     assert operations.run(request(uri, max_index_bytes=1), Supervisor())["outcome"] == Outcome.REJECTED
     assert not folders(uri)
     interrupt(uri)
     lance.dataset(uri).create_scalar_index("id", "BTREE", name="idx")
     assert clean() == {lance.dataset(uri).describe_indices()[0].segments[0].uuid}
+
+
+def test_what_lance_refuses_in_parts_is_built_in_one_piece(uri, monkeypatch):
+    monkeypatch.setattr(lance.LanceDataset, "merge_existing_index_segments", mock.Mock(side_effect=ValueError("no")))
+    assert {"build_parts", "build_whole"} <= finish(uri).keys()
+
+
+def test_a_json_column_is_built_in_one_piece(tmp_path):
+    documents = pa.array([f'{{"title": "word{i} lance"}}' for i in range(200)], pa.json_())
+    uri = lance.write_dataset(pa.table({"doc": documents}), tmp_path, max_rows_per_file=100).uri
+    assert "build_whole" in finish(uri, column="doc", kind="INVERTED")
 
 
 def test_a_type_that_cannot_be_split_says_so(uri):
