@@ -48,7 +48,7 @@ esac`)
 }
 
 func TestOnlyACancelledBuildLosesItsCheckpoint(t *testing.T) {
-	for why, kept := range map[error]bool{errCancelled: false, errStopped: true, errDeadline: true} {
+	for why, kept := range map[error]bool{errAbandoned: false, errCancelled: true, errStopped: true, errDeadline: true} {
 		w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `
 case $request in
 *'"abandon":true'*) rm "$0.checkpoint" ;;

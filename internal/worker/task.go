@@ -19,6 +19,7 @@ import (
 // Why a task is stopped.
 var (
 	errCancelled = errors.New("the job was cancelled")
+	errAbandoned = fmt.Errorf("%w", errCancelled) // and does not go on elsewhere
 	errDeadline  = errors.New("the job's deadline passed")
 	errStopped   = errors.New("the worker stopped")
 )
@@ -129,7 +130,7 @@ func (w *Worker) conclude(t *task, c *child, end event) *report.TLanceIndexJobRe
 	if end.Event == "" {
 		end = t.died(c.death())
 	}
-	if t.checkpointed && errors.Is(context.Cause(t.life), errCancelled) {
+	if t.checkpointed && errors.Is(context.Cause(t.life), errAbandoned) {
 		w.abandon(t)
 	}
 	r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
@@ -283,7 +284,7 @@ func (t *task) died(why error) event {
 	default:
 		end.Message = fmt.Sprintf("nothing was committed: %v", why)
 	}
-	if t.checkpointed && !errors.Is(why, errCancelled) {
+	if t.checkpointed && !errors.Is(why, errAbandoned) {
 		end.Message += "; the next build of this index goes on from its checkpoint"
 	}
 	end.Back = errors.Is(why, errStopped)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -193,8 +194,12 @@ func (w *Worker) jobMemory() *int64 {
 func (w *Worker) heard(m *backend.TMasterInfo, answer *backend.TBackendInfo) {
 	w.mu.Lock()
 	for _, id := range m.CancelledInvocations {
+		why := errCancelled
+		if slices.Contains(m.AbandonedInvocations, id) {
+			why = errAbandoned
+		}
 		if t := w.tasks[id]; t != nil {
-			t.cancel(errCancelled)
+			t.cancel(why)
 		}
 	}
 	w.mu.Unlock()

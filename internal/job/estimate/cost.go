@@ -53,10 +53,10 @@ func scalarCost(kind indextype.Type, c indextype.Column, stored float64) rowCost
 		width = textBytes
 	}
 	width = cmp.Or(stored, width)
-	cost := rowCost{micros: 0.5 + width/50, memory: 1.5 * (width + 8), bytes: width + 3}
+	cost := rowCost{micros: 0.7 + width/25, memory: 1.5 * (width + 8), bytes: width + 3}
 	switch kind {
 	case indextype.Inverted:
-		cost.micros = 0.25 * width
+		cost.micros = 0.33 * width
 		cost.memory = 3 * width
 		cost.bytes = 0.6 * width
 	case indextype.NGram:

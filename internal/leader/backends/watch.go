@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -223,16 +224,17 @@ func (w *watch) ask(ctx context.Context, p *probe, pacing pace) {
 
 func (w *watch) request(p *probe, pacing pace) job.HeartbeatRequest {
 	cfg := w.monitor.cfg
+	cancelled, others := w.unwanted(p)
 	return job.HeartbeatRequest{
 		Backend: p.backend.ID, ClusterID: pacing.clusterID, Epoch: pacing.epoch,
 		ReportHost: cfg.ReportHost, ReportPort: cfg.ReportPort, HTTPPort: cfg.HTTPPort, Token: cfg.Token,
-		Cancelled: w.unwanted(p),
+		Cancelled: slices.Concat(cancelled, others), Abandoned: cancelled,
 	}
 }
 
 // unwanted are the invocations that a worker is to stop. Their jobs were cancelled or have ended, go on elsewhere, or were
 // forgotten in a restore.
-func (w *watch) unwanted(p *probe) (ids []string) {
+func (w *watch) unwanted(p *probe) (cancelled, others []string) {
 	w.mu.Lock()
 	var at job.WorkerInfo
 	if p.worker != nil {
@@ -247,16 +249,16 @@ func (w *watch) unwanted(p *probe) (ids []string) {
 			}
 			known[r.Dispatch.InvocationID] = true
 			if r.Cancelled != nil && !r.Dispatch.Settle {
-				ids = append(ids, r.Dispatch.InvocationID)
+				cancelled = append(cancelled, r.Dispatch.InvocationID)
 			}
 		}
 	})
 	for _, running := range at.Jobs {
 		if !known[running.InvocationID] {
-			ids = append(ids, running.InvocationID)
+			others = append(others, running.InvocationID)
 		}
 	}
-	return ids
+	return cancelled, others
 }
 
 // errLate is the error of a heartbeat without an answer in time. A later answer is ignored.
