@@ -206,6 +206,9 @@ func (r *runner) resultText(out *page) {
 	res := &r.result
 	for _, j := range res.Open {
 		fmt.Fprintf(out, "%s: job %d is not finished: %s\n", text.TableName(j.Target), j.ID, text.Standing(j))
+		if res.Master == "" && j.Progress.Stage != "build_parts" {
+			out.item("this stage starts over; if the next run gets no further, raise --timeout")
+		}
 	}
 	if len(res.Jobs)+len(res.Open) > 0 {
 		fmt.Fprintln(out)

@@ -54,7 +54,7 @@ func statusText(out *page, s api.Status) {
 	}
 	fmt.Fprintf(out, "\nJobs: %d running, %d waiting, %s online\n", s.RunningAll, s.Waiting, text.Counted(s.Workers, "worker"))
 	for _, j := range few(out, s.Running) {
-		out.item("job %d, %s: %s, for %s", j.ID, subjectOf(j), text.Happened(j), text.Duration(text.Took(j, out.now)))
+		out.item("job %d, %s: %s%s, for %s", j.ID, subjectOf(j), text.Happened(j), text.HowFar(j), text.Duration(text.Took(j, out.now)))
 	}
 	if gains := text.Gains(s.Gains); len(gains) == 0 {
 		fmt.Fprintln(out, "\nNothing was gained in the last 30 days.")

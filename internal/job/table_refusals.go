@@ -16,6 +16,7 @@ func (s *PlannerStatus) noteRefusals(r *Record, interval time.Duration) {
 		for i, b := range s.Backoffs {
 			if r.Creator == ActorSystem && b.Mutation == r.Spec.Mutation && b.Index == r.Target.IndexName {
 				s.Backoffs[i].Outcome = r.Result.Outcome
+				s.Backoffs[i].OutOfMemory = r.Memory > 0
 			}
 		}
 	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted:

@@ -101,6 +101,8 @@ type Backoff struct {
 	AddedRows int64 `cbor:"9,keyasint,omitzero" json:"-"`
 	// Outcome is that of the last job, if its worker has named one.
 	Outcome WorkerOutcome `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
+	// OutOfMemory says that the last job exceeded a worker's memory.
+	OutOfMemory bool `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.

@@ -95,6 +95,9 @@ func Estimate(e estimate.Estimate, chosen bool) string {
 	if e.TooLarge && chosen {
 		text += ", the smallest that it can build"
 	}
+	if e.OverBudget {
+		text += ".\nThat is more than any worker's --job-memory; raise it, or set a higher num_partitions"
+	}
 	if e.TooLarge {
 		return text + ".\nThat does not fit --max-size, and a larger index is not committed; raise the bound."
 	}

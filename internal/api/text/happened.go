@@ -134,6 +134,14 @@ func stageName(stage string) string {
 	return strings.ReplaceAll(stage, "_", " ")
 }
 
+// HowFar says how much of a job's present stage is done, as ", 40%, about 2 min left", or nothing.
+func HowFar(j api.Job) string {
+	if percent, known := Percent(j); known {
+		return fmt.Sprintf(", %d%%%s", int(percent), Left(j))
+	}
+	return Left(j)
+}
+
 // Left says how long a job's present stage will take, as ", about 2 min left", or nothing.
 func Left(j api.Job) string {
 	if j.Progress == nil || time.Duration(j.Progress.Left) < time.Second {

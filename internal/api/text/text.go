@@ -75,11 +75,7 @@ func Standing(j api.Job) string {
 	case j.Waiting():
 		return j.State.String() + ": " + Doing(j)
 	case !j.State.Terminal():
-		text := fmt.Sprintf("RUNNING on worker %d: %s", j.Dispatch.BackendID, Doing(j))
-		if percent, known := Percent(j); known {
-			text += fmt.Sprintf(", %d%%", int(percent))
-		}
-		return text + Left(j)
+		return fmt.Sprintf("RUNNING on worker %d: %s%s", j.Dispatch.BackendID, Doing(j), HowFar(j))
 	case j.State == job.StateUnknown && len(j.LateResults) > 0:
 		return "UNKNOWN: " + Happened(j)
 	case j.State == job.StateUnknown:

@@ -25,14 +25,14 @@ func vectorCost(kind indextype.Type, properties map[string]string, c indextype.C
 	raw := dimension * c.ElementBytes()
 	partitions := max(1, param("num_partitions", rows/indextype.PlainPartition))
 	compared := min(partitions, 256) // beyond that, Lance trains them as a tree, and searches them in a graph
-	cost := rowCost{micros: dimension * (0.07 + 0.0002*compared), memory: raw + 8, bytes: 2 + fileBytes/rows, partitions: partitions}
+	cost := rowCost{micros: dimension * (0.08 + 0.0002*compared), memory: raw + 8, bytes: 2 + fileBytes/rows, partitions: partitions}
 	switch name := string(kind); {
 	case strings.HasSuffix(name, "_SQ"):
 		cost.bytes += dimension
 	case strings.HasSuffix(name, "_RQ"):
 		bits := param("num_bits", defaultBits)
 		cost.bytes += 64*math.Ceil(dimension/64)*bits/8 + 20
-		cost.micros += dimension * 0.02 * (bits - 1)
+		cost.micros += dimension * 0.03 * (bits - 1)
 	case strings.HasSuffix(name, "_PQ"):
 		const trained = 256 * indextype.PQCodes // rows at most
 		cost.bytes += param("num_sub_vectors", math.Ceil(dimension/16))*param("num_bits", 8)/8 + dimension*4*indextype.PQCodes/rows

@@ -14,11 +14,12 @@ import (
 
 // Estimate is what a build will roughly take. The factors are from runs of pylance 15, and make bench-large checks them.
 type Estimate struct {
-	Type     indextype.Type `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
-	Seconds  float64        `json:"cpu_seconds" doc:"of all processors together, with verification"`
-	Memory   int64          `json:"memory_bytes" doc:"at the peak"`
-	Bytes    int64          `json:"bytes" doc:"the size of the index"`
-	TooLarge bool           `json:"too_large,omitzero" doc:"it exceeds max_size, and a larger index is not committed"`
+	Type       indextype.Type `json:"type" doc:"that it is for; if the worker chooses, the likeliest"`
+	Seconds    float64        `json:"cpu_seconds" doc:"of all processors together, with verification"`
+	Memory     int64          `json:"memory_bytes" doc:"at the peak"`
+	Bytes      int64          `json:"bytes" doc:"the size of the index"`
+	TooLarge   bool           `json:"too_large,omitzero" doc:"it exceeds max_size, and a larger index is not committed"`
+	OverBudget bool           `json:"over_budget,omitzero" doc:"no worker has so much memory for a job"`
 }
 
 const (
@@ -84,7 +85,8 @@ func Of(b Build, c indextype.Column) *Estimate {
 	}
 	return &Estimate{
 		Type: kind, Seconds: math.Round(fixed + rows*row.micros/1e6), Memory: int64(memory), Bytes: int64(rows * row.bytes),
-		TooLarge: b.Goal.MaxSize > 0 && rows*row.bytes > float64(b.Goal.MaxSize),
+		TooLarge:   b.Goal.MaxSize > 0 && rows*row.bytes > float64(b.Goal.MaxSize),
+		OverBudget: b.JobMemory > 0 && int64(memory) > b.JobMemory,
 	}
 }
 

@@ -21,7 +21,7 @@ func vectorMemory(room, column, index, sample, partitions float64) float64 {
 	buffers := min(column, room/4, 400*mb)
 	training := min(sample, room/4)
 	building := 3 * index / partitions
-	querying := min(index, room/4, 1024*mb)
+	querying := 1.5 * min(index, room/5, 1024*mb)
 	return libraries + buffers + max(training, building, querying)
 }
 

@@ -202,10 +202,10 @@ func (p *planner) schedule(c *Chore) {
 }
 
 // worthRetrying reports whether a catch-up ignores a backoff, since its cause may be gone. A refusal costs little to repeat,
-// except that of a build, which may come at its end.
+// except that of a build, which may come at its end. Each run may have another --job-memory.
 func worthRetrying(b job.Backoff) bool {
 	cheap := b.Outcome == job.OutcomeRefused && !b.Mutation.Builds()
-	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap)
+	return b.Cause != job.CauseCancelled && (b.Failures < attention || cheap || b.OutOfMemory)
 }
 
 // needsPerson reports whether retries are unlikely to end a backoff.
@@ -214,7 +214,7 @@ func needsPerson(b job.Backoff) bool {
 		return b.Cause == job.CausePermanent
 	}
 	// A compaction loses for as long as others write, which is no fault.
-	mayHaveLost := b.Mutation == mutation.Compact && (b.Outcome == job.OutcomeConflict || b.Outcome == "")
+	mayHaveLost := b.Mutation == mutation.Compact && (b.Outcome == job.OutcomeConflict || b.Outcome == "" && !b.OutOfMemory)
 	return b.Outcome == job.OutcomeRefused || b.Failures >= attention && !mayHaveLost
 }
 

@@ -5,7 +5,7 @@ operations.py    the table of job kinds; a new kind is one module and one line t
 commit.py        how a job commits at most once; settle.py finds out whether it did
 faults.py        what an error of Lance means; damage.py finds the file
 listing.py       a table's files with their sizes and times; history.py, its recent commits
-budget.py        how a job divides its memory; widths.py, how much a row takes
+budget.py        how a job divides its memory; widths.py, how much a row takes; pages.py, what does not fit
 indexes/         index types, and the jobs that create and drop an index
 quality/         queries an index, before its commit or in a check
 maintenance/     the idempotent jobs: optimize, compact, clean up

@@ -57,14 +57,19 @@ class Budget:
 
     @property
     def cache(self) -> int:
-        return self.room // 4
+        return self.room // 5
 
     @property
     def spare(self) -> int:
         """Return the free bytes that each heap keeps. Without them, half of a scan's time is page faults."""
         return self.share(8 * self.threads, MB, 64 * MB)
 
-    def pages(self, columns: int) -> int:
+    @property
+    def page(self) -> int:
+        """Return the most bytes of a page that is read at once. Lance holds it three times."""
+        return max(self.room // 6, 32 * MB)
+
+    def write_buffer(self, columns: int) -> int:
         """Return the bytes in which a writer gathers pages. Lance would take 8 MB for each column."""
         return min(8 * MB * columns, self.room // 4)
 

@@ -26,7 +26,7 @@ def settle(job: Job) -> Result:
         if end and job.request["mutation_type"] == "DROP":
             return dropped(guard, ds)
         if end and added(end[1]):
-            checkpoint.end(job, end[0])
+            checkpoint.end(job, committed=True)
             return committed(job, ds, "committed", *end)
         if end and gap:
             raise Failure(

@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import TypeVar
 
 import lance
+import pyarrow as pa
 from lance import LanceDataset
-from lance.file import LanceFileReader, LanceFileSession
+from lance.file import LanceFileReader, LanceFileSession, LanceFileWriter
 
 from engine import budget
 from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
@@ -208,6 +209,9 @@ class Files:
 
     def reader(self, path: str) -> LanceFileReader:
         return self._session.open_reader(self._prefix + path)
+
+    def writer(self, path: str, schema: pa.Schema, version: str) -> LanceFileWriter:
+        return self._session.open_writer(self._prefix + path, schema=schema, version=version)
 
     def delete(self, path: str) -> None:
         self._session.delete_file(self._prefix + path)

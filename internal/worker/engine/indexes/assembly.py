@@ -7,9 +7,10 @@ from typing import Any
 
 from lance import Index, LanceDataset
 
-from engine import budget
+from engine import budget, pages
 from engine.indexes import deltas, parts
 from engine.indexes.checkpoint import Checkpoint
+from engine.indexes.parameters import column_of
 from engine.indexes.recipe import SEED, Recipe
 from engine.job import Job
 from engine.outcome import Failure, Outcome, brief
@@ -72,13 +73,14 @@ class Assembly:
 
     def _part(self, fragments: list[int]) -> Index:
         arguments = {"fragment_ids": fragments, "progress_callback": self._advanced, **self.arguments}
-        if self.type in OWN_IDS:
-            return self.ds.create_index_uncommitted(**arguments)
-        name = str(uuid.uuid4())
-        self.checkpoint.expect(name)
+        if self.type not in OWN_IDS:
+            arguments["index_uuid"] = str(uuid.uuid4())
+            self.checkpoint.expect(arguments["index_uuid"])
         if self._seed:
-            return deltas.build(self.job, self.ds, self._seed, fragments, name)
-        return self.ds.create_index_uncommitted(index_uuid=name, **arguments)
+            return deltas.build(self.job, self.ds, self._seed, fragments, arguments["index_uuid"])
+        files = pages.large(self.job.table, self.ds, fragments, column_of(self.job, self.ds))
+        with pages.view(self.job.table, self.ds, files) as view:
+            return view.create_index_uncommitted(**arguments)
 
     def _advanced(self, progress: Any) -> None:
         if progress.unit == "rows" and progress.completed:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from lance import Index, LanceDataset
 
-from engine import budget, faults, widths
+from engine import budget, faults, pages, widths
 from engine.indexes import definition, parts
 from engine.indexes.assembly import Assembly
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.kinds import KINDS
-from engine.indexes.parameters import parameters
+from engine.indexes.parameters import column_of, parameters
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.job import Job
@@ -78,8 +80,7 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
         return in_one_piece(job, ds, recipe)
     loss = "was not spread over Ray" if job.cluster else "would have started over after an interruption"
     job.warnings.append(f"the build {loss}: {obstacle}")
-    if recipe.models:  # at least the choice and the training are kept
-        checkpoint.begin(recipe)
+    checkpoint.begin(recipe)  # at least the choice is kept
     return in_one_piece(job, ds, recipe, "build_whole")
 
 
@@ -96,14 +97,20 @@ def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> I
 def in_one_piece(job: Job, ds: LanceDataset, recipe: Recipe, stage: str = "") -> Index:
     job.supervisor.progress(stage or "building")  # Lance reports its training only afterwards
     budget.release()
-    segment = ds.create_index_uncommitted(
-        job.request["column_name"],
-        name=job.index,
-        replace=True,
-        fragment_ids=[fragment.fragment_id for fragment in ds.get_fragments()],
-        progress_callback=lambda p: job.supervisor.progress(stage or p.stage, p.completed or 0, p.total or 0, p.unit),
-        **recipe.arguments(),
-    )
+    fragments = [fragment.fragment_id for fragment in ds.get_fragments()]
+
+    def report(progress: Any) -> None:
+        job.supervisor.progress(stage or progress.stage, progress.completed or 0, progress.total or 0, progress.unit)
+
+    with pages.view(job.table, ds, pages.large(job.table, ds, fragments, column_of(job, ds))) as view:
+        segment = view.create_index_uncommitted(
+            job.request["column_name"],
+            name=job.index,
+            replace=True,
+            fragment_ids=fragments,
+            progress_callback=report,
+            **recipe.arguments(),
+        )
     if recipe.type == "INVERTED":  # without this it has no files
         segment = ds.merge_existing_index_segments([segment])
     return segment

@@ -21,6 +21,7 @@ from engine.indexes.recipe import Recipe
 from engine.indexes.shelf import MERGED, PART, PLAN, Note, Shelf, folder_of
 from engine.indexes.sources import Sources, digest
 from engine.job import Job
+from engine.outcome import Failure, Outcome
 
 FORMAT = 1  # a checkpoint of another format, or of another pylance, is built again
 TRAINED_ON = 0.5  # of the rows must have been there when the models were trained
@@ -39,6 +40,7 @@ class Checkpoint:
         self.recipe: Recipe | None = None
         self.missed: dict[str, float] = {}  # the recall of each choice that was built in vain
         self._name = ""
+        self._owner = ""  # stands in the plan, until another attempt goes on from it
         self._plan: Note = {}
         for name, plan in self.shelf.notes(PLAN):
             self._announce()
@@ -88,11 +90,13 @@ class Checkpoint:
             self.recipe = recipe
             self._name = str(uuid.uuid4())
             self._plan = self._planned(recipe)
-        latest = {"goal": self._goal(), "missed": self.missed, "guard": Guard(self.job).id}
-        self.shelf.write(PLAN, self._name, self._plan | latest)
+        self._owner = str(uuid.uuid4())
+        latest = {"owner": self._owner, "goal": self._goal(), "missed": self.missed, "guard": Guard(self.job).id}
+        self.shelf.take_over({self._name: self._plan | latest})
 
     def clear(self) -> None:
         self.recipe = None
+        self._owner = ""
         self.job.resumed = 0
         self.shelf.empty()
 
@@ -167,27 +171,23 @@ class Checkpoint:
 
     @contextlib.contextmanager
     def verifying(self, segment: Index) -> Iterator[None]:
-        """Note the whole index while it is tested, in case this process is killed. None with a note is committed."""
-        if not self.job.checkpointed:
+        """Note the whole index while it is tested, so that the next attempt removes it if this one is killed."""
+        if not self._owner:
             yield
             return
-        creates = self.job.request["mutation_type"] == "CREATE"
-        note = {"guard": Guard(self.job).id, "creates": creates, "version": self.ds.version}
-        self.shelf.write(MERGED, segment.uuid, note | {"invocation": self.job.request.get("invocation_id")})
+        self.shelf.write(MERGED, segment.uuid, {})
         yield
-        self.shelf.forget(MERGED, segment.uuid)
+        with contextlib.suppress(FileNotFoundError):
+            self.shelf.forget(MERGED, segment.uuid)
+        if self._owner not in [plan.get("owner") for _, plan in self.shelf.notes(PLAN)]:  # see Shelf.take_over
+            raise Failure(Outcome.CONFLICT, "another build of this index or a cleanup has taken over", retry=True)
 
 
-def end(job: Job, committed: int = 0) -> None:
-    """Remove the checkpoint of a job that is over, with the whole indexes that no attempt can commit any more."""
+def end(job: Job, committed: bool = False) -> None:
+    """Remove the checkpoint of a job that is over, unless another job has gone on from it."""
     shelf = Shelf(job.table, folder_of(job.index))
     with contextlib.suppress(OSError, RuntimeError, ValueError):
-        for name, note in shelf.notes(MERGED):
-            beaten = note["version"] < committed and (note["creates"] or note["guard"] == Guard(job).id)
-            if beaten or note["invocation"] == job.request.get("invocation_id"):
-                shelf.discard(MERGED, name)
-        taken_over = any(plan.get("guard") != Guard(job).id for _, plan in shelf.notes(PLAN))
-        if committed or not taken_over:
+        if committed or all(plan.get("guard") == Guard(job).id for _, plan in shelf.notes(PLAN)):
             shelf.remove()
 
 

@@ -33,7 +33,7 @@ def create(job: Job) -> Result:
             checkpoint.end(job)
         raise
     if job.checkpointed or job.request.get("attempt", 1) > 1:
-        checkpoint.end(job, result["version"])
+        checkpoint.end(job, committed=True)
     return result
 
 

@@ -16,6 +16,7 @@ from typing import Any
 import lance
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
+from engine import pages
 from engine.clone import cloned
 from engine.commit import added, stub
 from engine.indexes.parameters import column_of
@@ -57,8 +58,9 @@ def build(job: Job, ds: LanceDataset, model: Seed, fragments: list[int], name: s
         )
         old = [stub(s.uuid, d.name) for d in empty.describe_indices() if d.name == job.index for s in d.segments]
         clone = LanceDataset.commit(empty, Transaction(empty.version, LanceOperation.CreateIndex([planted], old)))
-        clone.optimize.optimize_indices(index_names=[job.index], num_indices_to_merge=0)
-        commit = clone.read_transaction(clone.version)
+        with pages.view(job.table, clone, pages.large(job.table, ds, fragments, column_of(job, ds))) as view:
+            view.optimize.optimize_indices(index_names=[job.index], num_indices_to_merge=0)
+            commit = view.read_transaction(view.version)
         (part,) = added(commit) if commit else []
         if set(part.fragment_ids) != set(fragments):
             raise ValueError("Lance has indexed other fragments than those of the part")

@@ -77,10 +77,23 @@ class Shelf:
         self.table.discard(f"_indices/{name}")
         self.forget(kind, name)
 
+    def take_over(self, plans: dict[str, Note]) -> None:
+        """Replace the plans, and remove the whole indexes that their owners were testing.
+
+        An owner that is still alive removes its note, and commits only if the plan is its own after that. So an index
+        that has a note before and after the replacement is never committed.
+        """
+        tested = set(self.names(MERGED))
+        for name, plan in plans.items():
+            self.write(PLAN, name, plan)
+        for name in set(self.names(PLAN)) - plans.keys():
+            self.forget(PLAN, name)
+        for name in tested.intersection(self.names(MERGED)):
+            self.discard(MERGED, name)
+
     def empty(self) -> None:
         """Remove the plan and its parts. That is always safe, since only a merged copy of them is ever committed."""
-        for name in self.names(PLAN):
-            self.forget(PLAN, name)
+        self.take_over({})
         for name in self.names(PART):
             self.discard(PART, name)
 
@@ -90,7 +103,7 @@ class Shelf:
             self.table.discard(self._folder)
 
     def size(self) -> int:
-        folders = [self._folder, *(f"_indices/{name}" for name in self.names(PART))]
+        folders = [self._folder, *(f"_indices/{name}" for name in self.names(PART) + self.names(MERGED))]
         return sum(self.place.size(file) or 0 for folder in folders for file in self.place.under(folder))
 
     def abandoned(self, ds: LanceDataset) -> bool:

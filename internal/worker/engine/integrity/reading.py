@@ -11,11 +11,11 @@ from lance import LanceDataset
 from lance.file import LanceFileReader
 from lance.fragment import FragmentMetadata
 
-from engine import budget
+from engine import budget, pages
+from engine.fields import ids, is_blob
 from engine.integrity import sandbox
 from engine.integrity.flaws import CorruptError, File, Flaw, decoding, stands_alone
 from engine.integrity.lines import Location, Roots, Version
-from engine.maintenance.blobs import holds_blobs
 
 BATCH, MOST_ROWS = min(8 << 20, budget.current().batch), budget.current().rows(1)  # bytes and rows of a batch
 BUFFER = min(64 << 20, budget.current().read_ahead)  # bytes; Lance would read 2 GB ahead
@@ -26,14 +26,6 @@ ROW_IN_FRAGMENT = (1 << 32) - 1
 
 Found = dict[File, Flaw]
 Progress = Callable[[int], None]  # hears of bytes that were read
-
-
-def leaves(field: Any) -> set[int]:  # the stub of LanceField is incomplete
-    return set().union(*map(leaves, field.children())) or {field.id()}
-
-
-def ids(field: Any) -> set[int]:
-    return {field.id()}.union(*map(ids, field.children()))
 
 
 def columns_in(version: Version, fields: Iterable[int]) -> list[Any]:
@@ -48,10 +40,7 @@ def names(fields: list[Any]) -> dict[str, str]:
 
 
 def blob_columns(version: Version) -> list[Any]:
-    def legacy(field: Any) -> bool:
-        return "lance-encoding:blob" in field.metadata or any(map(legacy, field.children()))
-
-    return [field for field in version.ds.lance_schema.fields() if holds_blobs(field) or legacy(field)]
+    return list(filter(is_blob, version.ds.lance_schema.fields()))
 
 
 class Reader:
@@ -160,7 +149,10 @@ class Reader:
 def scan(ds: LanceDataset, fragments: list[int], **options: Any) -> Iterator[pa.RecordBatch]:
     chosen = [found for number in fragments if (found := ds.get_fragment(number))]
     ahead: dict[str, Any] = {"io_buffer_size": BUFFER, "batch_readahead": 4, "fragment_readahead": 4}
-    yield from ds.scanner(fragments=chosen, **ahead, **options).to_batches()
+    if "filter" in options:  # a range would count only the rows that pass it
+        yield from ds.scanner(fragments=chosen, **ahead, **options).to_batches()
+    else:
+        yield from pages.scan(ds, chosen, BATCH / options["batch_size"], **ahead, **options)
 
 
 def decode_rows(location: Location, options: dict[str, Any]) -> tuple[int, bool]:

@@ -10,6 +10,7 @@ import pyarrow as pa
 from lance import LanceOperation
 from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 
+from engine.fields import leaves
 from engine.integrity import reading
 from engine.integrity.flaws import CorruptError, File, decoding
 from engine.integrity.lines import Line, Version
@@ -108,7 +109,7 @@ def compacted_rows(
             continue
         position, written = found[0]
         columns = reading.columns_in(made, written.fields)
-        if not set().union(*map(reading.leaves, columns)) <= set(written.fields):
+        if not set().union(*map(leaves, columns)) <= set(written.fields):
             return None
         for source in filter(None, map(made.line.at, (tx.read_version, made.number - 1))):
             same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)

@@ -18,9 +18,9 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 from lance.optimize import Compaction, CompactionOptions, CompactionTask, RewriteResult
 
-from engine import budget, figures, widths
+from engine import budget, figures, pages, widths
+from engine.fields import leaves
 from engine.integrity import gates
-from engine.integrity.reading import leaves
 from engine.job import Job
 from engine.maintenance import copying, deferred, remap, tiers
 from engine.maintenance.blobs import Blobs, folder_of
@@ -151,7 +151,7 @@ class Run:
             "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
             "batch_size": budget.current().rows(self.row_bytes(ds, fragments)),
             "io_buffer_size": budget.current().read_ahead,
-            "data_cache_bytes": budget.current().pages(sum(len(leaves(field)) for field in ds.lance_schema.fields())),
+            "data_cache_bytes": budget.current().write_buffer(sum(map(len, map(leaves, ds.lance_schema.fields())))),
         }
 
     def row_bytes(self, ds: LanceDataset, fragments: list[FragmentMetadata]) -> int:
@@ -188,7 +188,7 @@ class Run:
         total = self.removed + sum(map(len, self.groups))
         self.job.supervisor.progress("compacting", self.removed + pending, total, "fragments")
         try:
-            result = task.execute(ds)
+            result = pages.compact(self.job.table, ds, task)
         except BaseException as error:
             if not lost(error):
                 raise

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine import budget, figures
+from engine import budget, figures, pages
 from engine.indexes import definition
 from engine.job import Job
 from engine.outcome import share
@@ -76,6 +76,9 @@ class Exam:
             if not vectors.is_vector(index):
                 return found | filters.measure(ds, index)
             space = vectors.space_of(self.job.request, ds, index)
+            timed = [fragment.fragment_id for fragment in vectors.scanned_part(space)]
+            large = pages.large(self.job.table, self.ds, timed, ds.lance_schema.field(space.column))
+            space = replace(space, large_pages=bool(large))
             found |= vectors.measure(self.job.request, space, index, self.workload(space))
             self._fetches = found.get("fetches_rows", False)
             warnings = found.setdefault("warnings", [])

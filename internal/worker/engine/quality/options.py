@@ -48,7 +48,7 @@ def tried(
         recall = truth.recall(graded)
         scans = [
             partial(space.scanner, replace(one.query, hidden=frozenset()), options, columns=read)
-            for one in graded[:TIMED]
+            for one in graded[: 1 if graded[0].answer.bytes_read > most / 2 else TIMED]
         ]
         took = timing.warm(scans)
         yield cast(QueryOptions, {**options, "recall": round(recall.value, 4), "query_ms": took})

@@ -13,7 +13,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from engine import budget
+from engine import budget, pages
 from engine.quality import columns
 from engine.quality.query import Hits, Query, Vector
 from engine.quality.selection import Region, Selection, in_share
@@ -127,7 +127,8 @@ class Pass:
     def run(self) -> list[Shortlist]:
         size = max(256, min(VALUES // self.space.dimension, 4096))
         read = {"vector": columns.quoted(self.space.column)}
-        batches = self.space.ds.scanner(read, with_row_id=True, batch_size=size, **STREAMED).to_batches()
+        ds, width = self.space.ds, 4 * self.space.dimension
+        batches = pages.scan(ds, ds.get_fragments(), width, columns=read, with_row_id=True, batch_size=size, **STREAMED)
         with ThreadPoolExecutor(THREADS) as pool:
             list(pool.map(self.take_from, [batches] * THREADS))
         copies = [frozenset(rows) for rows in self.copies]

@@ -43,6 +43,7 @@ class Space:
     metric: str
     reader: int = CURRENT  # the application's Lance, whose defaults the searches have
     segments: list[str] | None = None  # of the index to search, where the column has several
+    large_pages: bool = False  # so a search without the index would exceed the budget
 
     @property
     def type(self) -> pa.DataType:

@@ -21,6 +21,7 @@ from engine.quality.space import THREADS, Options, Space
 QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
 TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
 Z = 1.96
+WIDE_PROBES = 200  # a query with more fills the processors by itself, and holds many partitions at once
 LEAST_ASKED = 12  # queries, however much they read
 
 
@@ -117,7 +118,8 @@ class Graded:
 def ask(space: Space, queries: Sequence[Query], options: Options | None = None, most: float = math.inf) -> list[Answer]:
     """Ask the index, until the queries have read the most bytes: one that probes widely can read all of it."""
     answers: list[Answer] = []
-    with ThreadPoolExecutor(THREADS) as pool:
+    wide = (options or {}).get("nprobes", 0) > WIDE_PROBES
+    with ThreadPoolExecutor(1 if wide else THREADS) as pool:
         for start in range(0, len(queries), LEAST_ASKED):
             if sum(answer.bytes_read for answer in answers) > most:
                 break

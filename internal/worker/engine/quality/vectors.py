@@ -10,7 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from lance import LanceDataset
+from lance.fragment import LanceFragment
 
+from engine import budget
 from engine.indexes.definition import is_vector as is_vector_type
 from engine.indexes.definition import type_of
 from engine.outcome import brief, share
@@ -182,8 +184,16 @@ def loses_nearest(space: Space, query: Query, limit: int) -> bool:
     return set(space.search(Query(query.vector, k=limit)).rows).isdisjoint(nearest)
 
 
+def scanned_part(space: Space) -> list[LanceFragment]:
+    return columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
+
+
 def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index."""
-    part = columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
+    if space.large_pages:  # to read the vectors is most of it
+        rows = min(space.ds.count_rows(), 1 + budget.current().page // (4 * space.dimension))
+        took = timing.settled(partial(space.ds.scanner, {"vector": columns.quoted(space.column)}, limit=rows))
+        return took * space.ds.count_rows() / rows
+    part = scanned_part(space)
     took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True))
     return took * timing.times_larger(space.ds, part)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,7 +13,10 @@ from engine.table import Table
 
 # Fields of Lance's protobuf messages.
 INDEX_SECTION, READER_FLAGS, WRITER_FLAGS = 6, 9, 10  # of Manifest
-CONFIG = 16  # of Manifest
+FRAGMENTS, CONFIG, BASES = 2, 16, 18  # of Manifest
+FILES = 2  # of DataFragment
+FILE_PATH, FILE_SIZE, FILE_BASE = 1, 6, 7  # of DataFile
+BASE_ID, BASE_PATH = 1, 4  # of BasePath
 SEGMENT_ID, SEGMENT_NAME = 1, 3  # of IndexMetadata
 VARINT, DELIMITED, WIDTHS = 0, 2, {1: 8, 5: 4}  # wire types
 LENGTH = 4  # bytes before each message of the file
@@ -71,6 +74,30 @@ def top(ds: LanceDataset) -> dict[int, Any]:
 def with_setting(ds: LanceDataset, key: str, value: str) -> bytes:
     """Return the manifest with one more entry in its config."""
     return ds._ds.serialized_manifest() + delimited(CONFIG, delimited(1, key.encode()) + delimited(2, value.encode()))
+
+
+def with_files_in(ds: LanceDataset, folder: str, sizes: dict[str, int]) -> bytes:
+    """Return the manifest with some data files, given by their new sizes, in another base. The last value counts."""
+    base = max(ds.base_paths(), default=0) + 1
+
+    def moved(file: bytes) -> bytes:
+        size = sizes.get(dict(fields(file))[FILE_PATH].decode())
+        return file if size is None else file + numeric(FILE_SIZE, size) + numeric(FILE_BASE, base)
+
+    changed = mapped(ds._ds.serialized_manifest(), FRAGMENTS, lambda fragment: mapped(fragment, FILES, moved))
+    return changed + delimited(BASES, numeric(BASE_ID, base) + delimited(BASE_PATH, folder.encode()))
+
+
+def mapped(message: bytes, number: int, change: Callable[[bytes], bytes]) -> bytes:
+    """Change each value of one field, in a message without fields of a fixed width."""
+    return b"".join(
+        numeric(n, value) if isinstance(value, int) else delimited(n, change(value) if n == number else value)
+        for n, value in fields(message)
+    )
+
+
+def numeric(number: int, value: int) -> bytes:
+    return encoded(8 * number + VARINT) + encoded(value)
 
 
 def delimited(number: int, value: bytes) -> bytes:

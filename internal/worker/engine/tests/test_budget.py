@@ -12,9 +12,11 @@ import pytest
 from lance.indices import IndicesBuilder
 from lance.optimize import Compaction
 
-from engine import budget
+from engine import budget, pages
 from engine.budget import MB, Budget
+from engine.indexes import parts
 from engine.outcome import Outcome
+from engine.tests.conftest import rows
 from engine.tests.test_engine import request, run
 
 
@@ -37,6 +39,42 @@ def test_wide_rows_are_compacted_in_small_batches(tmp_path, monkeypatch, fragmen
     with mock.patch("engine.maintenance.compaction.Compaction", wraps=Compaction) as compaction:
         assert run(request(ds.uri, "COMPACT"))["outcome"] == Outcome.DONE
     assert compaction.plan.call_args.args[1]["batch_size"] == 2 * MB // 100_000
+
+
+@pytest.mark.parametrize(("version", "stable"), [("2.0", False), ("2.1", True), ("2.2", False)])
+def test_large_pages_are_split_before_a_compaction(tmp_path, monkeypatch, version, stable):
+    monkeypatch.setattr(Budget, "page", 100)
+    ds = lance.write_dataset(
+        rows(600), tmp_path, max_rows_per_file=300, data_storage_version=version, enable_stable_row_ids=stable
+    )
+    ds.drop_columns(["text"])
+    ds.add_columns({"twice": "2 * id"})
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id % 8 = 0")
+    with mock.patch.object(pages, "copy", wraps=pages.copy) as copy:
+        end = run(request(ds.uri, "COMPACT"))
+    assert end["outcome"] == Outcome.DONE, end
+    assert (copy.call_count, len(list(tmp_path.glob("data/*")))) == (4, 5)
+    for where in (None, "id > 290 AND id < 310"):
+        before, after = (d.to_table(filter=where, with_row_id=stable) for d in (ds, lance.dataset(tmp_path)))
+        assert before == after
+
+
+@pytest.mark.parametrize(("kind", "part"), [("IVF_FLAT", parts.PART), ("IVF_FLAT", 1000), ("IVF_SQ", 1000)])
+def test_large_pages_are_indexed_from_copies_and_tested_in_ranges(uri, monkeypatch, kind, part):
+    monkeypatch.setattr(Budget, "page", 2000)
+    monkeypatch.setattr(parts, "PART", part)
+    monkeypatch.setattr(parts, "ROWS", 0)
+    ds = lance.dataset(uri)
+    ds.delete("id % 8 = 0")
+    ranges = list(pages.scan(ds, ds.get_fragments(), 40, with_row_id=True))
+    assert (max(map(len, ranges)), pa.Table.from_batches(ranges)) == (50, ds.to_table(with_row_id=True))
+    with mock.patch.object(pages, "copy", wraps=pages.copy) as copy:
+        end = run(request(uri, column="vector", kind=kind))
+    assert end["outcome"] == Outcome.DONE, end
+    assert end["measurements"][0]["recall"] > 0.95
+    after = lance.dataset(uri)
+    assert (copy.call_count, after.version, after.base_paths()) == (3, ds.version + 1, {})
 
 
 def test_a_smaller_training_sample_is_reported_and_not_inherited(uri, monkeypatch):

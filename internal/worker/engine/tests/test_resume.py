@@ -13,6 +13,7 @@ import pytest
 
 from engine import operations
 from engine.indexes import choice, parts, shelf, training
+from engine.indexes.verified import Verifier
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.table import Table
@@ -186,7 +187,24 @@ def test_a_kill_during_the_test_of_the_index_loses_no_part_and_leaves_no_copy(ur
     with monkeypatch.context() as killed:
         killed.setattr(Table, "discard", lambda *_: None)
         assert operations.run(request(uri), Watcher("verifying"))["retry"]
-    assert finish(uri, invocation_id="next")["build_parts"] == ROWS
+    before = folders(uri)
+    interrupt(uri)
+    assert len(before - folders(uri)) == 1
+    assert finish(uri)["build_parts"] == ROWS
+
+
+def test_an_attempt_that_was_taken_over_commits_nothing(uri, monkeypatch):
+    """The other one has decided to remove the merged index, and may do so at any time."""
+    measure = Verifier.measure
+
+    def overtaken(*arguments):
+        with monkeypatch.context() as slow:
+            slow.setattr(shelf.Shelf, "discard", lambda *_: None)
+            interrupt(uri)
+        return measure(*arguments)
+
+    monkeypatch.setattr(Verifier, "measure", overtaken)
+    assert (operations.run(request(uri), Supervisor())["outcome"], coverage(uri)) == (Outcome.CONFLICT, [])
 
 
 def test_abandoned_parts_are_removed(uri, monkeypatch):
