@@ -60,6 +60,11 @@ class Budget:
         return self.room // 5
 
     @property
+    def largest_cache(self) -> int:
+        """A query holds its partitions anyway, so it costs little more to keep them for the next one."""
+        return 2 * self.room // 3
+
+    @property
     def spare(self) -> int:
         """Return the free bytes that each heap keeps. Without them, half of a scan's time is page faults."""
         return self.share(8 * self.threads, MB, 64 * MB)
@@ -90,7 +95,10 @@ class Budget:
         }
         if self.room < 4 * THREAD * self.threads:  # Lance then builds one partition in each thread, not many
             sizes["LANCE_SHUFFLE_MAX_PRELOADED_OFFSETS_BYTES"] = 0
-        return {name: str(size) for name, size in sizes.items()} | {"ARROW_DEFAULT_MEMORY_POOL": "system"}
+        words = {"ARROW_DEFAULT_MEMORY_POOL": "system"}
+        if self.cache < 1024 * MB:  # these columns of a large index would leave no room for its partitions
+            words["LANCE_RQ_RESIDENT_COLUMNS"] = "off"
+        return {name: str(size) for name, size in sizes.items()} | words
 
 
 def current() -> Budget:

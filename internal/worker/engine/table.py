@@ -30,10 +30,9 @@ T = TypeVar("T")
 
 def new_session(index_cache: int = 0) -> lance.Session:
     """Make a session whose caches fit the budget. Only one that serves queries needs to cache much of an index."""
-    most = budget.current().cache
-    return lance.Session(
-        index_cache_size_bytes=min(index_cache or most // 4, most), metadata_cache_size_bytes=most // 4
-    )
+    small = budget.current().cache // 4
+    indexes = min(index_cache or small, budget.current().largest_cache)
+    return lance.Session(index_cache_size_bytes=indexes, metadata_cache_size_bytes=small)
 
 
 class Sessions:

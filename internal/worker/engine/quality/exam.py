@@ -86,6 +86,8 @@ class Exam:
             for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
                 if columns.spelled(ds, name).lower() not in tested:
                     warnings.append(f"no filter on {name} could be tested, so a synthetic category stands in for it")
+            if found.get("cold_bytes", 0) > budget.current().largest_cache:
+                warnings.append("the query times are too long, since the job had no room to cache the index")
             if space.segments:
                 warnings.append("the column has several vector indexes, and a search uses only one; drop the others")
             if "HNSW" in found["type"] and space.reader < GOOD_GRAPHS:

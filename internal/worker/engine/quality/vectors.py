@@ -30,7 +30,8 @@ DEFAULT_TARGET = 0.95
 TIMED = 9  # queries
 FEW = 50  # queries that tell a wrong index from a coarse one
 SCANNED = 128 << 20  # values, from which the time of a scan is extrapolated
-CACHE = 1 << 30
+READS = 1 << 30
+CACHE = min(READS, budget.current().cache)
 # An index is wrong if it loses the nearest row of so many queries, and so many of its rows are worse than random ones.
 LOST, STRAY, WIDE = 0.25, 0.1, 100
 
@@ -125,7 +126,7 @@ def summary(found: Measurement) -> str:
 
 def reads(index: IndexDescription) -> int:
     """Return the bytes that the queries of one case may read."""
-    return max(CACHE, index.total_size_bytes or 0)
+    return max(READS, index.total_size_bytes or 0)
 
 
 def filtered(space: Space, cases: Sequence[Case], plain: Recall, most: int) -> Measurement:
