@@ -69,7 +69,7 @@ func TestTheTimeLeftIgnoresWhatEarlierAttemptsDid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tk task
 		tk.show(1, event{Stage: "build_parts", Done: 60, Total: 100})
-		time.Sleep(time.Minute)
+		await.Pass(time.Minute)
 		tk.show(1, event{Stage: "build_parts", Done: 70, Total: 100})
 		if left := tk.progress().GetLeftMs(); left != 180_000 {
 			t.Errorf("%d ms are left", left)

@@ -149,7 +149,7 @@ class Reader:
 def scan(ds: LanceDataset, fragments: list[int], **options: Any) -> Iterator[pa.RecordBatch]:
     chosen = [found for number in fragments if (found := ds.get_fragment(number))]
     ahead: dict[str, Any] = {"io_buffer_size": BUFFER, "batch_readahead": 4, "fragment_readahead": 4}
-    if "filter" in options:  # a range would count only the rows that pass it
+    if options.keys() & {"filter", "offset", "limit"}:  # they apply to the whole scan, not to each range
         yield from ds.scanner(fragments=chosen, **ahead, **options).to_batches()
     else:
         yield from pages.scan(ds, chosen, BATCH / options["batch_size"], **ahead, **options)

@@ -208,7 +208,7 @@ def test_an_optimize_leaves_alone_what_it_would_ruin(uri):
     assert measured(checked(uri))["recall"] < before - 0.1, "Lance is fixed, and the guard can go"
 
 
-def other_rows(uri, tmp_path, build, job, ds, recipe):
+def other_rows(uri, tmp_path, build, job, ds, recipe, _checkpoint):
     """Build over the same rows in another order, as after a rewrite that the index has not followed."""
     rows = ds.to_table()
     other = lance.write_dataset(rows.take(np.roll(range(len(rows)), 1)), tmp_path / "other", max_rows_per_file=1000)
@@ -218,7 +218,7 @@ def other_rows(uri, tmp_path, build, job, ds, recipe):
     return replace(segment, dataset_version=ds.version)
 
 
-def cut_off(uri, _, build, job, ds, recipe):
+def cut_off(uri, _, build, job, ds, recipe, _checkpoint):
     segment = build(job, ds, recipe)
     for file in Path(f"{uri}/_indices/{segment.uuid}").iterdir():
         file.write_bytes(file.read_bytes()[:-100] + bytes(100))
