@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
-from engine import faults
+from engine import budget, faults
 from engine.indexes.definition import type_of
 from engine.outcome import brief
 from engine.protocol import Measurement
@@ -28,7 +28,7 @@ SAMPLE = 256  # rows from which the filters take their values
 # Of a larger table, fragments with so many rows or a hundredth are compared. A zone map is built in one scan, and
 # each query of it may be another.
 ROWS, SHARE = 1_000_000, 100
-BATCH = 65_536
+BATCHES = 8  # of the usual size in one, since these scans keep only row ids
 CAN_IGNORE = "ignored_scalar_indices" in inspect.signature(LanceDataset.scanner).parameters  # from pylance 15 on
 SHOWN = 120  # characters of a filter in a message
 MIXER, HALF = pa.scalar(0x9E3779B97F4A7C15, pa.uint64()), pa.scalar(32, pa.uint64())
@@ -55,6 +55,7 @@ class Part:
 
     def __init__(self, ds: LanceDataset, index: IndexDescription, fragments: list[LanceFragment]) -> None:
         self.ds, self.index, self.fragments = ds, index, fragments
+        self.batch = BATCHES * budget.current().rows(1)
         others = [other.name for other in ds.describe_indices() if other.name != index.name]
         self.alone: dict[str, Any] = {"ignored_scalar_indices": others} if CAN_IGNORE else {}
 
@@ -64,7 +65,7 @@ class Part:
             with_row_id=True,
             filter=where,
             fragments=self.fragments,
-            batch_size=BATCH,
+            batch_size=self.batch,
             use_scalar_index=indexed,
             **self.alone,
         )
@@ -91,7 +92,8 @@ class Part:
         """Evaluate all filters in one pass."""
         matches = [Rows() for _ in filters]
         tests = {f"test{i}": where for i, where in enumerate(filters)}
-        for batch in self.ds.scanner(tests, with_row_id=True, fragments=self.fragments, batch_size=BATCH).to_batches():
+        scanner = self.ds.scanner(tests, with_row_id=True, fragments=self.fragments, batch_size=self.batch)
+        for batch in scanner.to_batches():
             for name, rows in zip(tests, matches, strict=True):
                 rows.add(batch["_rowid"].filter(batch[name]))
         return matches
@@ -126,6 +128,7 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
         if faults.about_storage(error) or not columns.blames_index(error):
             raise
         return untested(f"{sampled} cannot be evaluated: {brief(error)}")
+    part.batch = BATCHES * budget.current().rows(BATCHES * values.nbytes / max(1, len(values)))
     filters = predicates.FILTERS[kind](column, values) if len(values) else []
     if kind in predicates.KNOW_NULLS:
         filters.append(f"{column} IS NULL")
