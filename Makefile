@@ -228,6 +228,17 @@ twins: build pylance $(TWINS:=/done) ## Maintained tables against untouched copi
 repairs: build pylance $(TWINS:=/done) ## Repaired tables against untouched copies, in releases of LanceDB; LONG=1
 	for twin in $(TWINS); do LANCEDB_LOG=error "$$twin/bin/python3" internal/test/twins/repairs.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)'; done
 
+HYPOTHESIS := 6.179.0
+HISTORIES = '$(LANCEMASTER_PYTHON)' -B internal/test/histories/histories.py
+HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
+
+.PHONY: histories hypothesis
+histories: hypothesis $(HISTORY_CLIENTS:=/done) ## Random writes, jobs, damage, repair and undo against a model; N=200, SEED=n, ENGINE=revision, REPLAY=steps, KEEP_GOING=1, SHRINK=1, VERBOSE=1
+	@$(HISTORIES) $(HISTORY_CLIENTS) --engine '$(ENGINE)' --replay '$(REPLAY)' $(if $(N),--count $(N)) $(if $(SEED),--seed $(SEED)) \
+		$(if $(KEEP_GOING),--keep-going) $(if $(SHRINK),--shrink) $(if $(VERBOSE),--verbose)
+hypothesis: pytest
+	@'$(LANCEMASTER_PYTHON)' -c 'import hypothesis as h; assert h.__version__ == "$(HYPOTHESIS)"' 2>/dev/null || $(PIP_INSTALL) hypothesis==$(HYPOTHESIS)
+
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
 MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))

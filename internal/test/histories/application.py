@@ -1,0 +1,130 @@
+"""An application of any LanceDB release. Each input line names a function and its arguments; each gets an answer."""
+
+from __future__ import annotations
+
+import json
+import sys
+import warnings
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import lancedb
+import pyarrow as pa
+
+from values import DIMENSION, FIRST_KEY, INDEX_TYPES, NEIGHBOURS, WORDS, Row
+
+ALL = 100_000  # as a limit
+SCHEMA = pa.schema(
+    {
+        "id": pa.int64(),
+        "seed": pa.int64(),
+        "note": pa.int64(),
+        "kind": pa.int64(),
+        "text": pa.string(),
+        "vector": pa.list_(pa.float32(), DIMENSION),
+    }
+)
+Rows = list[list[int]]
+
+
+def opened(path: Path) -> Any:
+    """Open a table on a new connection, whose cache can hide no damage."""
+    return lancedb.connect(path.parent).open_table(path.stem)
+
+
+def arrow(rows: Rows) -> pa.Table:
+    columns = {}
+    for name in SCHEMA.names:
+        columns[name] = [getattr(Row(*row), name) for row in rows]
+    return pa.table(columns, SCHEMA)
+
+
+def fetch(query: Any, limit: int = ALL) -> Rows:
+    found = query.select(list(Row._fields)).limit(limit).to_arrow().to_pylist()
+    return [[row["id"], row["seed"], row["note"]] for row in found]
+
+
+class Application:
+    def __init__(self) -> None:
+        self.held: Any = None  # the long-lived handle
+
+    def create(self, path: Path, stable: bool, rows: Rows) -> None:
+        options = {"new_table_enable_stable_row_ids": "true"} if stable else None
+        database = lancedb.connect(path.parent, storage_options=options)
+        database.create_table(path.stem, arrow(rows) if rows else None, schema=SCHEMA)
+
+    def append(self, path: Path, rows: Rows) -> None:
+        opened(path).add(arrow(rows))
+
+    def overwrite(self, path: Path, rows: Rows) -> None:
+        opened(path).add(arrow(rows), mode="overwrite")
+
+    def upsert(self, path: Path, rows: Rows) -> None:
+        opened(path).merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(arrow(rows))
+
+    def update(self, path: Path, where: str, note: int) -> None:
+        opened(path).update(where=where, values={"note": note})
+
+    def delete(self, path: Path, where: str) -> None:
+        opened(path).delete(where)
+
+    def restore(self, path: Path, version: int) -> None:
+        opened(path).restore(version)
+
+    def tag(self, path: Path, name: str, version: int) -> None:
+        opened(path).tags.create(name, version)
+
+    def index(self, path: Path, column: str) -> None:
+        table = opened(path)
+        if column == "vector":
+            table.create_index(index_type=INDEX_TYPES[column], num_partitions=1)
+        elif column == "text":
+            table.create_fts_index(column, use_tantivy=False, replace=True)
+        else:
+            table.create_scalar_index(column, index_type=INDEX_TYPES[column])
+
+    def optimize(self, path: Path, cleanup: bool) -> None:
+        opened(path).optimize(cleanup_older_than=timedelta(0) if cleanup else None)
+
+    def hold(self, path: Path) -> None:
+        self.held = opened(path)
+
+    def held_append(self, _: Path, rows: Rows) -> None:
+        self.held.add(arrow(rows))
+
+    def scan(self, path: Path, version: int | str | None = None) -> Rows:
+        table = opened(path)
+        if version:
+            table.checkout(version)
+        return fetch(table.search())
+
+    def query(self, path: Path, columns: list[str]) -> dict[str, Rows]:
+        """Return all rows, and the answer to one query on each of the columns."""
+        table = opened(path)
+        answers = {"scan": fetch(table.search())}
+        if "id" in columns:
+            answers["id"] = fetch(table.search().where(f"id >= {FIRST_KEY}"))
+        if "kind" in columns:
+            answers["kind"] = fetch(table.search().where("kind = 1"))
+        if "text" in columns:
+            answers["text"] = fetch(table.search(WORDS[0], query_type="fts", fts_columns="text"), 1000)
+        if "vector" in columns:
+            answers["vector"] = fetch(table.search([0.0] * DIMENSION, vector_column_name="vector"), NEIGHBOURS)
+        return answers
+
+
+def main() -> None:
+    warnings.simplefilter("ignore")
+    application = Application()
+    for line in sys.stdin:
+        name, path, *arguments = json.loads(line)
+        try:
+            answer = {"value": getattr(application, name)(Path(path), *arguments)}
+        except BaseException as error:  # a panic in Lance is no Exception
+            answer = {"error": repr(error)[:400]}
+        print(json.dumps(answer), flush=True)
+
+
+if __name__ == "__main__":
+    main()

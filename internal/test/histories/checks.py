@@ -1,0 +1,83 @@
+"""Compares what the application sees with the model."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterable
+
+from client import CallFailed
+from model import Rows, Violation
+from table import Table, tag_file
+from values import FIRST_KEY, NEIGHBOURS, WORDS, Row
+
+Answer = list[list[int]]
+
+
+def as_rows(answer: Answer) -> Rows:
+    return frozenset(Row(*row) for row in answer)
+
+
+def some(rows: Rows) -> str:
+    return f"{len(rows)} (ids {', '.join(str(row.id) for row in sorted(rows)[:4])})" if rows else "0"
+
+
+def compare(symptom: str, answer: Answer, expected: Iterable[Row]) -> None:
+    found = as_rows(answer)
+    right = frozenset(expected)
+    duplicates = len(answer) - len(found)
+    if found != right or duplicates:
+        detail = f"{some(right - found)} missing, {some(found - right)} unexpected, {duplicates} duplicates"
+        raise Violation(symptom, f"of {len(right)} rows, {detail}")
+
+
+def version_grows(table: Table) -> None:
+    newest = table.newest()
+    if newest < table.model.version:
+        raise Violation("a version number is free again", f"{table.model.version} was the newest, now {newest} is")
+    table.model.version = newest
+
+
+def answers(table: Table) -> None:
+    """Check a scan, and one query of each index."""
+    rows = table.model.rows
+    found = table.call("query", sorted(table.model.indexed))
+    compare("wrong rows", found["scan"], rows)
+    if "id" in found:
+        compare("wrong hits of the BTREE", found["id"], (row for row in rows if row.id >= FIRST_KEY))
+    if "kind" in found:
+        compare("wrong hits of the BITMAP", found["kind"], (row for row in rows if row.kind == 1))
+    if "text" in found:
+        compare("wrong hits of a text search", found["text"], (row for row in rows if row.text == WORDS[0]))
+    if "vector" in found:
+        hits = as_rows(found["vector"])
+        nearest = sorted(rows, key=lambda row: (row.distance, row not in hits))
+        compare("wrong hits of a vector search", found["vector"], nearest[:NEIGHBOURS])
+
+
+def tags(table: Table) -> None:
+    """Check that no tag names other rows, and that a whole version survives even if its tag was damaged."""
+    for name, number in table.model.tags.items():
+        whole = table.is_whole(number)
+        by_number = whole and table.is_damaged(tag_file(name))
+        try:
+            found = table.call("scan", number if by_number else name)
+        except CallFailed as failure:
+            if whole:
+                raise Violation("a tagged version is gone", f"{name}, version {number}: {failure}") from failure
+            continue
+        compare("a tag has other rows", found, table.model.versions[number].rows)
+
+
+def writable(table: Table) -> None:
+    """Append to a copy, since a commit to the table would change what the next steps meet."""
+    shutil.copytree(table.path, table.scratch, copy_function=shutil.copyfile)
+    try:
+        table.client.call("append", table.scratch, [Row(-1, 0, 0)])
+    finally:
+        shutil.rmtree(table.scratch)
+
+
+def indexes(table: Table, expected: set[str]) -> None:
+    table.record_version()
+    if table.model.indexed != expected:
+        raise Violation("wrong indexes", f"on {sorted(table.model.indexed)} instead of {sorted(expected)}")

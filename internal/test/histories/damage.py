@@ -1,0 +1,157 @@
+"""The steps that damage files, bring them back, or let time pass.
+
+The engine tells a crash from other damage by file times. Those that must not look like a crash are a day off, so that
+no verdict depends on the speed of the machine.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from pathlib import Path
+
+import lance
+
+from model import Incident, Skip
+from table import FOLDERS, Table, of_kind, tag_file
+
+DAY = 86_400
+CRASH = "a crash"
+AWAY = "a missing data folder"
+
+
+def crash(table: Table, writes: int, kinds: str, how: str) -> None:
+    """Lose the contents of some kinds of files of the last writes. Their names and times stay."""
+    lost = table.model.unsynced[-writes:]
+    files = []
+    synced_rows = table.model.rows
+    for write in lost:
+        files += of_kind(write.files, *(FOLDERS if kinds == "all" else kinds.split("+")))
+        synced_rows &= write.rows_before
+    begin(table, Incident(CRASH, files, synced_rows))
+    for file in files:
+        path = table.path / file
+        spoil(path, how, path.stat().st_mtime)
+
+
+def damage(table: Table, kind: str, back: int, how: str, when: str) -> None:
+    """Damage one file. Its time is after the last write, or long before it, as when a disk fails silently."""
+    model = table.model
+    files = model.versions[model.version].files + list(table.manifests().values())
+    files += [tag_file(name) for name in model.tags]
+    files.append(newest_transaction(table))
+    files = [file for file in of_kind(files, kind) if (table.path / file).exists()]
+    chosen = files[-back:][:1]
+    if kind in ("manifest", "tag") and how == "missing":  # that looks like a deliberate delete
+        how = "empty"
+    begin(table, Incident("later damage", chosen))
+    modified = time.time() + DAY
+    if when == "silently" and kind not in ("manifest", "tag"):
+        modified = min(path.stat().st_mtime for path in table.path.rglob("*")) - DAY
+    spoil(table.path / chosen[0], how, modified)
+
+
+def newest_transaction(table: Table) -> str:
+    manifest = (table.path / table.manifests()[table.model.version]).read_bytes()
+    for file in of_kind(table.files(), "transaction"):
+        if Path(file).name.encode() in manifest:
+            return file
+    return ""
+
+
+def half_copy(table: Table, count: int, how: str) -> None:
+    """Replace the table by a copy that is made a day later, and whose last data files are not complete."""
+    model = table.model
+    files = of_kind(model.versions[model.version].files, "data")[-count:]
+    begin(table, Incident("a half-done copy", files))
+    backdate_commits(table)
+    shutil.copytree(table.path, table.scratch, copy_function=shutil.copyfile)
+    shutil.rmtree(table.path)
+    table.scratch.rename(table.path)
+    model.holds_handle = False
+    for file in files:
+        spoil(table.path / file, how, time.time())
+
+
+def backdate_commits(table: Table) -> None:
+    """Move the timestamp inside each manifest a day back."""
+    manifests = table.manifests()
+    for version in lance.dataset(table.path).versions():
+        path = table.path / manifests[version["version"]]
+        seconds = int(version["timestamp"].timestamp())
+        path.write_bytes(path.read_bytes().replace(seconds_field(seconds), seconds_field(seconds - DAY)))
+
+
+def seconds_field(seconds: int) -> bytes:
+    """Encode the first field of a protobuf Timestamp, a varint of five bytes."""
+    groups = [seconds >> shift & 0x7F | 0x80 for shift in (0, 7, 14, 21)]
+    return bytes([0x08, *groups, seconds >> 28])
+
+
+def data_away(table: Table) -> None:
+    if not table.model.rows:
+        raise Skip
+    begin(table, Incident(AWAY, of_kind(table.files(), "data")))
+    shutil.rmtree(table.path / "data")
+
+
+def files_back(table: Table) -> None:
+    """End the incident without a repair: the copy completes, or the disk is mounted again."""
+    model = table.model
+    if not model.incident or model.incident.touched:
+        raise Skip
+    for file in model.incident.files:
+        path = table.path / file
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(model.incident.originals[file])
+    model.incident = None
+
+
+def age(table: Table, days: int) -> None:
+    """Let time pass. Files of later damage stay ahead, since the birth time of a manifest cannot be moved."""
+    for path in table.path.rglob("*"):
+        modified = path.stat().st_mtime
+        if modified < time.time() + DAY / 2:
+            os.utime(path, (modified, modified - days * DAY))
+
+
+def begin(table: Table, incident: Incident) -> None:
+    """Start an incident, and add all whole files to the backup copy."""
+    if not incident.files:
+        raise Skip
+    model = table.model
+    for file, content in table.contents().items():
+        if file in incident.files:
+            incident.originals[file] = content
+            model.originals.setdefault(file, content)
+        if of_kind([file], "manifest", "transaction") or not table.is_damaged(file):
+            copy = table.backup / file
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_bytes(content)
+    incident.lossless = is_redundant(table, incident.files)
+    model.incident = incident
+    table.log += [f"    {file}" for file in incident.files]
+
+
+def is_redundant(table: Table, files: list[str]) -> bool:
+    """Say whether the rows follow from other files. A manifest needs its transaction and the version before it."""
+    if of_kind(files, "data", "deletion"):
+        return False
+    manifests = table.manifests()
+    if manifests[max(manifests)] not in files:
+        return True
+    if of_kind(files, "transaction") or not newest_transaction(table):
+        return False
+    return all(number - 1 in manifests for number, file in manifests.items() if file in files)
+
+
+def spoil(path: Path, how: str, modified: float) -> None:
+    if how == "missing":
+        path.unlink()
+        return
+    size = path.stat().st_size
+    os.truncate(path, size // 2 if how == "cut" else 0)
+    if how == "zeroed":
+        os.truncate(path, size)
+    os.utime(path, (modified, modified))

@@ -1,0 +1,97 @@
+"""Plays steps on one table, and checks it after each. A step is a line of words, such as "upsert 50 10"."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import checks
+import damage
+import jobs
+import repairs
+import writes
+from client import Client
+from model import Skip, Violation, Write
+from table import Table
+
+
+def by_name(*functions: Callable[..., None]) -> dict[str, Callable[..., None]]:
+    return {function.__name__.replace("_", "-"): function for function in functions}
+
+
+APPLICATION = by_name(
+    writes.create,
+    writes.append,
+    writes.upsert,
+    writes.update,
+    writes.delete,
+    writes.overwrite,
+    writes.restore,
+    writes.tag,
+    writes.index,
+    writes.optimize,
+    writes.defer,
+    writes.hold,
+    writes.held_append,
+)
+OURS = by_name(jobs.build, jobs.drop, jobs.maintain, jobs.verify, repairs.repair, repairs.undo)
+EVENTS = by_name(damage.crash, damage.damage, damage.half_copy, damage.data_away, damage.files_back, damage.age)
+STEPS = APPLICATION | OURS | EVENTS
+WHILE_DAMAGED = ("append", "maintain", "repair", "files-back", "age")
+
+
+class History:
+    """Its first step names the release and the kind of row ids, as in "lancedb-0.42.1 stable"."""
+
+    def __init__(self, first: str, clients: dict[str, Client], folder: Path) -> None:
+        release, row_ids = first.split()
+        self.folder = Path(tempfile.mkdtemp(dir=folder))
+        self.table = Table(self.folder, clients[release], stable=row_ids == "stable")
+        self.table.log.append(first)
+        self.steps = [first]  # without the skipped ones
+        self.violation: Violation | None = None
+
+    def play(self, *steps: str) -> None:
+        """Play steps until one breaks a promise."""
+        for step in steps:
+            if self.violation:
+                return
+            self.steps.append(step)
+            self.table.log.append(step)
+            try:
+                self._step(*step.split())
+            except Skip:
+                self.steps.pop()
+                self.table.log.pop()
+            except Violation as violation:
+                self.violation = violation
+
+    def close(self) -> None:
+        shutil.rmtree(self.folder)
+
+    def _step(self, name: str, *words: str) -> None:
+        table = self.table
+        incident = table.model.incident
+        if incident and (name not in WHILE_DAMAGED or (name, incident.cause) == ("append", damage.AWAY)):
+            raise Skip
+        rows = table.model.rows
+        before = set(table.files())
+        STEPS[name](table, *(int(word) if word.isdigit() else word for word in words))
+        after = set(table.files())
+        if name not in APPLICATION or before - after:  # our jobs sync, and a crash does not undo a cleanup
+            table.model.unsynced.clear()
+        elif after != before:
+            table.model.unsynced.append(Write(rows, sorted(after - before)))
+        table.model.written |= table.model.rows
+        checks.version_grows(table)
+        if table.model.incident or (after == before and not incident):
+            return
+        table.record_version()
+        table.log.append(f"    version {table.model.version}, {len(table.model.rows)} rows")
+        checks.answers(table)
+        if name not in APPLICATION or before - after:
+            checks.tags(table)
+        if name in OURS:
+            checks.writable(table)

@@ -1,0 +1,96 @@
+"""Starts histories, finds out whose fault a failure is, and reports."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from client import Client
+from history import APPLICATION, History
+
+
+class Stop(BaseException):
+    """Ends the run. Hypothesis would replay the history after an Exception."""
+
+
+@dataclass
+class Runner:
+    clients: dict[str, Client]  # the current release first
+    folder: Path
+    command: str  # that replays a history
+    keep_going: bool
+    shrink: bool
+    verbose: bool
+    histories: int = 0
+    steps: int = 0
+    outcomes: Counter[str] = field(default_factory=Counter)
+    excused: Counter[str] = field(default_factory=Counter)
+    failures: dict[str, list[History]] = field(default_factory=lambda: defaultdict(list))
+
+    def start(self, first: str) -> History:
+        return History(first, self.clients, self.folder)
+
+    def replay(self, steps: list[str]) -> History:
+        history = self.start(steps[0])
+        history.play(*steps[1:])
+        return history
+
+    def finish(self, history: History) -> None:
+        history.close()
+        self.histories += 1
+        self.steps += len(history.steps)
+        self.outcomes.update(history.table.outcomes)
+        if self.verbose:
+            print(*history.table.log, history.violation or "passed", "", sep="\n")
+        if not history.violation:
+            return
+        if self.is_clients_fault(history):
+            self.excused[f"{history.steps[0]}: {signature(history)}"] += 1
+            return
+        self.failures[signature(history)].append(history)
+        print(f"history {self.histories}: {history.violation}\n    {self.replay_command(history)}", flush=True)
+        if not self.keep_going:
+            raise Stop
+
+    def is_clients_fault(self, history: History) -> bool:
+        """Say whether a step of the application fails alike on a twin that has met neither us nor damage."""
+        if history.steps[-1].split()[0] not in APPLICATION:
+            return False
+        own = [step for step in history.steps[1:] if step.split()[0] in APPLICATION]
+        return self.fails_alike([history.steps[0], *own], history) is not None
+
+    def fails_alike(self, steps: list[str], history: History) -> History | None:
+        other = self.replay(steps)
+        other.close()
+        return other if signature(other) == signature(history) else None
+
+    def shrunk(self, history: History) -> History:
+        """Leave out each step that the failure does not need. Hypothesis would take hundreds of replays."""
+        for position in range(len(history.steps) - 2, 1, -1):
+            steps = history.steps[:position] + history.steps[position + 1 :]
+            history = self.fails_alike(steps, history) or history
+        return history
+
+    def replay_command(self, history: History) -> str:
+        return f"{self.command} REPLAY='{'; '.join(history.steps)}'"
+
+    def report(self) -> None:
+        """Print the shortest history of each kind of failure, and what the run has covered."""
+        for name, histories in self.failures.items():
+            history = min(histories, key=lambda history: len(history.steps))
+            if self.shrink:
+                history = self.shrunk(history)
+            print(f"\n=== {name} ({len(histories)} histories)")
+            print(*history.table.log, f"FAILED: {history.violation}", self.replay_command(history), sep="\n")
+        print("\njobs and repair steps:", ", ".join(f"{name} {count}" for name, count in sorted(self.outcomes.items())))
+        for name, count in sorted(self.excused.items()):
+            print(f"{count} ended at a fault that LanceDB has on its own: {name}")
+        failed = sum(map(len, self.failures.values()))
+        print(f"histories: {self.histories} with {self.steps} steps, {failed} failed")
+
+
+def signature(history: History) -> str:
+    if not history.violation:
+        return ""
+    return f"{history.violation.symptom}, at {history.steps[-1].split()[0]}"
