@@ -50,7 +50,7 @@ func TestInterfaces(t *testing.T) {
 
 var (
 	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z-]+) `)
-	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S)?`)
+	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S+)?`)
 )
 
 // commands reads a released command's help, and has a line for each of its flags and those of its subcommands.
@@ -71,7 +71,9 @@ func commands(t *testing.T, words ...string) (lines []string) {
 	}
 	for _, m := range flagLine.FindAllStringSubmatch(flags, -1) {
 		for _, name := range strings.Fields(m[1] + " " + m[2]) {
-			if m[3] != "" {
+			if strings.Contains(m[3], "[=") {
+				name += " [VALUE]"
+			} else if m[3] != "" {
 				name += " VALUE"
 			}
 			lines = append(lines, strings.Join(words, " ")+" "+name)
@@ -86,6 +88,7 @@ func commands(t *testing.T, words ...string) (lines []string) {
 // accepts reports whether this build knows a usage like "job list --limit VALUE". Aliases and hidden flags count.
 func accepts(root *cobra.Command, usage string) bool {
 	usage, takesValue := strings.CutSuffix(usage, " VALUE")
+	usage, optional := strings.CutSuffix(usage, " [VALUE]")
 	words := strings.Fields(usage)
 	cmd, rest, err := root.Find(words[:len(words)-1])
 	if err != nil || len(rest) > 0 {
@@ -98,7 +101,7 @@ func accepts(root *cobra.Command, usage string) bool {
 	if len(name) == 1 {
 		f = cmd.Flags().ShorthandLookup(name)
 	}
-	return f != nil && takesValue == (f.NoOptDefVal == "")
+	return f != nil && takesValue == (f.NoOptDefVal == "") && (!optional || f.Value.Type() != "bool")
 }
 
 // declared lists the interfaces of a source tree. Other tests keep these files in step with the code.

@@ -23,6 +23,7 @@ const (
 	first  build = "releases/0.1.0"
 	second build = "releases/0.2.0"
 	third  build = "releases/0.3.0"
+	fourth build = "releases/0.4.0"
 	today  build = "."
 )
 

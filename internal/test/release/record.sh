@@ -52,6 +52,8 @@ rules:
     hours: 22:00-06:00 Europe/Berlin
     never: [cleanup, compact]
     oldest_reader: lancedb-0.30.0
+    fresh_handles: true
+    verify: 3d
 EOF
 
 lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
@@ -101,6 +103,18 @@ retry shows 'OPTIMIZE.*COMMITTED' job list --table lake/measured
 lancemaster keep lake/items --index id:bitmap --lag 10m --rows 500 --keep-versions 30d --hours '22:00-06:00 Europe/Berlin' \
   --never cleanup,compact,optimize
 
+# A repair after a crash, its undo, a check under a filter, and a rule with the fields of feature level 3.
+cp -r more/items.lance tables/crashed.lance
+manifests=(tables/crashed.lance/_versions/*.manifest)
+truncate --size 0 "${manifests[0]}"
+touch --date '1 hour ago' "${manifests[0]}"
+repair=$(lancemaster repair lake/crashed --yes -o json | sed -n 's/.*"job_id": *\([0-9]*\).*/\1/p')
+lancemaster undo "$repair" </dev/null
+lancemaster repair lake/crashed --yes
+lancemaster index check lake/measured --filter id
+lancemaster keep lake/crashed --repair --verify 3d --verify-bytes 2GB --fresh-handles --never cleanup,compact,optimize
+retry shows 'VERIFY.*DONE' job list --table lake/crashed --limit 1
+
 # Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 lancemaster settings set dispatch.paused=true
 submit() {
@@ -135,6 +149,8 @@ job show 4
 job history 4
 job show 8
 job show 9
+job show $repair
+job list --table lake/crashed
 job history $cancelled
 catalog list
 catalog show remote

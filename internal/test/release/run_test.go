@@ -24,10 +24,20 @@ func wantFields(t *testing.T, what string, released, now any) {
 	}
 }
 
-// A cron job of 0.3.0 goes on with today's program: the reports keep their fields, and the journal its rule and
+// A cron job of a release goes on with today's program: the reports keep their fields, and the journal its rule and
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()
+	for _, old := range []build{third, fourth} {
+		t.Run(filepath.Base(string(old)), func(t *testing.T) {
+			t.Parallel()
+			continueRuns(t, old)
+		})
+	}
+}
+
+func continueRuns(t *testing.T, old build) {
+	t.Helper()
 	upgraded, fresh := t.TempDir(), t.TempDir()
 	write := func(dir, rows string) { pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), rows) }
 	python := "--python=" + os.Getenv("LANCEMASTER_PYTHON")
@@ -35,7 +45,7 @@ func TestProgramsRun(t *testing.T) {
 	write(fresh, "2000")
 	for _, more := range []string{"--dry-run=true", "--dry-run=false"} {
 		var released, now any
-		third.decode(t, nil, &released, "run", upgraded, python, "--index", "vector", "--recall", "0.9", more)
+		old.decode(t, nil, &released, "run", upgraded, python, "--index", "vector", "--recall", "0.9", more)
 		today.decode(t, nil, &now, "run", fresh, python, "--index", "vector", "--recall", "0.9", more)
 		wantFields(t, "run "+more, released, now)
 	}
@@ -64,12 +74,12 @@ func TestProgramsRun(t *testing.T) {
 			History []struct{ Recall float64 }
 		}
 	}
-	third.decode(t, env, &table, "table", "show", "local/items")
+	old.decode(t, env, &table, "table", "show", "local/items")
 	if len(table.Quality) != 1 || len(table.Quality[0].History) != 1 || table.Quality[0].History[0].Recall < 0.9 {
 		t.Errorf("the measurements of the old build are %+v", table.Quality)
 	}
 	write(upgraded, "50")
 	for _, line := range []string{"run " + upgraded, "index check local/items", "table list", "status", "keep local/** --lag 10m"} {
-		third.must(t, env, strings.Fields(line)...)
+		old.must(t, env, strings.Fields(line)...)
 	}
 }
