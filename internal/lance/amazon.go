@@ -24,7 +24,7 @@ func (r *Reader) addProfile(ctx context.Context, options storage.Options) {
 	machine, _ := r.config(ctx) // if it is not valid, only credentials are missed
 	options[storage.S3Region] = cmp.Or(options[storage.S3Region], options[storage.S3DefaultRegion], machine.Region)
 	endpoint := aws.ToString(machine.BaseEndpoint)
-	if options.Endpoint() == "" {
+	if options.Endpoint() == "" && !options.PinsUsualEndpoint() {
 		options[storage.S3Endpoint] = endpoint
 	}
 	// Amazon's own tools take an endpoint of theirs as it is written.
@@ -120,7 +120,10 @@ func customerKeyOf(options storage.Options) (customerKey, error) {
 func addressing(bucket string, options storage.Options) (func(*s3.Options), error) {
 	virtual := options.On(storage.S3VirtualHosted)
 	if options.Endpoint() == "" {
-		return func(o *s3.Options) { o.UsePathStyle = !virtual && !strings.HasSuffix(bucket, directoryBucket) }, nil
+		return func(o *s3.Options) {
+			o.BaseEndpoint = nil // the machine's own is among the options, if it counts
+			o.UsePathStyle = !virtual && !strings.HasSuffix(bucket, directoryBucket)
+		}, nil
 	}
 	u, err := parseEndpoint(options.Endpoint(), options)
 	if err != nil {

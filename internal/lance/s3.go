@@ -26,6 +26,8 @@ type s3Store struct {
 	region *bucketRegion // nil: the store has no regions
 	payer  types.RequestPayer
 	key    customerKey
+
+	version *string // that get reads; nil: the current one
 }
 
 // customerKey is the key of SSE-C, which each read of an object has to bring. The zero value is none.
@@ -65,7 +67,7 @@ func (b *s3Store) list(ctx context.Context, q query) (listing, error) {
 func (b *s3Store) get(ctx context.Context, key string, from, to int64, tag string) ([]byte, string, error) {
 	span := fmt.Sprintf("bytes=%d-%d", from, to-1)
 	in := &s3.GetObjectInput{
-		Bucket: &b.name, Key: &key, Range: &span, RequestPayer: b.payer,
+		Bucket: &b.name, Key: &key, Range: &span, VersionId: b.version, RequestPayer: b.payer,
 		SSECustomerAlgorithm: b.key.algorithm, SSECustomerKey: b.key.key, SSECustomerKeyMD5: b.key.md5,
 	}
 	if tag != "" {

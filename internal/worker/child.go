@@ -46,6 +46,10 @@ type event struct {
 
 	Need int64 // of "memory": bytes, about; 0 is not known
 
+	URI  string // of "object_version"
+	Skip int
+	To   string
+
 	Figures map[string]int64 // of "figures" and "result"
 
 	Measurements []job.Measurement // of "result"

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
 
@@ -36,6 +37,8 @@ type task struct {
 	share    int64            // of memory, for a short job; to use more it must hold large
 	large    semaphore
 	grown    bool // it holds large
+
+	objects lance.Reader // downloads object versions
 
 	checkpointed bool // its build keeps a checkpoint in the table
 	abandons     bool // it only removes that
@@ -200,6 +203,8 @@ func (t *task) follow(c *child) event {
 			if !c.starved.Load() && t.mayCommit() {
 				c.send("commit")
 			}
+		case "object_version":
+			c.send(t.objectVersion(c, e))
 		case "again":
 			t.again()
 		case "result":

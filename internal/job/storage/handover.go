@@ -13,6 +13,9 @@ const DefaultPrefix = "lancemaster.default."
 // usualEndpoint is an option of a job. It says that the master has reached the provider itself, by no other endpoint.
 const usualEndpoint = "lancemaster.usual_endpoint"
 
+// PinsUsualEndpoint reports whether a job's options rule out the endpoint of the worker's machine.
+func (o Options) PinsUsualEndpoint() bool { return o[usualEndpoint] != "" }
+
 // HandOver returns the options that a master sends to a worker: the given ones, and how the master has resolved that the
 // store is addressed. The master's own credentials are never among them, and its loopback endpoint only for a worker on
 // the same machine.

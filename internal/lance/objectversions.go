@@ -1,0 +1,112 @@
+package lance
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+)
+
+const (
+	// blockTime bounds the download of one block.
+	blockTime = 2 * time.Minute
+	// maxVersionPages bounds the listing of one key's versions. The newest come first.
+	maxVersionPages = 10
+)
+
+// ObjectVersion names a noncurrent version of a table's file in a versioned bucket.
+type ObjectVersion struct {
+	Table string // its locator
+	File  string // the rest of the key, not escaped
+	Skip  int    // how many newer noncurrent versions to pass over; delete markers do not count
+}
+
+// Download writes an object version, and reports whether there is one. Only S3 is asked.
+func (r *Reader) Download(ctx context.Context, want ObjectVersion, options map[string]string, to io.Writer) (bool, error) {
+	at, _ := storage.Parse(want.Table)
+	if at.Provider != storage.S3 || want.Skip < 0 {
+		return false, nil
+	}
+	connected, err := inTime(ctx, storeTime, "", func(ctx context.Context) (objectStore, error) { return r.connect(ctx, at, options) })
+	store, isS3 := connected.(*s3Store)
+	if err != nil || !isS3 {
+		return false, err
+	}
+	key := (uri.UnescapePath(at.Path) + "/" + want.File)[1:]
+	versions, err := inTime(ctx, storeTime, "", func(ctx context.Context) ([]types.ObjectVersion, error) { return store.noncurrent(ctx, key) })
+	if err != nil || want.Skip >= len(versions) {
+		return false, needing("s3:ListBucketVersions", err)
+	}
+	err = store.download(ctx, versions[want.Skip], to)
+	return err == nil, needing("s3:GetObjectVersion", err)
+}
+
+// needing adds the permission to the error of a request that was denied.
+func needing(permission string, err error) error {
+	if denied(err) {
+		return &Error{Code: Unreadable, Reason: err.Error() + "; give the workers the permission " + permission}
+	}
+	return err
+}
+
+// noncurrent lists the earlier versions of exactly one key, the newest first.
+func (b *s3Store) noncurrent(ctx context.Context, key string) (found []types.ObjectVersion, _ error) {
+	in := &s3.ListObjectVersionsInput{Bucket: &b.name, Prefix: &key, RequestPayer: b.payer}
+	for range maxVersionPages {
+		page, err := inRegion(ctx, b.region, b.client.ListObjectVersions, in)
+		status := statusOf(err)
+		if status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed { // the store has no versioning
+			return nil, nil
+		}
+		if err != nil {
+			return nil, b.failure(ctx, err)
+		}
+		for _, v := range page.Versions {
+			if aws.ToString(v.Key) == key && !aws.ToBool(v.IsLatest) && aws.ToString(v.VersionId) != "" {
+				found = append(found, v)
+			}
+		}
+		if !aws.ToBool(page.IsTruncated) || aws.ToString(page.NextKeyMarker) != key {
+			break
+		}
+		in.KeyMarker = page.NextKeyMarker
+		in.VersionIdMarker = page.NextVersionIdMarker
+	}
+	slices.SortStableFunc(found, func(x, y types.ObjectVersion) int { // not every store keeps the order of S3
+		return aws.ToTime(y.LastModified).Compare(aws.ToTime(x.LastModified))
+	})
+	return found, nil
+}
+
+// download copies a version block by block, which bounds both memory and each wait.
+func (b *s3Store) download(ctx context.Context, v types.ObjectVersion, to io.Writer) error {
+	pinned := *b
+	pinned.version = v.VersionId
+	object := &storedObject{objectStore: &pinned, key: aws.ToString(v.Key), size: aws.ToInt64(v.Size)}
+	for from := int64(0); from < object.size; from += blockSize {
+		object.tag = "" // a version never changes
+		block, err := inTime(ctx, blockTime, "", func(ctx context.Context) ([]byte, error) {
+			return object.get(ctx, from, min(from+blockSize, object.size))
+		})
+		if errors.Is(err, fs.ErrNotExist) {
+			return &Error{Code: Unreadable, Reason: "the version was deleted after it was listed"}
+		}
+		if err != nil {
+			return err
+		}
+		if _, err := to.Write(block); err != nil {
+			return err
+		}
+	}
+	return nil
+}
