@@ -140,7 +140,7 @@ func TestDamage(t *testing.T) {
 		{"a fragment as number", file(one().num(2, 1), nil), ManifestDamaged, "fragment: wire type 0"},
 		{"rows past i64", file(one().raw(2, msg{}.num(4, 1<<63)), nil), ManifestDamaged, "fragment: rows: the number 9223372036854775808"},
 		{"rows past i64 in all", file(one().raw(2, msg{}.num(4, 1<<62)).raw(2, msg{}.num(4, 1<<62)), nil), ManifestDamaged, "make no sense"},
-		{"more deleted than there are", file(one().raw(2, msg{}.num(4, 2).raw(3, msg{}.num(4, 3))), nil), ManifestDamaged, "2 rows, 3 of them deleted"},
+		{"more deleted than there are", file(one().raw(13, msg{}.text(1, "lance")).raw(2, msg{}.num(4, 2).raw(3, msg{}.num(4, 3))), nil), ManifestDamaged, "2 rows, 3 of them deleted"},
 		{"a deletion file as number", file(one().raw(2, msg{}.num(3, 2)), nil), ManifestDamaged, "deletion file: wire type 0"},
 		{"a field as number", file(one().num(1, 1), nil), ManifestDamaged, "field description 2: wire type 0"},
 		{"a name as number", field(msg{}.num(2, 1)), ManifestDamaged, "field description 1: name: wire type 0"},
@@ -269,6 +269,7 @@ func TestRows(t *testing.T) {
 		{"deletions", []msg{fragment(10), fragment(10).raw(3, msg{}.num(4, 3))}, 17},
 		{"all deleted", []msg{fragment(10).raw(3, msg{}.num(4, 10))}, 0},
 		{"an old fragment", []msg{fragment(10), fragment(0)}, indextype.RowsUnknown},
+		{"the wrong counts of Lance 0.8.0", []msg{fragment(30).raw(3, msg{}.num(4, 70)), fragment(2)}, indextype.RowsUnknown},
 		{"old deletions", []msg{fragment(10).raw(3, nil), fragment(10)}, indextype.RowsUnknown},
 	} {
 		m := one()

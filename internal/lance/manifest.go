@@ -80,6 +80,8 @@ type decoder struct {
 	texts     int           // bytes of text kept so far
 	hasBlobs  bool          // a field has; Lance writes the fields before the fragments
 	uncounted bool          // a fragment does not say how many rows it has
+	miscount  error         // a fragment has more deleted rows than rows
+	hasWriter bool          // the manifest names its writer
 	byID      map[int32]int // field id to its place in dataset.Fields
 	depth     []int         // of each field
 }
@@ -160,7 +162,7 @@ func parseFooter(b []byte) (position int64, err error) {
 func (d *decoder) manifest(s *section) error {
 	wanted := func(field int32) bool {
 		switch field {
-		case 1, 2, 3, 6, 7, 9, 10, 12:
+		case 1, 2, 3, 6, 7, 9, 10, 12, 13:
 			return true
 		}
 		return false
@@ -194,6 +196,8 @@ func (d *decoder) manifest(s *section) error {
 			err = d.text(&file, v)
 			d.dataset.Transaction = transactionID(file)
 			return inPart("transaction file", err)
+		case 13:
+			d.hasWriter = true
 		}
 		return nil
 	})
@@ -217,7 +221,11 @@ func (d *decoder) checkManifest(named int64) error {
 		return fmt.Errorf("the file name stands for version %d and the manifest in it for version %d", named, d.version)
 	}
 	d.dataset.Version = named
-	if d.uncounted {
+	// Lance 0.8.0 noted wrong row counts. Lance ignores the counts of manifests that do not name their writer.
+	if d.miscount != nil && d.hasWriter {
+		return d.miscount
+	}
+	if d.uncounted || d.miscount != nil {
 		d.dataset.Rows = indextype.RowsUnknown
 	}
 	if d.hasTime {
@@ -268,13 +276,18 @@ func (d *decoder) fragment(v value) error {
 		if len(d.dataset.Fragments) >= maxKept {
 			return tooMuch("more than %d fragments", maxKept)
 		}
-		d.dataset.Fragments = append(d.dataset.Fragments, f)
+		kept := f
+		kept.Deleted = min(f.Deleted, f.Rows)
+		d.dataset.Fragments = append(d.dataset.Fragments, kept)
 	}
 	switch {
 	case f.Rows == 0, hasDeletions && f.Deleted == 0:
 		d.uncounted = true
 		return nil
-	case f.Deleted > f.Rows, f.Rows > math.MaxInt64-d.dataset.Rows:
+	case f.Deleted > f.Rows:
+		d.miscount = fmt.Errorf("a fragment has %d rows, %d of them deleted", f.Rows, f.Deleted)
+		return nil
+	case f.Rows > math.MaxInt64-d.dataset.Rows:
 		return fmt.Errorf("%d rows, %d of them deleted, make no sense", f.Rows, f.Deleted)
 	}
 	d.dataset.Rows += f.Rows - f.Deleted
