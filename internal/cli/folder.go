@@ -55,10 +55,22 @@ func (f folder) isTable() bool {
 	return isFolder(filepath.Join(dir, "_versions")) || isFolder(filepath.Join(dir, "_transactions")) // damage may have taken either
 }
 
+// isEmptyTable reports whether the folder is named like a table, but has no manifest.
+func (f folder) isEmptyTable() bool { return lance.IsEmptyFolder(string(f)) }
+
+func (f folder) emptyTableError() error {
+	return &statusError{status: exitFailed, message: "there is no Lance table at or below " + f.String(), next: lance.EmptyFolderAdvice(string(f))}
+}
+
 // resolved follows the links in a path.
 func (f folder) resolved() folder {
 	if dir, local := uri.LocalPath(string(f)); local {
-		if target, err := filepath.EvalSymlinks(dir); err == nil {
+		target, err := filepath.EvalSymlinks(dir)
+		if err != nil && lance.WasSetAside(dir) {
+			target, err = filepath.EvalSymlinks(filepath.Dir(dir))
+			target = filepath.Join(target, filepath.Base(dir))
+		}
+		if err == nil {
 			if locator, err := uri.Normalize(target); err == nil {
 				return folder(locator)
 			}

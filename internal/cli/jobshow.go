@@ -73,7 +73,7 @@ func jobReport(out *page, j api.Job) {
 		return
 	}
 	fmt.Fprintln(out)
-	reportText(out, r)
+	reportText(out, r, j.Spec.Integrity)
 	if r.Repairable() {
 		fmt.Fprintf(out, "next: %s\n", repairCommand(text.TableName(j.Target), j.Spec.Integrity, r))
 	}

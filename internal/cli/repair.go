@@ -25,9 +25,14 @@ func (a *cli) repairCmd() *cobra.Command {
 		Long: `Repair damaged tables, in the way that loses least. It verifies them, shows the plan with the rows that would be lost,
 and asks whether to go on; a script gives --yes. If the loss is another by then, it changes nothing.
 
-It sets damaged manifests aside, rebuilds damaged indexes, and takes damaged data files from --from or from an older
-version. Where rows cannot be brought back, it rolls back to the newest whole version, or drops the damaged fragments;
---strategy chooses. It deletes nothing, and prints the lancemaster undo that takes the repair back.
+It takes damaged files from --from, from their earlier versions in a versioned S3 bucket, or from an older version of
+the table, and rebuilds damaged indexes. It writes the newest manifests again from their transactions, or else fills
+their version numbers with the last whole version. Where rows cannot be brought back, it rolls back to the newest whole
+version, or drops the damaged fragments; --strategy chooses. It sets an empty NAME.lance folder aside. It deletes
+nothing, and prints the lancemaster undo that takes the repair back.
+
+If --from is a folder of tables, each table's copy is the one with the same relative path. A table that has none there
+is planned without a copy.
 
 ` + tablesHelp + `
 
@@ -35,6 +40,7 @@ Exit status: 0 repaired or no damage found, 1 failed or declined, 2 wrong usage 
 refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`,
 		Example: `  lancemaster repair ~/tables/items.lance
   lancemaster repair ~/tables/items.lance --from /backup/items.lance
+  lancemaster repair ~/tables --from s3://backup/tables
   lancemaster repair s3://lake/db --read-data --dry-run
   lancemaster repair lake/items --strategy rollback --yes`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -64,11 +70,9 @@ refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`
 func (v *verification) repair(ctx context.Context, yes bool) error {
 	err := v.verify(ctx)
 	var planned []*checkedTable
-	var loss integrity.Loss
 	for _, t := range v.inState(stateDamaged) {
 		if t.Report.Repairable() {
 			planned = append(planned, t)
-			loss = loss.Plus(t.Report.Plan.Loss)
 		}
 	}
 	if err != nil || len(planned) == 0 {
@@ -77,13 +81,13 @@ func (v *verification) repair(ctx context.Context, yes bool) error {
 	if err := v.tell(func(out *page) { v.findingsText(out, false) }); err != nil {
 		return err
 	}
-	cost := fmt.Sprintf("This repairs %s: %s", text.Counted(len(planned), "table"), text.Loss(loss))
+	cost := fmt.Sprintf("This repairs %s: %s", text.Counted(len(planned), "table"), totalLoss(planned))
 	if err := v.confirm(ctx, confirmation{"yes", yes, []string{cost}}); err != nil {
 		return v.end(ctx, err, func(*page) {})
 	}
 	var orders []*order
 	for _, t := range planned {
-		t.repair = &order{request: job.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Integrity: v.options.Accepting(t.Report)}}
+		t.repair = &order{request: job.Submission{Mutation: mutation.Repair, Table: t.verify.request.Table, Integrity: t.options.Accepting(t.Report)}}
 		orders = append(orders, t.repair)
 	}
 	err = v.carryOut(ctx, orders...)
@@ -91,4 +95,18 @@ func (v *verification) repair(ctx context.Context, yes bool) error {
 		v.take(t, t.repair)
 	}
 	return v.end(ctx, err, v.repairedText)
+}
+
+// totalLoss says what the plans of some tables cost together.
+func totalLoss(planned []*checkedTable) string {
+	var sum integrity.Loss
+	proven := true
+	for _, t := range planned {
+		sum = sum.Plus(t.Report.Plan.Loss)
+		proven = proven && text.PlanLoss(t.Report.Plan, t.options) == text.NoLoss
+	}
+	if proven {
+		return text.NoLoss
+	}
+	return text.Loss(sum)
 }

@@ -61,6 +61,9 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 		if s.folder, err = a.folderArg(args[0]); err != nil {
 			return err
 		}
+		if !o.dryRun && len(o.forget) == 0 && !s.access.namesMaster() && s.folder.isEmptyTable() {
+			return s.folder.emptyTableError() // a journal in it would make it a database
+		}
 		if o.dryRun {
 			s.needs = previewJournal
 		}

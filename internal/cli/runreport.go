@@ -118,14 +118,21 @@ func (r *runner) take(b api.Backlog) error {
 	})
 }
 
-// repairText says what a repair has cost, since nobody was asked.
+// repairText says what a repair has cost, since nobody was asked, or what one would cost that is left to a person.
 func (r *runner) repairText(out *page, j api.Job) {
 	found := j.Report()
+	if found.Repairable() && found.Plan.Lossy() {
+		repairs := slices.ContainsFunc(r.result.Rules, func(rule rule.Rule) bool { return rule.Repair })
+		if !repairs || !found.Plan.Automatic {
+			out.item("loss of a repair: %s", text.Loss(found.Plan.Loss))
+			out.item("backup: %s", text.BackupHint(found, j.Spec.Integrity))
+		}
+	}
 	if found == nil || !found.Repaired {
 		return
 	}
-	for _, line := range text.Integrity(found) {
-		if slices.Contains([]string{"loss", "left over", "record"}, line.Name) {
+	for _, line := range text.Integrity(found, j.Spec.Integrity) {
+		if slices.Contains([]string{"loss", "backup", "left over", "record"}, line.Name) {
 			out.item("%s: %s", line.Name, line.Value)
 		}
 	}
@@ -182,7 +189,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 		return cmp.Or(cause, err)
 	case res.Failed > 0, len(res.Attention) > 0:
 		return &statusError{status: exitNeedsCare}
-	case res.Tables+res.Unruled == 0:
+	case res.Tables+res.Unruled+len(res.Jobs) == 0: // a repair may have set the only table aside
 		return &statusError{status: exitFailed, message: "there is no Lance table at or below " + res.Folder, next: "check the folder"}
 	}
 	return nil

@@ -136,6 +136,11 @@ func (s *scan) add(found lance.Found) {
 		address = path
 	}
 	var t scannedTable
+	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && lance.IsEmptyFolder(found.Locator)
+	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
+		found.Err = nil
+		found.Aside = lance.EmptyFolderAdvice(found.Locator)
+	}
 	if found.Dataset != nil {
 		t = examine(address, found, s.now())
 	}
@@ -145,6 +150,9 @@ func (s *scan) add(found lance.Found) {
 		why := found.Err.Error()
 		if lance.CodeOf(found.Err) == lance.ManifestDamaged {
 			why += "; repair it with: " + job.RepairCommand(address)
+		}
+		if empty {
+			why += "; " + lance.EmptyFolderAdvice(found.Locator)
 		}
 		s.found.Failures = append(s.found.Failures, scanFailure{address, why})
 		return
@@ -166,17 +174,20 @@ func (s *scan) add(found lance.Found) {
 // examine says what a table needs: what the default rule would do for it now, if it has a problem.
 func examine(address string, found lance.Found, now time.Time) scannedTable {
 	plan := planner.For(planner.Input{
-		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss},
+		Table: address, Rule: &rule.Rule{}, Manifest: found.Dataset, Evidence: planner.Evidence{StoredBytes: found.Stored, Loss: found.Loss, History: found.History},
 		Settings: defaultSettings(), Level: job.CurrentLevel, Now: now,
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
 	t.MemWAL = found.MemWAL
-	t.blocked = plan.Blocked != ""
+	t.blocked = plan.Blocked != "" || health.NeedsRepair(plan.Problems)
 	if loss := planner.Lost(found.Loss, address, plan.Report); loss != "" {
 		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
 	}
 	command := func(p health.Problem) string {
 		c := p.Cure
+		if c == health.Repair {
+			return job.RepairCommand(address)
+		}
 		if c == health.Index && plan.Blocked == "" {
 			return job.CreateCommand(address, p.Column, "")
 		}
@@ -253,6 +264,8 @@ func (s *scan) end() error {
 		return &statusError{status: exitFailed, message: fmt.Sprintf("%d more could not be read", len(failures)-worstShown), next: "see all with -o json"}
 	case len(failures) > 0:
 		return &statusError{status: exitFailed}
+	case len(tables) == 0 && s.folder.isEmptyTable():
+		return s.folder.emptyTableError()
 	case len(tables) == 0:
 		return &statusError{status: exitFailed, message: "there is no Lance table at or below " + s.address, next: "check the address"}
 	case s.ailing > 0:

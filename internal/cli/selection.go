@@ -64,6 +64,7 @@ func (s *folderSession) enter(ctx context.Context, path string) (err error) {
 	if s.folder, err = s.folderArg(path); err != nil {
 		return err
 	}
+	s.bare = !s.folder.isTable() && s.folder.isEmptyTable()
 	if parent, ok := s.folder.parent(); ok && !s.folder.onDisk() && !s.folder.isTable() {
 		t, err := new(lance.Reader).Resolve(ctx, string(parent), string(s.folder), nil)
 		s.bare = err == nil && !t.Missing && t.Locator == string(s.folder) // a failure shows when the master lists it

@@ -42,7 +42,7 @@ type folderSession struct {
 	needs   journalNeed
 	resumes string // what to do after the session's own master was stopped early
 	folder  folder
-	bare    bool // the folder is a table in an object store, though its name lacks the suffix
+	bare    bool // the folder is a table, though it does not look so: it lacks the suffix in a store, or is empty or set aside
 
 	master    *client.Client
 	address   string       // of that master, without a password; empty for the session's own

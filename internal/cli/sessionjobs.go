@@ -90,12 +90,10 @@ func (q *orderQueue) submit(ctx context.Context, o *order) error {
 		return nil
 	}
 	p, refused := errors.AsType[*api.Problem](err)
-	if !refused || ctx.Err() != nil || passing(err) {
+	if !refused || ctx.Err() != nil || passing(err) || slices.Contains(sessionRefusals, p.Code) {
 		return err
 	}
 	switch p.Code {
-	case refuse.CodeOutcomeUnknown, refuse.CodeGateClosed, refuse.CodeQuarantined, refuse.CodePermission, refuse.CodeUnauthenticated:
-		return err
 	case refuse.CodeQuotaTable, refuse.CodeQuotaCatalog, refuse.CodeQuotaGlobal:
 		if len(q.open) == 0 { // no job of this session will make room
 			o.refusal = p
@@ -185,3 +183,6 @@ func (o *order) failure() *statusError {
 
 // mistakes are the refusals of requests that name the wrong thing.
 var mistakes = []refuse.Code{refuse.CodeInvalid, refuse.CodeNotFound, refuse.CodeDatasetMissing}
+
+// sessionRefusals are not about one order, and end the session.
+var sessionRefusals = []refuse.Code{refuse.CodeOutcomeUnknown, refuse.CodeGateClosed, refuse.CodeQuarantined, refuse.CodePermission, refuse.CodeUnauthenticated}

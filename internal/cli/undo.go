@@ -14,10 +14,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 func (a *cli) undoCmd() *cobra.Command {
 	s := &folderSession{cli: a, needs: oldJournal, resumes: "run it again"}
+	var dryRun, yes bool
 	cmd := a.leaf(&cobra.Command{
 		Use:        "undo JOB [DIR|URI]",
 		SuggestFor: []string{"revert", "rollback"},
@@ -26,12 +28,16 @@ func (a *cli) undoCmd() *cobra.Command {
 files, so it works until a cleanup removes them. A rule does not redo what was undone. To undo a repair brings the
 damage back. What cannot be undone is refused with the reason.
 
+JOB is the number that repair prints, or one from lancemaster job list. At a terminal, undo shows the job and what it
+will do, and asks. Without a terminal it does not ask. --dry-run shows the same; whether the table still allows the
+undo is checked only when it runs.
+
 DIR or URI is where the job ran, as for lancemaster run or repair. Without it, the job is one of the master that other
 commands call, or if there is none, of the journal of the current folder.
 
-Exit status: 0 undone, now or before, 1 failed, 2 wrong usage, 3 refused or not finished, 5 timed out.`,
-		Example: `  lancemaster undo 7
-  lancemaster undo 7 ~/tables`,
+Exit status: 0 undone, now or before, 1 failed or declined, 2 wrong usage, 3 refused or not finished, 5 timed out.`,
+		Example: `  lancemaster undo JOB
+  lancemaster undo JOB ~/tables --dry-run`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		id, err := parseID[job.ID]("job", args[0])
 		if err != nil {
@@ -41,15 +47,22 @@ Exit status: 0 undone, now or before, 1 failed, 2 wrong usage, 3 refused or not 
 			return err
 		}
 		find := func(ctx context.Context) error { return s.findMasterOfJob(ctx, args[1:]) }
-		return s.run(ctx, find, func(ctx context.Context) error { return s.undo(ctx, id) })
+		return s.run(ctx, find, func(ctx context.Context) error { return s.undo(ctx, id, dryRun, yes) })
 	})
 	s.addFlags(cmd, "the time limit")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be undone, but change nothing")
+	yesFlag(cmd, &yes)
 	return cmd
 }
 
 // findMasterOfJob connects to the master of the folder, if one is given.
 func (s *folderSession) findMasterOfJob(ctx context.Context, given []string) (err error) {
 	switch {
+	case len(given) > 0 && !isFolder(given[0]) && lance.WasSetAside(given[0]):
+		var locator string
+		locator, err = scanLocator(given[0])
+		s.folder = folder(locator)
+		s.bare = true
 	case len(given) > 0:
 		err = s.enter(ctx, given[0])
 	case s.local.data != "":
@@ -68,7 +81,7 @@ func (s *folderSession) findMasterOfJob(ctx context.Context, given []string) (er
 	return s.findMaster(ctx)
 }
 
-func (s *folderSession) undo(ctx context.Context, id job.ID) error {
+func (s *folderSession) undo(ctx context.Context, id job.ID, dryRun, yes bool) error {
 	old, err := s.master.Job(ctx, id)
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeNotFound {
 		where := "the master at " + s.address
@@ -83,6 +96,14 @@ func (s *folderSession) undo(ctx context.Context, id job.ID) error {
 	// Each journal counts its jobs from 1, and that of a copied folder has the jobs of the original.
 	if table := folder(old.Target.Locator); s.folder != "" && !s.folder.has(table) {
 		return &statusError{status: exitFailed, message: fmt.Sprintf("job %d was on %s, which is not in %s; nothing was changed", id, table, s.folder), next: otherJournal}
+	}
+	if dryRun {
+		return s.previewUndo(ctx, old)
+	}
+	if !yes && s.interactive() {
+		if err := s.confirmUndo(ctx, old); err != nil {
+			return err
+		}
 	}
 	if err := s.cancelLeftovers(ctx); err != nil {
 		return err

@@ -41,10 +41,13 @@ type checkedTable struct {
 	Figures job.Figures       `json:"figures,omitzero"`
 	Message string            `json:"message,omitzero"` // why it has failed, was skipped or was not repaired
 	Next    string            `json:"next,omitzero"`
-	Undo    string            `json:"undo,omitzero"` // the command that takes its repair back
+	Undo    string            `json:"undo,omitzero"`    // the command that takes its repair back
+	Copy    string            `json:"copy,omitzero"`    // the URI of its copy, with --from
+	NoCopy  bool              `json:"no_copy,omitzero"` // --from is a folder of tables, and has none of this one
 
-	place          folder // its folder without links and suffix, if the argument was one
-	status         int    // the exit status of a failure
+	options        integrity.Options // the command's, with its own copy
+	place          folder            // its folder without links and suffix, if the argument was one
+	status         int               // the exit status of a failure
 	verify, repair *order
 }
 
@@ -72,7 +75,7 @@ func (v *verification) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&v.readData, "read-data", "", "also decode the rows and query the indexes: all, or with = a `SHARE` of them, as --read-data=10%")
 	f.Lookup("read-data").NoOptDefVal = "100%"
-	f.StringVar(&v.options.Copy, "from", "", "a `COPY` of the table, as a folder or a URI, from which a repair takes damaged files")
+	f.StringVar(&v.options.Copy, "from", "", "a `COPY` of the table or of a folder of tables, as a path or a URI, from which a repair takes damaged files")
 	v.folderSession.addFlags(cmd, "the time limit")
 	counted := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -107,7 +110,7 @@ func (v *verification) prepare(arg string) (err error) {
 		return err
 	}
 	if dir, local := uri.LocalPath(v.options.Copy); local && !v.access.namesMaster() && !isFolder(dir) {
-		return usagef("--from: there is no folder %s; name the folder of the table's copy", dir)
+		return usagef("--from: there is no folder %s; name a copy of the table, or of its folder", dir)
 	}
 	return nil
 }
@@ -148,7 +151,16 @@ func (v *verification) verify(ctx context.Context) error {
 			v.remember(t)
 		}
 	}
+	unresolved := func(t *checkedTable) bool { return t.Report != nil && t.Copy != "" && t.Copy == v.options.Copy }
+	if len(v.result.Tables) > 1 && slices.ContainsFunc(v.result.Tables, unresolved) { // in a bucket, only the master can tell
+		v.result.Tables = nil
+		return oneCopyForMany()
+	}
 	return err
+}
+
+func oneCopyForMany() error {
+	return usagef("--from is the copy of one table; name one table, or give --from the folder that holds the copies")
 }
 
 func (v *verification) findTables(ctx context.Context) error {
@@ -158,8 +170,8 @@ func (v *verification) findTables(ctx context.Context) error {
 	}
 	if one != "" {
 		many = []tableOutcome{{Table: one, Submitted: api.Submitted{Outcome: outcomeNotStarted}}}
-	} else if v.options.Copy != "" {
-		return usagef("--from is the copy of one table, so name one table")
+	} else if backup := folder(v.options.Copy); backup.onDisk() && backup.isTable() {
+		return oneCopyForMany()
 	}
 	for _, found := range many {
 		t := &checkedTable{Table: folder(found.Table).String(), State: stateUnfinished, Message: found.Detail, place: v.placeOf(found.Table)}
@@ -193,6 +205,10 @@ func (v *verification) take(t *checkedTable, o *order) {
 	var report *integrity.Report
 	if j := o.job; j != nil {
 		t.Table, t.URI, report = v.nameOf(j.Target), j.Target.Locator, j.Report()
+		t.Copy = j.Spec.Integrity.Copy
+		t.NoCopy = t.Copy == "" && v.options.Copy != ""
+		t.options = v.options
+		t.options.Copy = t.Copy
 		if v.scratch == "" {
 			t.Job = j.ID
 		}
@@ -208,7 +224,7 @@ func (v *verification) take(t *checkedTable, o *order) {
 	case o.job != nil && o.job.LeftDamage():
 		t.State = stateDamaged
 		if report.Repairable() {
-			t.Next = repairCommand(t.Table, v.options, report) + v.sameMaster()
+			t.Next = repairCommand(t.Table, t.options, report) + v.sameMaster()
 		}
 		if report.Repaired {
 			t.Message = text.Happened(*o.job)

@@ -12,9 +12,9 @@ import (
 )
 
 // reportText shows what a job has found, and its repair.
-func reportText(out *page, r *integrity.Report) {
+func reportText(out *page, r *integrity.Report, o integrity.Options, more ...text.Line) {
 	c, last := newCard(out), ""
-	for _, line := range text.Integrity(r) {
+	for _, line := range append(text.Integrity(r, o), more...) {
 		if line.Name == last {
 			c.add("", line.Value)
 		} else {
@@ -25,13 +25,13 @@ func reportText(out *page, r *integrity.Report) {
 	c.end()
 }
 
-// findingsText shows the tables that the reader has to know of: of many, only those that are not healthy.
+// findingsText shows the tables that the reader has to know of: of many, only those with damage or a note of their own.
 func (v *verification) findingsText(out *page, withNext bool) {
 	for _, t := range v.result.Tables {
 		switch {
 		case t.State == stateDamaged:
 			fmt.Fprintf(out, "%s: damaged\n", t.Table)
-		case t.State == stateHealthy && (len(v.result.Tables) == 1 || out.wide):
+		case t.State == stateHealthy && (len(v.result.Tables) == 1 || out.wide || hasNews(t.Report)):
 			fmt.Fprintf(out, "%s: no damage found\n", t.Table)
 		case t.State == stateSkipped:
 			fmt.Fprintf(out, "%s: skipped: %s\n\n", t.Table, t.Message)
@@ -39,7 +39,7 @@ func (v *verification) findingsText(out *page, withNext bool) {
 		default:
 			continue
 		}
-		reportText(out, t.Report)
+		reportText(out, t.Report, t.options, v.copyLines(t)...)
 		if withNext && t.Next != "" {
 			fmt.Fprintf(out, "next: %s\n", t.Next)
 		}
@@ -47,6 +47,26 @@ func (v *verification) findingsText(out *page, withNext bool) {
 			fmt.Fprintln(out)
 		}
 	}
+}
+
+// hasNews reports whether a report has a note besides its last one on the limits of every check.
+func hasNews(r *integrity.Report) bool {
+	if r == nil || len(r.Notes) == 0 {
+		return false
+	}
+	routine := strings.HasPrefix(r.Notes[0], "only the structure was checked") || strings.Contains(r.Notes[0], "Lance has no checksums")
+	return len(r.Notes) > 1 || !routine
+}
+
+// copyLines says which copy a damaged table has in the folder that --from names.
+func (v *verification) copyLines(t *checkedTable) []text.Line {
+	switch {
+	case t.State != stateDamaged, t.Copy == v.options.Copy:
+		return nil
+	case t.NoCopy:
+		return []text.Line{{Name: "copy", Value: fmt.Sprintf("none found in %s, so the plan uses none", folder(v.options.Copy))}}
+	}
+	return []text.Line{{Name: "copy", Value: folder(t.Copy).String()}}
 }
 
 // verifyText is the result of a command that has changed nothing.
@@ -82,7 +102,7 @@ func (v *verification) repairedText(out *page) {
 			fmt.Fprintf(out, "\n%s: nothing was changed: the damage is gone\n", t.Table)
 		case t.State == stateDamaged && !r.Repaired:
 			fmt.Fprintf(out, "\n%s: %s\n", t.Table, cmp.Or(t.Message, "not repaired"))
-			reportText(out, r)
+			reportText(out, r, t.options)
 		case r != nil && r.Repaired && t.State != stateFailed:
 			repairCard(out, t)
 		default:
@@ -109,7 +129,7 @@ func repairCard(out *page, t *checkedTable) {
 	fmt.Fprintf(out, "\n%s: %s\n", t.Table, how)
 	c := newCard(out)
 	if plan := t.Report.Plan; plan != nil {
-		c.add("loss", text.Loss(plan.Loss))
+		c.add("loss", text.PlanLoss(plan, t.options))
 		c.add("still damaged", cmp.Or(plan.Obstacle, t.Message))
 	}
 	if t.Report.Record != "" {

@@ -36,7 +36,7 @@ func (o *outliner) createIndex(f fields) {
 	}
 }
 
-// guarded reports whether a build or drop job made the commit. Those derive the transaction's id, where Lance draws one.
+// guarded reports whether a build, a drop, a repair or an undo made the commit. Those derive the transaction's id, where Lance draws one.
 func (o *outline) guarded() bool {
 	const versionDigit = len("ec29f218-1194-")
 	id := transactionID(strings.TrimPrefix(o.transaction, transactionsDir))

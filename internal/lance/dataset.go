@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
+
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // Dataset is what one manifest says: the latest version when it was read.
@@ -44,6 +46,11 @@ type Fragment struct {
 
 // BytesUnknown stands for a size that an old writer did not note, or for files in the folder of another dataset.
 const BytesUnknown = -1
+
+// HasNewFlags reports whether some release of Lance rejects the version's feature flags.
+func (d *Dataset) HasNewFlags() bool {
+	return readers.SinceFlags(d.ReaderFlags, d.WriterFlags).Rejects(readers.AncientLance)
+}
 
 // UnsizedRows counts the rows of the fragments whose size is not known.
 func (d *Dataset) UnsizedRows() (rows int64) {

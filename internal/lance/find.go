@@ -25,6 +25,7 @@ type Found struct {
 	Stored  int64    // bytes of all files in its folder, if asked for
 	Loss    Loss     // if the reader audits
 	MemWAL  *MemWAL  // likewise
+	History History  // likewise; only its last writer, and only if feature flags may lock that out
 	Err     error
 }
 
@@ -68,6 +69,7 @@ func (r *Reader) Find(ctx context.Context, locator string, options map[string]st
 		if r.Audit && f.Dataset != nil {
 			f.Loss = r.audit(ctx, p, options, sizes)
 			f.MemWAL = r.MemWAL(ctx, p.locator, options, f.Dataset)
+			f.History = lastWriter(ctx, p, f.Dataset)
 		}
 		if ctx.Err() == nil {
 			found(f)
@@ -107,6 +109,24 @@ func (r *Reader) audit(ctx context.Context, p place, options map[string]string, 
 	loss, err := inTime(ctx, historyTime, p.locator, func(ctx context.Context) (Loss, error) { return r.missing(ctx, p, scheme, options, most) })
 	loss.Partial = loss.Partial || err != nil
 	return loss
+}
+
+// lastWriter reads as much history as shows a lock-out. The table was read, so a failure only leaves that open.
+func lastWriter(ctx context.Context, p place, d *Dataset) (h History) {
+	if !d.HasNewFlags() {
+		return h
+	}
+	last, _ := inTime(ctx, historyTime, p.locator, func(ctx context.Context) (*outline, error) {
+		list, err := listManifests(ctx, p, historySamples)
+		if err != nil {
+			return nil, err
+		}
+		return lastForeign(ctx, p, list)
+	})
+	if last != nil {
+		last.addTo(&h)
+	}
+	return h
 }
 
 func (d dir) in(name string) folder { return dir(filepath.Join(string(d), name)) }

@@ -29,16 +29,24 @@ func (r *Reader) LastWritten(ctx context.Context, locator string, options map[st
 }
 
 func lastWritten(ctx context.Context, in folder, list []manifest) (Handles, error) {
-	var last Handles
+	o, err := lastForeign(ctx, in, list)
+	if o == nil {
+		return Handles{}, err
+	}
+	return Handles{Version: o.version, WrittenAt: o.millis()}, nil
+}
+
+// lastForeign reads backwards to the newest version that no job can have made, or else to the oldest. It is nil if none is whole.
+func lastForeign(ctx context.Context, in folder, list []manifest) (last *outline, _ error) {
 	for batch := 1; len(list) > 0; batch = min(2*batch, manifestsAtOnce) {
 		var read []*outline
 		rest := max(len(list)-batch, 0)
 		if err := eachOutline(ctx, in, list[rest:], false, func(o *outline) { read = append(read, o) }); err != nil {
-			return Handles{}, err
+			return nil, err
 		}
 		slices.SortFunc(read, func(a, b *outline) int { return cmp.Compare(b.version, a.version) })
 		for _, o := range read {
-			last = Handles{Version: o.version, WrittenAt: o.millis()}
+			last = o
 			if !o.mayBeOurs() {
 				return last, nil
 			}

@@ -71,6 +71,9 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 }
 
 func (o *outline) addTo(h *History) {
+	if o.guarded() { // a repair may commit any operation, and says nothing of the application
+		return
+	}
 	at := o.millis()
 	if o.version == 1 {
 		h.Created = at
@@ -83,7 +86,7 @@ func (o *outline) addTo(h *History) {
 	}
 }
 
-// addNewestWhole takes in the version that counts once a repair has set the damaged manifests after it aside.
+// addNewestWhole takes in the last version before the damaged manifests, from which a repair goes on.
 func addNewestWhole(ctx context.Context, in folder, list []manifest, h *History) error {
 	for _, m := range slices.Backward(list) {
 		o, err := readOutline(ctx, in, m.entry, false)
@@ -101,6 +104,9 @@ func addNewestWhole(ctx context.Context, in folder, list []manifest, h *History)
 
 // mayBeOurs reports whether a worker could have made the commit. Lance lets a compaction carry no mark of its author.
 func (o *outline) mayBeOurs() bool {
+	if o.guarded() {
+		return true
+	}
 	return o.writer >= readers.Lance(oldestWorker, 0) && slices.Contains([]int32{0, opCreateIndex, opRewrite, opReserveFragments, opDataReplacement}, o.operation)
 }
 
@@ -121,6 +127,15 @@ func (h History) LastWrite() (at times.Millis) {
 		at = max(at, w.At)
 	}
 	return at
+}
+
+// LastWriter returns the application that has committed last, of these and the remembered ones, or the zero value.
+func (h History) LastWriter(remembered []job.Writer) job.Writer {
+	steps := job.WriterSteps(h.with(remembered))
+	if len(steps) == 0 {
+		return job.Writer{}
+	}
+	return steps[len(steps)-1]
 }
 
 // Recent returns the writers that count now, of these and the remembered ones.

@@ -21,6 +21,8 @@ type Table struct {
 	Doubt   string // why a namespace may have an alias for it that is not known
 	Missing bool   // Resolve could not find it
 	Link    bool   // its folder is a symbolic link
+	// EmptyDatabase says that the folder is named like a table, but has only foreign subfolders without tables.
+	EmptyDatabase bool
 }
 
 // Why tables are set aside.

@@ -148,6 +148,10 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 	case likely && !p.top && !listed.database():
 		s.report(ctx, p, t)
 		return nil
+	case likely && !p.top && IsEmptyFolder(p.locator):
+		t.EmptyDatabase = true
+		s.report(ctx, p, t)
+		return nil
 	case p.link && !s.follows(p):
 		if t.Aside = linkedFolder; s.named {
 			s.read(ctx, p, t)
@@ -191,7 +195,7 @@ func (s *search) descend(ctx context.Context, p place, listed page) (more []plac
 		more = append(more, place{folder: p.folder, locator: p.locator, from: listed.next, around: p.around, top: true})
 	}
 	for _, name := range listed.names {
-		if name != registryName {
+		if name != registryName && !asideName.MatchString(name) {
 			more = append(more, p.child(name))
 		}
 	}

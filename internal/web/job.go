@@ -34,12 +34,12 @@ func (d oneJob) refresh() int {
 func (d oneJob) Waits() bool { return !d.Job.State.Terminal() || d.Job.FenceHeld }
 
 // Findings are what a VERIFY or a REPAIR has found.
-func (d oneJob) Findings() []text.Line { return text.Integrity(d.Job.Report()) }
+func (d oneJob) Findings() []text.Line { return text.Integrity(d.Job.Report(), d.Job.Spec.Integrity) }
 
 // Loss is what the repair that the job has planned would lose, or nothing if there is none to carry out.
 func (d oneJob) Loss() string {
 	if r := d.Job.Report(); r.Repairable() {
-		return text.Loss(r.Plan.Loss)
+		return text.PlanLoss(r.Plan, d.Job.Spec.Integrity)
 	}
 	return ""
 }

@@ -67,10 +67,18 @@ def check(words: list[str], tables: Folder, env: Mapping[str, str] | None) -> li
 
 
 def verify(
-    tables: Folder, *, read_data: float = 0, env: Mapping[str, str] | None = None, **options: Unpack[Session]
+    tables: Folder,
+    *,
+    read_data: float = 0,
+    copy: Folder | None = None,
+    env: Mapping[str, str] | None = None,
+    **options: Unpack[Session],
 ) -> list[Verified]:
-    """Look for damaged files. `read_data` is the share of the rows to decode; True is all."""
-    return check(["verify", *flags(read_data=float(read_data) or None, **options)], tables, env)
+    """Look for damaged files. `read_data` is the share of the rows to decode; True is all.
+
+    `copy` is a backup of the table or of a folder of tables, with which the repairs are planned.
+    """
+    return check(["verify", *flags(read_data=float(read_data) or None, **{"from": copy}, **options)], tables, env)
 
 
 def repair(  # noqa: PLR0913 - the flags of one command
@@ -89,9 +97,19 @@ def repair(  # noqa: PLR0913 - the flags of one command
 
 
 def undo(
-    job: int, folder: Folder | None = None, *, env: Mapping[str, str] | None = None, **options: Unpack[Session]
+    job: int,
+    folder: Folder | None = None,
+    *,
+    dry_run: bool = False,
+    env: Mapping[str, str] | None = None,
+    **options: Unpack[Session],
 ) -> Job:
-    """Take back a build, a rebuild, a drop or a repair. `folder` is where it ran, unless you give `addr`."""
+    """Take back a build, a rebuild, a drop or a repair. `folder` is where it ran, unless you give `addr`.
+
+    It never asks. With `dry_run` it changes nothing, and returns the job that it would take back.
+    """
     where = [] if folder is None else [os.fspath(folder)]
-    words = ["undo", "--stop-with-stdin", *flags(**options), "--", str(job), *where]
+    words = ["undo", "--stop-with-stdin", *flags(dry_run=dry_run or None, **options), "--", str(job), *where]
+    if dry_run:
+        return Process(words, env or {}, lambda plan: Job.of(plan["undoes"])).result()
     return Process(words, env or {}, Job.of).result()

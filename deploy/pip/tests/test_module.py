@@ -1,5 +1,6 @@
 """The installed module, with the installed program. `make wheel-test` runs this."""
 
+import shutil
 import socket
 import subprocess
 import sys
@@ -39,16 +40,20 @@ def test_a_run_is_previewed_done_and_reported(tmp_path):
         lancemaster.run(tmp_path, keep_versions=7)
 
 
-def test_a_damaged_table_is_verified_repaired_and_damaged_again(tmp_path):
+def test_a_damaged_table_is_verified_repaired_and_damaged_again(tmp_path, tmp_path_factory):
     table = tmp_path / "items.lance"
     for _ in range(2):
         write(table, 100)
-    min(table.glob("_versions/*.manifest")).write_bytes(b"")
+    backup = shutil.copytree(tmp_path, tmp_path_factory.mktemp("backup"), dirs_exist_ok=True)
+    (table / "data" / lance.dataset(table).get_fragments()[1].data_files()[0].path).write_bytes(b"")
+    assert lancemaster.verify(tmp_path, copy=backup)[0].rows_lost == 0
     (found,) = lancemaster.verify(tmp_path, read_data=True)
     assert (found.state, found.findings[0]["problem"], found.rows_lost) == ("damaged", "empty", 100)
     assert lancemaster.repair(tmp_path)[0].state == "damaged"
     (repaired,) = lancemaster.repair(tmp_path, yes=True)
     assert (repaired.state, lance.dataset(table).count_rows()) == ("repaired", 100)
+    assert lancemaster.undo(repaired.job, tmp_path, dry_run=True).kind == "REPAIR"
+    assert lancemaster.verify(tmp_path)[0].state == "healthy"
     assert lancemaster.undo(repaired.job, tmp_path).state == "COMMITTED"
     assert lancemaster.verify(tmp_path)[0].state == "damaged"
 

@@ -3,14 +3,15 @@ package text
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 )
 
 // Integrity says what a VERIFY or a REPAIR has found, and what the repair does. Lines of one kind follow each other and
-// have the same name. A nil report has no lines.
-func Integrity(r *integrity.Report) []Line {
+// have the same name. A nil report has no lines. The options are those of its job.
+func Integrity(r *integrity.Report, o integrity.Options) []Line {
 	if r == nil {
 		return nil
 	}
@@ -22,7 +23,7 @@ func Integrity(r *integrity.Report) []Line {
 	}
 	l.add(r.MoreFindings > 0, "not listed", "%s", Counted(r.MoreFindings, "more damaged file"))
 	if r.Plan != nil {
-		l.addPlan(r.Plan, r.Repaired)
+		l.addPlan(r, o)
 	}
 	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
 	for _, note := range r.Notes {
@@ -33,9 +34,10 @@ func Integrity(r *integrity.Report) []Line {
 
 var scopeNames = map[integrity.Scope]string{integrity.History: "old versions", integrity.Recorded: "known loss"}
 
-func (l *lines) addPlan(p *integrity.Plan, repaired bool) {
+func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
+	p := r.Plan
 	name := "repair"
-	if repaired {
+	if r.Repaired {
 		name = "repaired"
 	}
 	for i, step := range p.Steps {
@@ -44,19 +46,56 @@ func (l *lines) addPlan(p *integrity.Plan, repaired bool) {
 		}
 		l.add(true, name, "%s", step.Text)
 	}
-	l.add(len(p.Steps) > 0, "loss", "%s", Loss(p.Loss))
+	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(p, o))
+	l.add(p.Lossy(), "backup", "%s", BackupHint(r, o))
 	for _, a := range p.Alternatives {
-		l.add(!repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
+		l.add(!r.Repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
 	}
 	for _, file := range p.Leftovers {
 		l.add(true, "left over", "%s", file)
 	}
 	l.add(p.MoreLeftovers > 0, "left over", "and %s", Counted(p.MoreLeftovers, "more file"))
-	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files; a cleanup deletes them after 7 days")
+	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files")
 	l.add(p.Obstacle != "", "obstacle", "%s", p.Obstacle)
 }
 
-// Loss says what a repair costs.
+// NoLoss is said only of a plan that proves it.
+const NoLoss = "no row is lost"
+
+// PlanLoss says what a plan costs, or why it is not certain that it costs nothing.
+func PlanLoss(p *integrity.Plan, o integrity.Options) string {
+	counted := Loss(p.Loss)
+	switch {
+	case p.Lossy():
+		return counted
+	case p.Obstacle != "":
+		return counted + ", but some damage remains"
+	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy):
+		return counted + ", but Lance has no checksums to prove the copy right"
+	case !p.Automatic:
+		return counted + ", but the table's files cannot prove it"
+	}
+	return NoLoss
+}
+
+func mayUseCopy(s integrity.Step) bool {
+	return !slices.Contains([]string{"set_aside", "rebuild_index", "drop_index", "record"}, s.Action)
+}
+
+// BackupHint says how a backup can lessen the loss of a plan. It is empty if there is no loss.
+func BackupHint(r *integrity.Report, o integrity.Options) string {
+	switch {
+	case !r.Plan.Lossy():
+		return ""
+	case r.Repaired:
+		return "if one has the damaged files, undo this repair, and repair again with --from COPY"
+	case o.Copy != "":
+		return "this copy does not prevent the loss; try --from with another one"
+	}
+	return "if you have one, repair with --from COPY to take the damaged files from it"
+}
+
+// Loss puts the counted loss of repairs into words.
 func Loss(loss integrity.Loss) string {
 	rows := func(n int64, what string) string {
 		if loss.UnknownCommits > 0 {
@@ -71,7 +110,7 @@ func Loss(loss integrity.Loss) string {
 	case loss.RowsLost > 0:
 		parts = append(parts, lost+", none of them readable now")
 	case loss.UnknownCommits == 0:
-		parts = append(parts, "no row is lost")
+		parts = append(parts, "no row is known to be lost")
 	}
 	if loss.RowsReturned > 0 {
 		parts = append(parts, rows(loss.RowsReturned, "deleted or replaced row")+" brought back")

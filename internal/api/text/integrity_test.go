@@ -1,6 +1,7 @@
 package text_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
@@ -12,7 +13,7 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 	known := integrity.Loss{RowsLost: 5, ReadableRowsLost: 2, RowsReturned: 1}
 	unknown := integrity.Loss{UnknownCommits: 1}
 	for loss, want := range map[integrity.Loss]string{
-		{}:      "no row is lost",
+		{}:      "no row is known to be lost",
 		known:   "5 rows lost, up to 2 of them still readable now; 1 deleted or replaced row brought back",
 		unknown: "the changes of 1 unreadable commit" + uncounted,
 		unknown.Plus(known).Plus(unknown): "at least 5 rows lost, up to 2 of them still readable now; at least 1 deleted or replaced row brought back; " +
@@ -20,6 +21,26 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 	} {
 		if got := text.Loss(loss); got != want {
 			t.Errorf("%+v: %s", loss, got)
+		}
+	}
+}
+
+func TestNoLossIsClaimedOnlyWhereItIsProven(t *testing.T) {
+	restore := []integrity.Step{{Action: "restore_file"}}
+	for _, c := range []struct {
+		plan   integrity.Plan
+		backup string
+		proven bool
+	}{
+		{integrity.Plan{Automatic: true, Steps: restore}, "", true},
+		{integrity.Plan{Automatic: true, Steps: restore}, "file:///backup", false},
+		{integrity.Plan{Steps: restore}, "", false},
+		{integrity.Plan{Automatic: true, Obstacle: "a branch"}, "", false},
+		{integrity.Plan{Automatic: true, Loss: integrity.Loss{RowsReturned: 1}}, "", false},
+	} {
+		got := text.PlanLoss(&c.plan, integrity.Options{Copy: c.backup})
+		if strings.Contains(got, text.NoLoss) != c.proven {
+			t.Errorf("%+v: %s", c, got)
 		}
 	}
 }

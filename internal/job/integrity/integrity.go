@@ -27,7 +27,7 @@ type Options struct {
 	ReadBytes int64    `cbor:"2,keyasint,omitzero" json:"read_bytes,omitzero" doc:"decode about this many bytes at most, beginning at read_from"`
 	ReadFrom  int64    `cbor:"3,keyasint,omitzero" json:"read_from,omitzero" doc:"the read_next of an earlier report"`
 	Suspects  []string `cbor:"4,keyasint,omitzero" json:"suspects,omitzero" doc:"files that are decoded in any case, as findings name them"`
-	Copy      string   `cbor:"5,keyasint,omitzero" json:"copy,omitzero" doc:"the URI of a copy of the table, from which damaged files are taken"`
+	Copy      string   `cbor:"5,keyasint,omitzero" json:"copy,omitzero" doc:"the URI of a copy of the table, from which damaged files are taken; a request may name a folder of tables"`
 	Strategy  Strategy `cbor:"6,keyasint,omitzero" json:"strategy,omitzero" enum:"rollback,drop-fragments" doc:"default: the one that loses least"`
 	Accept    string   `cbor:"7,keyasint,omitzero" json:"accept,omitzero" doc:"REPAIR: the id of the plan whose loss you accept; without it, only an automatic plan is carried out"`
 }
@@ -42,7 +42,7 @@ type Report struct {
 	Notes        []string  `cbor:"6,keyasint,omitzero" json:"notes,omitzero" doc:"what was not checked, or cannot be found"`
 	ReadNext     int64     `cbor:"7,keyasint,omitzero" json:"read_next,omitzero" doc:"where the next check with read_bytes goes on; 0: this one reached the end"`
 	Repaired     bool      `cbor:"8,keyasint,omitzero" json:"repaired,omitzero" doc:"the steps of the plan were carried out"`
-	Record       string    `cbor:"9,keyasint,omitzero" json:"record,omitzero" doc:"the folder in the table with the repair's record, and all that it set aside"`
+	Record       string    `cbor:"9,keyasint,omitzero" json:"record,omitzero" doc:"the folder in the table with the repair's record, and all that it set aside; an absolute path if it set the whole table aside"`
 }
 
 // Scope says whom a damaged file affects.
@@ -100,6 +100,9 @@ type Plan struct {
 	MoreLeftovers int64         `cbor:"8,keyasint,omitzero" json:"more_leftovers,omitzero" doc:"how many are not listed"`
 	Obstacle      string        `cbor:"9,keyasint,omitzero" json:"obstacle,omitzero" doc:"what the steps cannot repair, and what to do about it"`
 }
+
+// Lossy reports whether the plan loses rows or brings deleted ones back, or may do so.
+func (p *Plan) Lossy() bool { return p != nil && p.Loss != Loss{} }
 
 // Step is a part of a repair.
 type Step struct {

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -20,9 +21,10 @@ const (
 	Index    Cure = "index"
 	Retarget Cure = "retarget" // a rebuild whose type the worker chooses
 	Cleanup  Cure = "cleanup"
+	Repair   Cure = "repair" // a person starts it, so it is not among Cures
 )
 
-// Cures are all cures, in their order.
+// Cures are those of maintenance, in their order.
 var Cures = []Cure{Compact, Optimize, Index, Retarget, Cleanup}
 
 // Problem is why a table needs care.
@@ -33,6 +35,11 @@ type Problem struct {
 	Column, Index string
 	// Degree is how many times the limit is reached: 1 or more.
 	Degree float64
+}
+
+// NeedsRepair reports whether one of some problems calls for a repair.
+func NeedsRepair(problems []Problem) bool {
+	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Cure == Repair })
 }
 
 // Problems returns what is wrong with a table. stored are the bytes of all its files, or 0 if nobody has counted them.

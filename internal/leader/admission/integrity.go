@@ -60,26 +60,6 @@ func (s *Service) takeUndone(p *plan) error {
 	return nil
 }
 
-// checkCopy refuses a copy that the caller could not name as a table. A master that shares its disk with its worker takes any.
-func (s *Service) checkCopy(p *plan) error {
-	locator := p.spec.Integrity.Copy
-	var refusal *refuse.Refusal
-	switch {
-	case locator == "":
-	case locator == p.target.Locator:
-		return invalid("name a backup of it", "the copy is the table itself")
-	case p.settings.LocalDatasetsAllowed && s.members() == 1:
-	case uri.Scheme(locator) == "file":
-		return invalid("put it into the table's store", "the copy is a local folder, which may be another one on each worker")
-	default:
-		s.state.Read(func(l *job.Live) { _, refusal = job.FindTable(l, locator, "") })
-	}
-	if refusal != nil {
-		return refusal
-	}
-	return nil
-}
-
 // integritySnapshot is takeSnapshot for the jobs that must get through to a damaged table. The worker finds its versions
 // itself, so the snapshot only says which of them a cleanup must keep. A repair may take rows from any version, so
 // it needs all, and so does its undo.
@@ -88,6 +68,8 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 	p.snapshot = job.Snapshot{DatasetVersion: 1, Source: job.SnapshotManifest}
 	switch undone := p.spec.Undoes; {
 	case lance.CodeOf(unread) == lance.ManifestDamaged:
+	case lance.CodeOf(unread) == lance.DatasetMissing && p.needsNoManifest():
+		return nil // it has no history, and so no readers
 	case unread != nil:
 		return p.unreadable(unread)
 	case p.sub.Mutation == mutation.Repair, undone.Mutation == mutation.Repair:
@@ -104,4 +86,12 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 		p.spec.Integrity.Suspects = stored.PlannerStatus().WithSuspects(p.spec.Integrity.Suspects)
 	}
 	return s.guardReaders(ctx, p, d)
+}
+
+// needsNoManifest reports whether the job is about an empty folder, or brings back what a repair has set aside.
+func (p *plan) needsNoManifest() bool {
+	if p.sub.Mutation == mutation.Undo {
+		return p.spec.Undoes.Mutation == mutation.Repair
+	}
+	return lance.IsEmptyFolder(p.target.Locator)
 }

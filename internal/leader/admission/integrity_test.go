@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -47,6 +48,21 @@ func TestOnlyVerifyAndRepairGetThroughToADamagedTable(t *testing.T) {
 		if err != nil || out.Job.Snapshot.DatasetVersion != 1 || out.Job.Short() != (kind == mutation.Verify) {
 			t.Errorf("%s: %+v, %v", kind, out.Job, err)
 		}
+	}
+}
+
+func TestACopyOutsideOfAllCatalogsIsBlamed(t *testing.T) {
+	c := newCluster(t)
+	c.members = 3
+	c.set("admission.any_address", "false")
+	c.catalog(catalog.Catalog{
+		Name: "store", Options: []catalog.Option{{Key: "endpoint", Value: "http://127.0.0.1:1"}},
+		Refresher: catalog.Refresher{Kind: catalog.RefresherNone},
+	})
+	_, err := c.submit(job.Submission{Mutation: mutation.Verify, Catalog: "store", Table: "s3://lake/t.lance", Integrity: integrity.Options{Copy: "s3://backup/db"}})
+	r, refused := refuse.As(err)
+	if !refused || !strings.Contains(r.Message, "the copy s3://backup/db") || !strings.Contains(r.Next, "catalog create") {
+		t.Errorf("the error is %v", err)
 	}
 }
 

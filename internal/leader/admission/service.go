@@ -36,6 +36,7 @@ type Tables interface {
 	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Open(context.Context, job.Target) (*lance.Dataset, error)
 	History(context.Context, job.Target) (lance.History, error)
+	FindCopy(ctx context.Context, table job.Target, backup string) (string, error)
 }
 
 // Clones knows which tables use files of others, as package spare does.
@@ -245,10 +246,13 @@ type plan struct {
 // says why there is nothing to do.
 func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error) {
 	find := func(p *plan) error { return s.findTable(ctx, p) }
-	for _, step := range []func(*plan) error{checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.checkLocal, s.checkCopy} {
+	for _, step := range []func(*plan) error{checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.checkLocal} {
 		if err := step(p); err != nil {
 			return "", err
 		}
+	}
+	if err := s.takeCopy(ctx, p); err != nil {
+		return "", err
 	}
 	return s.takeSnapshot(ctx, p)
 }

@@ -200,6 +200,9 @@ func DatasetRefusal(err error) error {
 	switch lance.CodeOf(err) {
 	case lance.DatasetMissing:
 		r.Code, r.Next = refuse.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
+		if lance.IsEmptyFolder(tableOf(err)) {
+			r.Next = lance.EmptyFolderAdvice(tableOf(err))
+		}
 	case lance.ManifestDamaged:
 		r.Code, r.Next = refuse.CodeDatasetDamaged, "repair it with: "+job.RepairCommand(tableOf(err))
 	case lance.NotLocal:

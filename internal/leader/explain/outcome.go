@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -27,7 +28,11 @@ func (x *explanation) outcome() {
 func (x *explanation) integrity() {
 	rec, repair := x.rec, job.RepairCommand(x.rec.Target.DisplayName())
 	if report := rec.Report(); report != nil && report.Repaired {
-		x.say(TableRepaired, fmt.Sprintf("to take it back: lancemaster undo %d", rec.ID), "what the repair has set aside is in the table's folder %s", report.Record)
+		where := "the table's folder "
+		if path.IsAbs(report.Record) {
+			where = ""
+		}
+		x.say(TableRepaired, fmt.Sprintf("to take it back: lancemaster undo %d", rec.ID), "what the repair has set aside is in %s", where+report.Record)
 	}
 	switch undone := rec.Spec.Undoes; {
 	case rec.LeftDamage():

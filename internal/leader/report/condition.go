@@ -115,7 +115,7 @@ func (t *Table) attention() int {
 	switch {
 	case t.Failed != "":
 		return unreadable
-	case t.Outlook.Blocked != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong),
+	case t.Outlook.Blocked != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
 		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }):
 		return wrong
 	}

@@ -27,6 +27,7 @@ type TableHealth struct {
 	Behind       map[string]times.Millis `json:"behind,omitzero" doc:"indexes that miss rows, and since when"`
 	Next         []planner.Chore         `json:"next" doc:"what will be done, in this order"`
 	Blocked      string                  `json:"blocked,omitzero" doc:"what a person has to repair; until then, at most the whole indexes are optimized"`
+	LockOut      string                  `json:"lock_out,omitzero" doc:"why the table's application can no longer open or write it, and what to do"`
 	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do, and what the rule does not redo after an undo"`
 	OldestReader readers.LanceVersion    `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
@@ -83,7 +84,7 @@ func (v TableHealth) Refusals() (list []string) {
 
 // Trouble is the worst thing that is wrong with the table, or nothing.
 func (v TableHealth) Trouble() string {
-	worst := []string{v.Error, v.Blocked, v.Undone()}
+	worst := []string{v.Error, v.Blocked, v.LockOut, v.Undone()}
 	if v.Condition == Degraded { // a worse condition has another cause
 		worst = append(worst, v.Refusals()...)
 	}
@@ -132,6 +133,9 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	}
 	for _, p := range o.Problems {
 		v.Problems = append(v.Problems, p.Text+t.advice(p))
+		if p.Cure == health.Repair {
+			v.LockOut = p.Text
+		}
 	}
 	for _, x := range o.Report.Indexes {
 		if st := d.Status.Clone().Index(x.Name); st != nil && st.StaleSince != 0 {

@@ -57,6 +57,19 @@ func (r *Reader) Open(ctx context.Context, table job.Target) (*lance.Dataset, er
 	return d, err
 }
 
+// FindCopy is [lance.Reader.FindCopy] with the table's storage options, with which a worker reads the copy, too.
+func (r *Reader) FindCopy(ctx context.Context, table job.Target, backup string) (string, error) {
+	cat, options, err := r.options(ctx, table)
+	if err != nil {
+		return "", err
+	}
+	root := table.Locator
+	if cat != nil && cat.Root != "" {
+		root = cat.Root
+	}
+	return r.datasets.FindCopy(ctx, root, table.Locator, backup, options)
+}
+
 // StoredWidth is [lance.Reader.StoredWidth] for a table of a catalog.
 func (r *Reader) StoredWidth(ctx context.Context, table job.Target, column string) float64 {
 	_, options, err := r.options(ctx, table)

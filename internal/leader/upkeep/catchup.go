@@ -63,6 +63,7 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 			}
 		}
 		left.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
+		left.Skipped = append(left.Skipped, r.emptyFolders(ask.Folder)...)
 	}
 	return out, err
 }

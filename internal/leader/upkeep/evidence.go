@@ -36,6 +36,15 @@ func (v *visit) historyDue(plan planner.Plan, due []planner.Chore) bool {
 	return replaced || vanished || builds || waiting && v.began.Sub(v.inspected) >= inspectEvery || len(due) > 0 && v.indexReplaced()
 }
 
+// writerDue reports whether to read who wrote last: to confirm a lock-out, or to look for one beside an audit.
+func (v *visit) writerDue(plan planner.Plan, audit bool) bool {
+	d := v.input.Manifest
+	if health.NeedsRepair(plan.Problems) {
+		return d.Version != v.History.Version
+	}
+	return audit && v.History.Version == 0 && d.HasNewFlags()
+}
+
 // indexReplaced reports whether all segments of an index are newer than the history that was read.
 func (v *visit) indexReplaced() bool {
 	all := v.input.Manifest.Indexes

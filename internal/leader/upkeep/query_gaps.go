@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,6 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -79,4 +82,24 @@ func (r *run) coverages() map[*rule.Rule]*coverage {
 		columns[t.Rule].add(t.cache.mismatch)
 	}
 	return columns
+}
+
+// emptyFolders returns those in a folder that were listed as tables, and have no manifest.
+func (r *run) emptyFolders(folder string) (empty []report.Skipped) {
+	r.mu.Lock()
+	catalogs := r.places.catalogs
+	missing := slices.Collect(maps.Keys(r.doubted))
+	for _, t := range r.tables {
+		if t.absent {
+			missing = append(missing, t.Locator)
+		}
+	}
+	r.mu.Unlock()
+	slices.Sort(missing)
+	for _, locator := range slices.Compact(missing) {
+		if len(empty) < mostWork && uri.Within(locator, folder) && lance.IsEmptyFolder(locator) {
+			empty = append(empty, report.Skipped{Table: catalog.TableName(catalogs, locator), Locator: locator, Reason: lance.EmptyFolderAdvice(locator)})
+		}
+	}
+	return empty
 }

@@ -457,3 +457,7 @@ func (w *world) show(name string) report.TableHealth {
 	}
 	return v
 }
+
+func (*world) FindCopy(_ context.Context, _ job.Target, backup string) (string, error) {
+	return backup, nil
+}

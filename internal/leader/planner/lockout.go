@@ -1,0 +1,35 @@
+package planner
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// lockOut returns a problem if the newest manifest has feature flags that the table's application rejects. Only the last
+// writer counts: once a newer Lance has written the table, the application may have been upgraded.
+func (p *planner) lockOut() []health.Problem {
+	d := p.Manifest
+	writer := p.History.LastWriter(p.Record.SafetyFacts().Writers)
+	if writer.At == times.MillisOf(d.Timestamp) { // it has set the flags itself
+		writer = job.Writer{}
+	}
+	reader := readers.Older(writer.Version, p.Rule.OldestReader)
+	writing := readers.SinceFlags(d.ReaderFlags, d.WriterFlags)
+	var what string
+	switch {
+	case readers.SinceFlags(d.ReaderFlags, 0).Rejects(reader):
+		what = reader.String() + " can no longer open it"
+	case writing.Rejects(writer.Version):
+		what = writer.Version.String() + " can no longer write it"
+	default:
+		return nil
+	}
+	text := fmt.Sprintf("its application on %s, as version %d has newer feature flags; upgrade the application to %s, or repair it with: %s",
+		what, d.Version, writing.Since, job.RepairCommand(p.Table))
+	return []health.Problem{{Text: text, Cure: health.Repair, Degree: math.Inf(1)}}
+}
