@@ -197,7 +197,7 @@ func roll(t *testing.T, old build, oldLevel int) {
 
 	old.must(t, r.all(), "keep", "lake/kept", "--index", "id:btree")
 	running.Eventually(t, patience, func() string {
-		if out := old.must(t, r.all(), "index", "list", "lake/kept"); !strings.Contains(out, "id_idx") {
+		if out := old.must(t, r.all(), "job", "list", "--table", "lake/kept", "--state", "committed"); !strings.Contains(out, "id_idx") {
 			return "the old worker has not built the rule's index: " + out
 		}
 		return ""
