@@ -74,7 +74,7 @@ func TestScanGoesOn(t *testing.T) {
 	if !strings.HasPrefix(progress, "\r1 table read, 1 needs maintenance\x1b[K") {
 		t.Errorf("progress: %q", progress)
 	}
-	if strings.Count(told, "broken") != worstShown || !strings.Contains(told, "2 more could not be read") {
+	if strings.Count(told, "lancemaster repair") != worstShown || !strings.Contains(told, "2 more could not be read") {
 		t.Errorf("failures: %s", told)
 	}
 	errs = &screen{}

@@ -129,7 +129,7 @@ func repairCard(out *page, t *checkedTable) {
 	fmt.Fprintf(out, "\n%s: %s\n", t.Table, how)
 	c := newCard(out)
 	if plan := t.Report.Plan; plan != nil {
-		c.add("loss", text.PlanLoss(plan, t.options))
+		c.add("loss", text.PlanLoss(t.Report, t.options))
 		c.add("still damaged", cmp.Or(plan.Obstacle, t.Message))
 	}
 	if t.Report.Record != "" {

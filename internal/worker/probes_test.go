@@ -30,7 +30,7 @@ func newBucket(t *testing.T) *bucket {
 	if err := b.objects.CreateBucket("bucket"); err != nil {
 		t.Fatal(err)
 	}
-	lance(t, `lance.write_dataset(pa.table({"id": range(10)}), "s3://bucket/table", storage_options=dict(
+	runLance(t, `lance.write_dataset(pa.table({"id": range(10)}), "s3://bucket/table", storage_options=dict(
 		endpoint=sys.argv[1], allow_http="true", region="here", access_key_id="me", secret_access_key="none"))`, b.serve("").URL)
 	return b
 }

@@ -74,12 +74,12 @@ func python(t *testing.T, modules string) string {
 func table(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "table")
-	lance(t, `lance.write_dataset(pa.table({"id": range(1000)}), sys.argv[1])`, path)
+	runLance(t, `lance.write_dataset(pa.table({"id": range(1000)}), sys.argv[1])`, path)
 	return path
 }
 
-// lance runs a line of Python.
-func lance(t *testing.T, line string, args ...string) string {
+// runLance runs a line of Python.
+func runLance(t *testing.T, line string, args ...string) string {
 	t.Helper()
 	args = append([]string{"-c", "import sys, lance, pyarrow as pa\n" + line}, args...)
 	out, err := exec.CommandContext(t.Context(), python(t, "lance"), args...).CombinedOutput()
@@ -151,7 +151,7 @@ func TestJobs(t *testing.T) {
 		created.GetOutcome() != "done" || created.Figures[job.FigureRows] != 1000 {
 		t.Errorf("reported %v", created)
 	}
-	if got := lance(t, `print([(d.name, d.num_rows_indexed) for d in lance.dataset(sys.argv[1]).describe_indices()])`, uri); got != "[('Idx', 1000)]" {
+	if got := runLance(t, `print([(d.name, d.num_rows_indexed) for d in lance.dataset(sys.argv[1]).describe_indices()])`, uri); got != "[('Idx', 1000)]" {
 		t.Errorf("the table has the indexes %s", got)
 	}
 

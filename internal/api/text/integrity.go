@@ -46,7 +46,7 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 		}
 		l.add(true, name, "%s", step.Text)
 	}
-	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(p, o))
+	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(r, o))
 	l.add(p.Lossy(), "backup", "%s", BackupHint(r, o))
 	for _, a := range p.Alternatives {
 		l.add(!r.Repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
@@ -62,8 +62,9 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 // NoLoss is said only of a plan that proves it.
 const NoLoss = "no row is lost"
 
-// PlanLoss says what a plan costs, or why it is not certain that it costs nothing.
-func PlanLoss(p *integrity.Plan, o integrity.Options) string {
+// PlanLoss says what a report's plan costs, or why it is not certain that it costs nothing.
+func PlanLoss(r *integrity.Report, o integrity.Options) string {
+	p := r.Plan
 	counted := Loss(p.Loss)
 	switch {
 	case p.Lossy():
@@ -72,7 +73,7 @@ func PlanLoss(p *integrity.Plan, o integrity.Options) string {
 		return counted + ", but some damage remains"
 	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy):
 		return counted + ", but Lance has no checksums to prove the copy right"
-	case !p.Automatic:
+	case !p.Automatic, r.Version == 0: // without a whole manifest, nothing says which rows there were
 		return counted + ", but the table's files cannot prove it"
 	}
 	return NoLoss

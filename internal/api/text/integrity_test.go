@@ -38,9 +38,12 @@ func TestNoLossIsClaimedOnlyWhereItIsProven(t *testing.T) {
 		{integrity.Plan{Automatic: true, Obstacle: "a branch"}, "", false},
 		{integrity.Plan{Automatic: true, Loss: integrity.Loss{RowsReturned: 1}}, "", false},
 	} {
-		got := text.PlanLoss(&c.plan, integrity.Options{Copy: c.backup})
+		got := text.PlanLoss(&integrity.Report{Version: 1, Plan: &c.plan}, integrity.Options{Copy: c.backup})
 		if strings.Contains(got, text.NoLoss) != c.proven {
 			t.Errorf("%+v: %s", c, got)
+		}
+		if text.PlanLoss(&integrity.Report{Plan: &c.plan}, integrity.Options{}) == text.NoLoss {
+			t.Errorf("%+v is proven without a manifest", c)
 		}
 	}
 }
