@@ -124,7 +124,8 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 	t := p.around.describe(p.locator)
 	t.Link = p.link
 	likely := strings.HasSuffix(p.locator, Suffix) || t.Alias != ""
-	if p.trusted = likely && !p.top && s.Trust != nil && s.Trust(p.locator); p.trusted && s.report(ctx, p, t) {
+	presumed := likely && !p.top
+	if p.trusted = presumed && s.Trust != nil && s.Trust(p.locator); p.trusted && s.report(ctx, p, t) {
 		return nil
 	}
 	p.trusted = false
@@ -132,7 +133,7 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 	switch {
 	case ctx.Err() != nil:
 		return nil
-	case err != nil && likely && !p.top: // whoever reads the table learns what is wrong with it
+	case err != nil && presumed: // whoever reads the table learns what is wrong with it
 		s.report(ctx, p, t)
 		return nil
 	case err != nil:
@@ -145,10 +146,10 @@ func (s *search) visit(ctx context.Context, p place) (more []place) {
 		}
 		// It may be a database as well, which had a table written into its own folder.
 		listed.names, listed.links = slices.DeleteFunc(listed.names, partOfTable), slices.DeleteFunc(listed.links, partOfTable)
-	case likely && !p.top && !listed.database():
+	case presumed && !listed.database():
 		s.report(ctx, p, t)
 		return nil
-	case likely && !p.top && IsEmptyFolder(p.locator):
+	case presumed && IsEmptyFolder(p.locator):
 		t.EmptyDatabase = true
 		s.report(ctx, p, t)
 		return nil

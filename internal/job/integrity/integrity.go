@@ -102,7 +102,7 @@ type Plan struct {
 }
 
 // Lossy reports whether the plan loses rows or brings deleted ones back, or may do so.
-func (p *Plan) Lossy() bool { return p != nil && p.Loss != Loss{} }
+func (p Plan) Lossy() bool { return p.Loss != Loss{} }
 
 // Step is a part of a repair.
 type Step struct {
