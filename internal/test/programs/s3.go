@@ -4,7 +4,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // S3 is an S3 server with an empty bucket.
@@ -25,6 +30,27 @@ const s3KeyID, s3Key = "tester", "not-a-secret"
 // LaunchS3 starts an S3 server that keeps its objects in a temporary folder.
 func LaunchS3(t testing.TB) *S3 {
 	t.Helper()
+	return launchS3(t)
+}
+
+// LaunchVersionedS3 starts one whose bucket keeps the earlier versions of its objects.
+func LaunchVersionedS3(t testing.TB) *S3 {
+	t.Helper()
+	s := launchS3(t, "--versioning-dir", t.TempDir())
+	client := s3.New(s3.Options{
+		BaseEndpoint: &s.Endpoint, UsePathStyle: true, Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider(s3KeyID, s3Key, ""),
+	})
+	_, err := client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+		Bucket: new("bucket"), VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func launchS3(t testing.TB, flags ...string) *S3 {
+	t.Helper()
 	root, keyFile := t.TempDir(), filepath.Join(t.TempDir(), "key")
 	if err := os.Mkdir(filepath.Join(root, "bucket"), 0o700); err != nil { // each folder is a bucket
 		t.Fatal(err)
@@ -35,7 +61,7 @@ func LaunchS3(t testing.TB) *S3 {
 	address := FreeAddresses(t, 1)[0]
 	env := []string{"ROOT_ACCESS_KEY=" + s3KeyID, "ROOT_SECRET_KEY=" + s3Key}
 	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, Folder: filepath.Join(root, "bucket"), keyFile: keyFile}
-	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), "--port", address, "posix", root)
+	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), slices.Concat([]string{"--port", address, "posix"}, flags, []string{root})...)
 	t.Cleanup(s.Kill) // its orderly stop waits for idle connections
 	Eventually(t, patience, func() string {
 		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
