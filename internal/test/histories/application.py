@@ -14,7 +14,6 @@ import pyarrow as pa
 
 from values import DIMENSION, FIRST_KEY, INDEX_TYPES, NEIGHBOURS, WORDS, Row
 
-ALL = 100_000  # as a limit
 SCHEMA = pa.schema(
     {
         "id": pa.int64(),
@@ -40,7 +39,8 @@ def arrow(rows: Rows) -> pa.Table:
     return pa.table(columns, SCHEMA)
 
 
-def fetch(query: Any, limit: int = ALL) -> Rows:
+def fetch(query: Any, limit: int | None = None) -> Rows:
+    """Run a query. With stable row ids, lancedb 0.30 misses rows of a scan that has any limit."""
     found = query.select(list(Row._fields)).limit(limit).to_arrow().to_pylist()
     return [[row["id"], row["seed"], row["note"]] for row in found]
 

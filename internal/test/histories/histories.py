@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import itertools
 import os
 import random
 import sys
 import tempfile
 from pathlib import Path
 
-os.environ |= {"LANCE_LOG": "off", "LANCEDB_LOG": "off", "RUST_BACKTRACE": "0", "AWS_EC2_METADATA_DISABLED": "true"}
-os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its idle threads spin
+os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "RUST_BACKTRACE": "0", "AWS_EC2_METADATA_DISABLED": "true"}
+# The tables are tiny, so more threads would only spin.
+os.environ |= dict.fromkeys(("OPENBLAS_NUM_THREADS", "RAYON_NUM_THREADS", "TOKIO_WORKER_THREADS"), "1")
 
 import hypothesis
 from hypothesis.configuration import set_hypothesis_home_dir
@@ -23,6 +25,7 @@ from machine import Machine
 from runner import Runner, Stop
 
 EPISODES = 4  # of a history, after its table is created
+BATCH = 9  # examples of one seed; after ten, Hypothesis mostly draws near-copies of earlier ones
 MEMORY = "/dev/shm"  # where the engine's syncs take no time
 
 
@@ -44,14 +47,26 @@ def draw(runner: Runner, count: int, seed: int) -> None:
     print(f"SEED={seed}", flush=True)
     set_hypothesis_home_dir(runner.folder / "hypothesis")
     settings = hypothesis.settings(
-        max_examples=count,
+        max_examples=BATCH,
         stateful_step_count=1 + EPISODES,
         phases=[hypothesis.Phase.generate],
         database=None,
         deadline=None,
         suppress_health_check=list(hypothesis.HealthCheck),
     )
-    run_state_machine_as_test(hypothesis.seed(seed)(lambda: Machine(runner)), settings=settings)
+    while runner.histories < count:
+        run_batch(runner, count, f"{seed} {runner.histories}", settings)
+
+
+def run_batch(runner: Runner, count: int, seed: str, settings: hypothesis.settings) -> None:
+    """Play the examples of one seed but the first, which is the simplest and always the same."""
+    examples = itertools.count()
+
+    @hypothesis.seed(seed)
+    def machine() -> Machine:
+        return Machine(runner, dry_run=next(examples) == 0 or runner.histories >= count)
+
+    run_state_machine_as_test(machine, settings=settings)
 
 
 def replay(runner: Runner, text: str) -> None:

@@ -16,7 +16,8 @@ ORDERLY = ("done", "nothing_to_do", "refused")
 
 def run(table: Table, mutation: str, **fields: object) -> Result:
     result = worker.run(table, mutation, **fields)
-    if result["outcome"] not in ORDERLY and not table.model.incident:
+    postponed = "somebody is preparing a commit" in result.get("message", "")  # a dropped file can look like that
+    if result["outcome"] not in ORDERLY and not postponed and not table.model.incident:
         raise Violation(f"{mutation} fails on a whole table", result["message"])
     return result
 

@@ -65,9 +65,10 @@ REPAIR = step("repair", "confirmed|confirmed|rollback|drop-fragments|copy")
 class Machine(RuleBasedStateMachine):
     """Each rule is a short episode, since single random steps would rarely get from a write to its undo."""
 
-    def __init__(self, runner: Runner) -> None:
+    def __init__(self, runner: Runner, dry_run: bool) -> None:
         super().__init__()
         self.runner = runner
+        self.dry_run = dry_run
         self.history: History | None = None
 
     @initialize(data=st.data())
@@ -75,7 +76,9 @@ class Machine(RuleBasedStateMachine):
         current, *older = self.runner.clients
         releases = [current] * (len(older) + 1) + older
         self.data = data
-        self.history = self.runner.start(data.draw(step("|".join(releases), "plain|stable")))
+        first = data.draw(step("|".join(releases), "plain|stable"))
+        if not self.dry_run:
+            self.history = self.runner.start(first)
         self.play(step("create", "40|0"), step("append 30"))
         for column in INDEX_TYPES:
             self.play(optional(step("index", column)))
@@ -87,8 +90,8 @@ class Machine(RuleBasedStateMachine):
 
     @rule()
     def change_index(self) -> None:
-        self.play(weighted((2, WRITE), (1, step("defer"))), step("drop|build", COLUMN))
-        self.play(weighted((1, NOTHING), (1, ANY), (1, MAINTAIN)), weighted((3, UNDO), (1, NOTHING)))
+        self.play(optional(WRITE), optional(step("defer")), step("drop|drop|build", COLUMN))
+        self.play(weighted((1, NOTHING), (1, ANY), (1, step("maintain compact"))), weighted((3, UNDO), (1, NOTHING)))
         self.recover()
 
     @rule()
@@ -111,10 +114,9 @@ class Machine(RuleBasedStateMachine):
         self.play(step("files-back"), step("repair copy"))
 
     def play(self, *strategies: SearchStrategy[str]) -> None:
-        assert self.history
         for strategy in strategies:
             drawn = self.data.draw(strategy)
-            if drawn:
+            if drawn and self.history:
                 self.history.play(drawn)
 
     def teardown(self) -> None:
