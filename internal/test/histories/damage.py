@@ -9,7 +9,9 @@ from __future__ import annotations
 import os
 import shutil
 import time
+from datetime import datetime
 from pathlib import Path
+from typing import cast
 
 import lance
 
@@ -79,7 +81,7 @@ def backdate_commits(table: Table) -> None:
     manifests = table.manifests()
     for version in lance.dataset(table.path).versions():
         path = table.path / manifests[version["version"]]
-        seconds = int(version["timestamp"].timestamp())
+        seconds = int(cast(datetime, version["timestamp"]).timestamp())
         path.write_bytes(path.read_bytes().replace(seconds_field(seconds), seconds_field(seconds - DAY)))
 
 

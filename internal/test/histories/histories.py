@@ -66,7 +66,7 @@ def run_batch(runner: Runner, count: int, seed: str, settings: hypothesis.settin
     def machine() -> Machine:
         return Machine(runner, dry_run=next(examples) == 0 or runner.histories >= count)
 
-    run_state_machine_as_test(machine, settings=settings)
+    run_state_machine_as_test(machine, settings=settings)  # type: ignore[arg-type]  # it takes any factory
 
 
 def replay(runner: Runner, text: str) -> None:

@@ -9,6 +9,9 @@ from pathlib import Path
 from client import Client
 from history import APPLICATION, History
 
+# What an application would do without us. A text search needs an index, so it would build that one itself.
+EQUIVALENTS = {"maintain optimize": "optimize", "build text": "index text"}
+
 
 class Stop(BaseException):
     """Ends the run. Hypothesis would replay the history after an Exception."""
@@ -57,8 +60,12 @@ class Runner:
         """Say whether a step of the application fails alike on a twin that has met neither us nor damage."""
         if history.steps[-1].split()[0] not in APPLICATION:
             return False
-        own = [step for step in history.steps[1:] if step.split()[0] in APPLICATION]
-        return self.fails_alike([history.steps[0], *own], history) is not None
+        first, *steps = history.steps
+        for twin in (steps, [EQUIVALENTS.get(step, step) for step in steps]):
+            own = [step for step in twin if step.split()[0] in APPLICATION]
+            if self.fails_alike([first, *own], history):
+                return True
+        return False
 
     def fails_alike(self, steps: list[str], history: History) -> History | None:
         other = self.replay(steps)

@@ -91,8 +91,9 @@ class Table:
         files = []
         for fragment in ds.get_fragments():
             files += [f"data/{file.path}" for file in fragment.data_files()]
-            if fragment.deletion_file():
-                files.append(fragment.deletion_file())
+            deletions = fragment.deletion_file()
+            if deletions:
+                files.append(deletions)
         model.indexed = set()
         for index in sorted(indexes, key=lambda index: index.name):
             if index.name.endswith("_idx"):
