@@ -117,14 +117,15 @@ lint-generated: ## Check that gen-go/ is up to date (thrift-compiler 0.17.0)
 	@GO='$(GO)' bash .make/generate.sh check
 
 .PHONY: lint-python
-lint-python: python-linters ## ruff and mypy
+lint-python: python-linters ## ruff, mypy and import-linter
 	'$(LANCEMASTER_PYTHON)' -m ruff check
 	'$(LANCEMASTER_PYTHON)' -m ruff format --check
 	'$(LANCEMASTER_PYTHON)' -m mypy
+	PYTHONPATH=internal/worker '$(LANCEMASTER_PYTHON)' -B -c 'from importlinter import cli; cli.lint_imports_command()' --no-cache
 
 .PHONY: python-linters
 python-linters: pytest
-	$(PIP_INSTALL) ruff==0.17.8 mypy==2.5.0
+	$(PIP_INSTALL) ruff==0.17.8 mypy==2.5.0 import-linter==2.18
 
 .PHONY: lint-shell
 lint-shell: ## ShellCheck (shellcheck)

@@ -23,7 +23,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
-//go:embed engine/*.py engine/indexes/*.py engine/integrity/*.py engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
+//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/lancelib/*.py
+//go:embed engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
 var engine embed.FS
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.

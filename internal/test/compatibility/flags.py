@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cases import Case
 from client import Client, Failed
-from engine.safety import manifest
+from engine.lancelib import manifest, protobuf
 
 BITS = 32
 FOOTER = struct.Struct("<q8s")  # the position of the manifest message, and the format's version and magic
@@ -30,7 +30,7 @@ def message_of(file: bytes) -> tuple[int, bytes]:
 def writer(table: Path) -> str:
     """Return the version of the Lance that made the newest commit."""
     _, message = message_of(newest(table).read_bytes())
-    return str(dict(manifest.fields(dict(manifest.fields(message))[13]))[2].decode())
+    return str(dict(protobuf.fields(dict(protobuf.fields(message))[13]))[2].decode())
 
 
 def set_flag(table: Path, field: int, bit: int) -> None:
@@ -38,7 +38,7 @@ def set_flag(table: Path, field: int, bit: int) -> None:
     path = newest(table)
     file = path.read_bytes()
     position, message = message_of(file)
-    number = dict(manifest.fields(message)).get(field, 0) | 1 << bit
+    number = dict(protobuf.fields(message)).get(field, 0) | 1 << bit
     groups = [number >> shift & 127 for shift in range(0, number.bit_length(), 7)]
     message += bytes([field << 3, *(group | 128 for group in groups[:-1]), groups[-1]])
     path.write_bytes(file[:position] + struct.pack("<I", len(message)) + message + file[-FOOTER.size :])

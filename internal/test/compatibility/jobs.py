@@ -13,13 +13,13 @@ from lance.file import LanceFileReader
 
 from cases import Case
 from client import Failed
-from engine import operations
-from engine.commit import Guard
+from engine import commit, operations
+from engine.attempts import Attempts
 from engine.indexes.build import build
 from engine.indexes.create import attempt
 from engine.job import Job
+from engine.lancelib.descriptions import spoiled
 from engine.maintenance import copying, tiers
-from engine.maintenance.optimize import spoiled
 from engine.maintenance.segments import Index
 from engine.outcome import Outcome
 from engine.protocol import Request, Supervisor
@@ -53,8 +53,8 @@ def index(table: Path, case: Case) -> None:
         if text_format:
             asked["text_format_version"] = text_format
         job = Job(asked, Supervisor())
-        guard, ds = Guard(job), job.table.open()
-        guard.commit(attempt(guard, ds, build(job, ds)))
+        attempts, ds = Attempts(job), job.table.open()
+        commit.transaction(job, ds, attempt(attempts, ds, build(job, ds)))
 
 
 @unguarded

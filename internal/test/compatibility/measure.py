@@ -20,7 +20,7 @@ import lance
 import findings
 from cases import CASES, Case
 from client import Client
-from engine.safety import manifest
+from engine.lancelib import manifest
 from findings import Measured, Results
 from release import Release, Wrong
 

@@ -15,9 +15,9 @@ import flags
 import jobs
 from cases import FIRST, JOBS, NO_INDEX, NULLS, SEGMENTS, STABLE, TEXT_SEARCH, Case
 from client import Client, Failed
-from engine.outcome import brief
-from engine.safety import manifest
-from engine.table import Table
+from engine.lancelib import manifest
+from engine.lancelib.errors import brief
+from engine.lancelib.table import Table
 
 Wrong = dict[str, str]  # "symptom: probe", and the error if there was one
 MAINTENANCE = JOBS[1:]

@@ -1,147 +1,170 @@
-"""Commits a change to an index at most once.
+"""The one module that changes a table. Each change passes every guard, unless it names an exemption, and is synced.
 
-A job has a guard, the id of an index that never was. Each attempt removes it, and so does the seal that ends the job.
-Lance refuses a commit if a newer version has removed the same id. So only one of them lands, whatever is still on its
-way to the store.
+Where time passes between the guards and the change, a `prepare` function returns the function that makes it.
 """
 
 from __future__ import annotations
 
-import time
-import uuid
-from collections import ChainMap
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+import contextlib
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Any
 
-from lance import Index, LanceDataset, Transaction
-from lance.commit import CommitConflictError
+from lance import LanceDataset, LanceOperation, Transaction
+from lance.optimize import Compaction, CompactionMetrics, RewriteResult
 
-from engine import faults
 from engine.job import Job
-from engine.outcome import Failure, Outcome, brief
-from engine.protocol import Result
-from engine.safety import manifest
+from engine.lancelib import disk, manifest, remap, transactions
+from engine.lancelib.manifest import Flags
+from engine.safety import autocleanup, branches, flags, memwal, readers, store
 
-PAUSES: tuple[float, ...] = (1, 5, 20)  # seconds before the same commit is sent again
+if TYPE_CHECKING:
+    from lance.lance import CleanupStats
 
-
-class Guard:
-    """The ids of a job's commits, and what the table's history says of them."""
-
-    def __init__(self, job: Job) -> None:
-        self.job, self.table, self.admitted = job, job.table, job.admitted
-        self.admitted_id = job.request.get("admitted_transaction")
-        # A master that gives the job no id has one attempt, and that has an id.
-        own = job.request.get("job_uuid") or str(uuid.uuid5(uuid.NAMESPACE_OID, job.request["invocation_id"]))
-        self.id, self.seal = (derive(own, word) for word in ("guard", "seal"))
-        self.attempts = [derive(own, f"attempt-{n + 1}") for n in range(job.request.get("attempt", 1))]
-
-    def gap(self, ds: LanceDataset) -> str:
-        """Say what is missing of the history since admission; without it, nothing can be committed or proven."""
-        there = {ref["version"] for ref in ds.version_refs()}
-        if not there.issuperset({self.admitted, *range(self.admitted, ds.version)}):
-            return f"the versions since {self.admitted} are not all there: they were cleaned up, or it is another table"
-        first = read(ds, self.admitted)
-        self.admitted_id = self.admitted_id or (first.uuid if first else None)
-        if first and first.uuid != self.admitted_id:
-            return f"version {self.admitted} is not the one that the job was submitted for"
-        return ""
-
-    def check_history(self, ds: LanceDataset) -> None:
-        if gap := self.gap(ds):
-            raise Failure(Outcome.STALE, f"{gap}; submit the job again")
-
-    def commits(self, ds: LanceDataset, after: int) -> dict[int, Transaction]:
-        """Read what was committed after a version, up to the one that is open."""
-        versions = [ref["version"] for ref in ds.version_refs() if after < ref["version"] <= ds.version]
-
-        def read_all(part: list[int]) -> dict[int, Transaction | None]:
-            own = self.table.open()  # one dataset serves one thread
-            return {version: read(own, version) for version in part}
-
-        threads = min(len(versions) // 50 + 1, 16)
-        with ThreadPoolExecutor(threads) as pool:
-            found = dict(ChainMap(*pool.map(read_all, [versions[i::threads] for i in range(threads)])))
-        return {version: tx for version in versions if (tx := found[version])}
-
-    def end(self, ds: LanceDataset, after: int) -> tuple[int, Transaction] | None:
-        """Find the commit that ended the job: the one that removed its guard."""
-        for version, tx in self.commits(ds, after).items():
-            if any(index.uuid == self.id for index in removed(tx)):
-                return version, tx
-        return None
-
-    def segments(self, ds: LanceDataset) -> list[Index]:
-        name = self.job.index
-        seen = [s.uuid for d in ds.describe_indices() if d.name == name for s in d.segments]
-        # pylance ignores the damaged vector index of an old writer.
-        stored = manifest.segments(self.table, ds) if self.job.damaged else {}
-        ignored = [uid for uid in self.job.damaged if stored.get(uid) == name and uid not in seen]
-        return [stub(uid, name) for uid in seen + ignored]
-
-    def gone(self, ds: LanceDataset, commits: dict[int, Transaction]) -> int:
-        """Find a version without the index, or return 0."""
-        return next((version for version in commits if not self.segments(ds.checkout_version(version))), 0)
-
-    def send(self, tx: Transaction) -> BaseException | None:
-        """Offer a commit once, and return the error that Lance raised."""
-        try:
-            with self.table.synced():
-                LanceDataset.commit(self.table.address, tx, storage_options=self.table.options)
-        except BaseException as error:  # a panic in Lance is no Exception
-            return error
-        return None
-
-    def commit(self, tx: Transaction) -> int:
-        """Commit, and return the version, or 0 after a conflict. What Lance says is a hint; the table decides."""
-        heard = ""
-        for tried, pause in enumerate((*PAUSES, 0)):
-            error = self.send(tx)
-            heard = brief(error) if error else "Lance reported success, but the table does not show it"
-            refusal = error if error and faults.refused_for_sure(error, self.table) else None
-            try:
-                for version, found in self.commits(self.table.open(), tx.read_version).items():
-                    if found.uuid == tx.uuid:
-                        self.job.landed = True
-                        return version
-                if isinstance(error, CommitConflictError):
-                    return 0
-            except Exception as unread:
-                heard = brief(unread)
-            else:
-                if refusal and not tried:  # no earlier send is still on its way
-                    raise refusal
-            if refusal:
-                break
-            time.sleep(pause)
-        raise Failure(Outcome.UNKNOWN, f"it is not known whether the commit succeeded: {heard}", retry=True)
+COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
+MOVES_ROWS = "would point to wrong rows afterwards"
 
 
-def read(ds: LanceDataset, version: int) -> Transaction | None:
-    """Read the transaction that made a version. Some have none that can be read, and those are never a job's."""
-    try:
-        return ds.read_transaction(version)
-    except TypeError:  # pylance before 15 cannot show the compaction of an indexed table
-        return None
+class Guard(Enum):
+    STORE = auto()
+    HIDDEN_SEGMENTS = auto()
+    FOREIGN_INDEXES = auto()
+    BRANCHES = auto()
+    AUTO_CLEANUP = auto()
+    DISK = auto()
+    MEMWAL = auto()
+    FEATURE_FLAGS = auto()
 
 
-def derive(job: str, word: str) -> str:
-    return str(uuid.uuid5(uuid.UUID(job), word))
+@dataclass(frozen=True)
+class Change:
+    """What the guards need to know of a change."""
+
+    commits: int = 1
+    size: int = 0  # bytes that it has yet to write
+    foreign_harm: str = ""  # what it does to an index that Lance does not know
+    added_flags: Callable[[], Flags] = Flags  # makes it in a clone
+    operation: LanceOperation.BaseOperation | None = None  # unless Lance builds that by itself
+    read: LanceDataset | None = None  # the version that the operation has read
 
 
-def stub(uid: str, name: str) -> Index:
-    """Name an index that a commit removes; the rest does not matter."""
-    none: Any = set()  # pylance 15 declares a Bitmap, which older ones lack
-    return Index(uuid=uid, name=name, fields=[], dataset_version=0, fragment_ids=none, index_version=0)
+CLEANUP = Change(commits=0, foreign_harm="a cleanup would delete it")
 
 
-def added(tx: Transaction) -> list[Index]:
-    return getattr(tx.operation, "new_indices", [])
+def check(job: Job, ds: LanceDataset, change: Change, *, exempt: Collection[Guard] = ()) -> None:
+    """Run the guards on the newest version. A job may also do so early, to spare work that would be refused."""
+    guards: dict[Guard, Callable[[], None]] = {
+        Guard.STORE: lambda: store.check(job),
+        Guard.HIDDEN_SEGMENTS: lambda: readers.check_segments(job, ds),
+        Guard.FOREIGN_INDEXES: lambda: readers.check_foreign_indexes(job, change.foreign_harm),
+        Guard.BRANCHES: lambda: autocleanup.check_branches(ds, change.commits),
+        Guard.AUTO_CLEANUP: lambda: autocleanup.check(job, ds, change.commits, change.operation),
+        Guard.DISK: lambda: disk.require(job.table.uri, change.size) if change.size else None,
+        Guard.MEMWAL: lambda: memwal.check(job, ds, change.read, change.operation),
+        Guard.FEATURE_FLAGS: lambda: flags.check(job, change.added_flags),
+    }
+    for guard in Guard:
+        if guard not in exempt:
+            guards[guard]()
 
 
-def removed(tx: Transaction) -> list[Index]:
-    return getattr(tx.operation, "removed_indices", [])
+def prepare(
+    job: Job,
+    ds: LanceDataset,
+    tx: Transaction,
+    *,
+    exempt: Collection[Guard] = (),
+    indexes_of: LanceDataset | None = None,
+) -> Callable[[], LanceDataset]:
+    """Guard a transaction that has read `ds`.
+
+    `indexes_of` is a version that had the resulting indexes. The commit gets no flag for them that it lacked.
+    """
+    table = job.table
+    newest = table.open()
+    needless = flags.needless(job, indexes_of) if indexes_of is not None else Flags()
+    change = Change(
+        foreign_harm="" if isinstance(tx.operation, LanceOperation.CreateIndex) else MOVES_ROWS,
+        added_flags=lambda: flags.of_operation(job, ds, newest, tx.operation) - needless,
+        operation=tx.operation,
+        read=ds,
+    )
+    check(job, newest, change, exempt=exempt)
+
+    def send() -> LanceDataset:
+        with table.synced():
+            # By address: a handle whose version was cleaned up meanwhile would skip the checks for conflicts.
+            landed = LanceDataset.commit(table.address, tx, storage_options=table.options)
+            if manifest.flags(landed) - needless != manifest.flags(landed):
+                path, stored = manifest.stored(table, landed.version)
+                table.files.write(path, stored.without_flags(needless).content)
+        return landed
+
+    return send
 
 
-def success(message: str, version: int, tx: Transaction) -> Result:
-    return {"outcome": Outcome.DONE, "message": message, "version": version, "transaction": tx.uuid}
+def transaction(
+    job: Job,
+    ds: LanceDataset,
+    tx: Transaction,
+    *,
+    exempt: Collection[Guard] = (),
+    indexes_of: LanceDataset | None = None,
+) -> LanceDataset:
+    return prepare(job, ds, tx, exempt=exempt, indexes_of=indexes_of)()
+
+
+def optimize(job: Job, ds: LanceDataset, index: str, merged: int | None, size: int) -> None:
+    """Index new rows, and merge so many segments, or as many as Lance likes. `ds` moves to the new version."""
+    check(job, ds, Change(size=size, added_flags=lambda: flags.of_optimize(job, ds, index)))
+    options: dict[str, Any] = {} if merged is None else {"num_indices_to_merge": merged}
+    with job.table.synced():
+        ds.optimize.optimize_indices(index_names=[index], **options)
+
+
+def any_compaction(job: Job, ds: LanceDataset) -> Change:
+    return Change(COMPACTION_COMMITS, foreign_harm=MOVES_ROWS, added_flags=lambda: flags.of_compaction(job, ds))
+
+
+def prepare_compaction(
+    job: Job, ds: LanceDataset, results: list[RewriteResult]
+) -> Callable[[], tuple[LanceDataset, CompactionMetrics]]:
+    """Guard the commit of rewritten fragments, which rewrites their index segments."""
+    table = job.table
+    large = remap.is_large(ds, results)
+    size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
+    check(job, ds, replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size))
+
+    def send() -> tuple[LanceDataset, CompactionMetrics]:
+        with table.synced():
+            handle = ds
+            if large:
+                nothing = Transaction(ds.version, transactions.no_change())
+                LanceDataset.commit(table.address, nothing, storage_options=table.options)
+                handle = remap.in_compact_mode(table, ds)
+            return handle, Compaction.commit(handle, results, {"defer_index_remap": False})
+
+    return send
+
+
+def cleanup(job: Job, ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
+    check(job, ds, CLEANUP)
+    branches.check_cleanup(ds, lambda tried: remove_versions(tried, timedelta(0), set(range(tried.version))))
+    with job.table.synced():  # until then an old version may be the only one on disk
+        return remove_versions(ds, age, versions)
+
+
+def remove_versions(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
+    """Spare the versions at which branches start: pylance before 15 can overlook those."""
+    chosen = [0, *versions - branches.forks(ds)]  # the list must not be empty; no version has the number 0
+    return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)
+
+
+@contextlib.contextmanager
+def replacing_files(job: Job) -> Iterator[None]:
+    """Guard the replacement of damaged files. The table may not open, and Lance makes no commit."""
+    store.check(job)
+    with job.table.synced():
+        yield

@@ -10,7 +10,7 @@ from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine.job import Job
-from engine.table import Table
+from engine.lancelib.table import Table
 
 # Index segments and data files by their paths in the table, with their sizes. Old writers noted none.
 Sizes = dict[str, int | None]
@@ -43,7 +43,7 @@ def count(job: Job, before: Sizes, after: Sizes, **more: int) -> None:
 def total(table: Table, sizes: Sizes) -> int:
     def measure(path: str) -> int:
         with contextlib.suppress(OSError, ValueError):  # the commit stands all the same
-            return sum(map(table.files.size, table.files.under(path) if path.startswith("_indices/") else [path]))
+            return table.files.folder_size(path) if path.startswith("_indices/") else table.files.size(path) or 0
         return 0
 
     known = sum(size or 0 for size in sizes.values())

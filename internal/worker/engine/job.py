@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import copy
 from typing import TYPE_CHECKING, Protocol
 
+from engine.lancelib.manifest import Flags
+from engine.lancelib.table import Table
 from engine.protocol import Measurement, Request, Supervisor
-from engine.safety import store
-from engine.table import Table
 
 if TYPE_CHECKING:
     from engine.indexes.assembly import Assembly
@@ -34,6 +35,7 @@ class Job:
         self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False
+        self.compaction_flags: dict[object, Flags] = {}  # that trials have added
         self.checkpointed = False  # its index has a checkpoint in the table
         self.resumed = 0.0  # the share of the rows that earlier attempts had indexed
         self.damaged: set[str] = set()  # of a repair: the ids of the index segments that it replaces or drops
@@ -44,9 +46,8 @@ class Job:
             self.figures[name] = self.figures.get(name, 0) + value
         self.supervisor.figures(self.figures)
 
-    def check_store(self) -> None:
-        """Probe the store before the first write, unless the supervisor knows that it has passed."""
-        if store.needs_probe(self.table.address) and not (self.request.get("probed") or self.probed):
-            self.table.open()  # nothing is written where no table is
-            store.probe(self.table.uri, self.table.options)
-            self.probed = True
+    def on(self, branch: Table) -> Job:
+        """Return this job as one on a branch of its table."""
+        job = copy.copy(self)
+        job.table = branch
+        return job

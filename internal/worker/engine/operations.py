@@ -7,9 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import lance
-from lance import LanceDataset
 
-from engine import faults
+from engine import commit, failures
+from engine.commit import Change
 from engine.indexes.create import abandon, create
 from engine.indexes.drop import drop
 from engine.integrity.repair import repair
@@ -22,7 +22,7 @@ from engine.maintenance.optimize import optimize
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Result, Supervisor
 from engine.quality.check import check
-from engine.safety import compatibility, diskwatch, flags, owner, readers
+from engine.safety import compatibility, diskwatch, owner, readers
 from engine.settle import settle
 
 
@@ -32,19 +32,18 @@ class Operation:
     idempotent: bool = False  # it proves nothing from the table's history, so it may cache what it reads
     reads_data: bool = True  # or only manifests
     creates_files: bool = True
-    trial: Callable[[Job, LanceDataset], None] | None = None  # of its commit, unless it makes its own
     frees_space: bool = False  # so it may use the disk's reserve
     read_only: bool = False  # so it needs no precautions
-    on_damage: bool = False  # it works on a table that does not open, and makes its own checks
+    on_damage: bool = False  # it works on a table that does not open
 
 
 # By the names in internal/job/mutation/kinds.go.
 OPERATIONS = {
     "CREATE": Operation(create),
     "REPLACE": Operation(create),
-    "DROP": Operation(drop, reads_data=False, frees_space=True, trial=flags.check_drop),
+    "DROP": Operation(drop, reads_data=False, frees_space=True),
     "OPTIMIZE": Operation(optimize, idempotent=True),
-    "COMPACT": Operation(compact, idempotent=True, trial=flags.check_compaction),
+    "COMPACT": Operation(compact, idempotent=True),
     "CLEANUP": Operation(cleanup, idempotent=True, reads_data=False, creates_files=False, frees_space=True),
     "CHECK": Operation(check, idempotent=True, read_only=True),
     "VERIFY": Operation(verify, idempotent=True, reads_data=False, read_only=True, on_damage=True),
@@ -69,7 +68,7 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
         result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
         index = job.index if operation.reads_data and not request.get("settle") else None
-        result = failed(job, faults.classify(error, job.table, index))
+        result = failed(job, failures.classify(error, job.table, index))
     if job.figures:
         result["figures"] = job.figures
     if job.measurements:
@@ -99,12 +98,9 @@ def perform(job: Job, operation: Operation) -> Result:
             return operation.run(job)
         if operation.idempotent:
             job.table.cache()
-        job.check_store()
         ds = job.table.open()
-        readers.check_segments(job, ds)
+        commit.check(job, ds, Change(commits=0))
         readers.check_maintenance(job, ds)
-        if operation.trial:
-            operation.trial(job, ds)
         with contextlib.nullcontext() if operation.frees_space else diskwatch.watched(job.table.uri, job.admitted):
             return operation.run(job)
 

@@ -3,26 +3,9 @@
 from __future__ import annotations
 
 import math
-import re
 from enum import Enum
 
 KILO = 1000
-ENDS = 300  # characters that stay at each end of a long error
-
-# What file systems and object stores say to somebody who may not do this.
-DENIED = (
-    "lacked the necessary privileges|lacked valid authentication|401 Unauthorized|403 Forbidden"
-    "|Permission denied|Operation not permitted|Read-only file system"
-    r"|\(code: \w*(AccessDenied|AccessDisabled)\w*\)"  # S3 answers a bulk delete with 200, and an error for each key
-)
-# What stores say to somebody who asks too often. Some say it with the status 403.
-THROTTLED = r"status code: 429 |(<Code>|: )\w*(SlowDown|ServerBusy|Throttling|TooManyRequests|LimitExceeded)"
-# What they say when they are down or overloaded. 501 and 507 do not pass by themselves.
-UNREACHABLE = (
-    r"error sending request|error decoding response body|response body error|dispatch failure|dns error|timed out"
-    r"|[Cc]onnection (refused|reset|closed)|status code: (408|429|5(?!01|07)\d\d) |SlowDown"
-    r"|Transport endpoint is not connected|Host is down"
-)
 
 
 class Outcome(str, Enum):
@@ -54,16 +37,6 @@ class Failure(Exception):
     def after(self, done: list[str]) -> Failure:
         """Return the same failure, with a message that begins with what the job did before."""
         return Failure(self.outcome, "; ".join([*done, str(self)]), self.retry)
-
-
-def brief(error: BaseException) -> str:
-    """Say what went wrong, without the places in Lance's source, its upload settings and the XML of object stores."""
-    text = re.sub(r",? ?/\S+\.rs:\d+:\d+| \(\d+ bytes, LANCE_[^)]*\)", "", str(error) or type(error).__name__)
-    text = re.sub(r"<\?xml.*<Code>(.*?)</Code>.*<Message>(.*?)</Message>.*", r"\1: \2", text, flags=re.DOTALL)
-    if len(text) <= 2 * ENDS:
-        return text
-    # The cause comes last. Only whole words stay, since the worker could not recognize a part of a secret.
-    return " ".join([*text[:ENDS].split()[:-1], "...", *text[-ENDS:].split()[1:]])
 
 
 def size(count: float) -> str:

@@ -16,8 +16,8 @@ import threading
 import time
 from typing import TypedDict, cast
 
-from engine.integrity.report import Report
 from engine.outcome import Outcome
+from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
 

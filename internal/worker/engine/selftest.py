@@ -13,13 +13,15 @@ import pyarrow as pa
 from lance.commit import CommitConflictError
 from lance.query import MinHashQuery
 
-from engine.commit import Guard
+from engine import commit
+from engine.attempts import Attempts, error_of
 from engine.indexes.build import build
 from engine.indexes.create import attempt, create
-from engine.indexes.kinds import KINDS, NEEDED
 from engine.job import Cluster, Job
+from engine.lancelib.errors import brief
+from engine.lancelib.kinds import KINDS, NEEDED
 from engine.operations import OPERATIONS, offered
-from engine.outcome import Failure, Outcome, brief
+from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Result, Supervisor
 from engine.safety import compatibility
 from engine.settle import settle
@@ -87,8 +89,8 @@ def works(uri: str, index_type: str) -> bool:
         if index_type == "BTREE":  # the whole job; to verify each type would delay the start by seconds
             create(job)
         else:
-            guard, ds = Guard(job), job.table.open()
-            guard.commit(attempt(guard, ds, build(job, ds)))
+            attempts, ds = Attempts(job), job.table.open()
+            commit.transaction(job, ds, attempt(attempts, ds, build(job, ds)))
         scanner = lance.dataset(uri).scanner(**query)
         if scanner.to_table().num_rows != 1 or not re.search(
             r"tried|\bMatchQuery|MinHashSearch", scanner.explain_plan()
@@ -105,7 +107,7 @@ def works(uri: str, index_type: str) -> bool:
 def check_seal(uri: str) -> None:
     """See whether this Lance refuses an attempt of a sealed job."""
     job = job_on_new_table(uri, "number", "BTREE")
-    guard, ds = Guard(job), job.table.open()
-    late = attempt(guard, ds, build(job, ds))
-    if settle(job)["outcome"] != Outcome.SEALED or not isinstance(guard.send(late), CommitConflictError):
+    attempts, ds = Attempts(job), job.table.open()
+    late = commit.prepare(job, ds, attempt(attempts, ds, build(job, ds)))
+    if settle(job)["outcome"] != Outcome.SEALED or not isinstance(error_of(late), CommitConflictError):
         raise Failure(Outcome.FAILED, f"pylance {lance.__version__} commits a job that was ended; install 15.0.0")

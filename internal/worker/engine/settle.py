@@ -5,26 +5,27 @@ from __future__ import annotations
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
 
-from engine.commit import Guard, added, stub, success
+from engine import commit
+from engine.attempts import Attempts, error_of, success
 from engine.indexes import checkpoint
 from engine.indexes.create import committed
 from engine.job import ROUNDS, Job
+from engine.lancelib.transactions import added, stub
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import autocleanup, flags, readers
 
 
 def settle(job: Job) -> Result:
     """End the job for good, wherever its workers are, and find out whether one of them committed."""
-    guard = Guard(job)
+    attempts = Attempts(job)
     for _ in range(ROUNDS):
         ds = job.table.open()
-        end = guard.end(ds, job.admitted)
-        gap = guard.gap(ds)  # after the look: what is there now was there then
+        end = attempts.end(ds, job.admitted)
+        gap = attempts.gap(ds)  # after the look: what is there now was there then
         if gap and not end:
-            end = guard.end(ds, 0)
+            end = attempts.end(ds, 0)
         if end and job.request["mutation_type"] == "DROP":
-            return dropped(guard, ds)
+            return dropped(attempts, ds)
         if end and added(end[1]):
             checkpoint.end(job, committed=True)
             return committed(job, ds, "committed", *end)
@@ -35,21 +36,21 @@ def settle(job: Job) -> Result:
         if end:
             return {"outcome": Outcome.SEALED, "message": "it did not change the table"}
         # Under the index's own name the seal would get in the way of a user who creates it.
-        seal = LanceOperation.CreateIndex([], [stub(guard.id, f"guard-{guard.id}")])
-        job.check_store()
-        autocleanup.check_branches(ds)
-        readers.check_segments(job, ds)
-        flags.check_seal(job, ds)
+        seal = LanceOperation.CreateIndex([], [stub(attempts.guard, f"guard-{attempts.guard}")])
+        # Without its seal a job could commit twice, which is worse than the loss of expired versions.
+        send = commit.prepare(
+            job, ds, Transaction(ds.version, seal, uuid=attempts.seal), exempt=[commit.Guard.AUTO_CLEANUP]
+        )
         # A seal that lands late does no harm, so its error is reported at once. The master asks again.
-        error = guard.send(Transaction(ds.version, seal, uuid=guard.seal))
+        error = error_of(send)
         if error and not isinstance(error, CommitConflictError):
             raise error
     raise Failure(Outcome.UNKNOWN, f"others won each of {ROUNDS} commits that would end the job for good", retry=True)
 
 
-def dropped(guard: Guard, ds: LanceDataset) -> Result:
+def dropped(attempts: Attempts, ds: LanceDataset) -> Result:
     """Say what became of a sealed drop. One that is on its way names the old index, so it cannot touch a newer one."""
-    commits = guard.commits(ds, guard.admitted)
-    if version := guard.gone(ds, commits):
+    commits = attempts.commits(ds, attempts.admitted)
+    if version := attempts.gone(ds, commits):
         return success("dropped", version, commits[version])
     raise Failure(Outcome.UNPROVABLE, "no attempt begins any more, but one may still be on its way to the table")

@@ -7,15 +7,15 @@ from typing import Any
 
 from lance import Index, LanceDataset
 
-from engine import budget, pages
+from engine import budget
 from engine.indexes import deltas, parts
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.parameters import column_of
 from engine.indexes.recipe import SEED, Recipe
 from engine.job import Job
-from engine.outcome import Failure, Outcome, brief
-from engine.quality import columns
-from engine.safety import disk
+from engine.lancelib import disk, errors, fieldpaths, pages
+from engine.lancelib.errors import brief
+from engine.outcome import Failure, Outcome
 
 # Lance chooses the ids of these parts itself, so their files are known only when a part is finished.
 OWN_IDS = ("BTREE", "NGRAM", "LABEL_LIST")
@@ -29,7 +29,7 @@ class Assembly:
         self.ds: LanceDataset = checkpoint.ds
         self.type = recipe.type
         self.sizes = sizes
-        column = columns.spelled(self.ds, self.job.request["column_name"])
+        column = fieldpaths.spelled(self.ds, self.job.request["column_name"])
         self.arguments: dict[str, Any] = {
             **recipe.arguments(),
             "column": column,
@@ -98,7 +98,7 @@ class Assembly:
             )
         except BaseException as error:  # a panic in Lance is no Exception
             self._check_parts()
-            if not self.job.resumed or columns.may_pass(error) or disk.is_full(str(error)):
+            if not self.job.resumed or errors.may_pass(error) or errors.is_full(str(error)):
                 raise
             raise self._spoiled(brief(error)) from error
         if any(part.uuid == whole.uuid for part in self.built):  # it would be removed with the parts
@@ -106,7 +106,7 @@ class Assembly:
         try:
             self._check_parts()
         except Failure:
-            self.job.table.discard(f"_indices/{whole.uuid}")
+            self.job.table.files.discard(f"_indices/{whole.uuid}")
             raise
         return whole
 

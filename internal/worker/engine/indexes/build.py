@@ -6,17 +6,20 @@ from typing import Any
 
 from lance import Index, LanceDataset
 
-from engine import budget, faults, pages, widths
+from engine import budget
 from engine.indexes import definition, parts
 from engine.indexes.assembly import Assembly
 from engine.indexes.checkpoint import Checkpoint
-from engine.indexes.kinds import KINDS
 from engine.indexes.parameters import column_of, parameters
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.job import Job
-from engine.outcome import Failure, Outcome, brief
-from engine.safety import disk, readers
+from engine.lancelib import descriptions, disk, errors, pages, widths
+from engine.lancelib.errors import brief
+from engine.lancelib.kinds import KINDS
+from engine.lancelib.sizes import of_index
+from engine.outcome import Failure, Outcome
+from engine.safety import readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
 COPIES = 4  # of a partition, while Lance builds it
@@ -45,7 +48,7 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: 
         with budget.batches(width):
             segment = written(checkpoint or Checkpoint(job, ds), recipe, width * ds.count_rows())
     except REFUSALS as error:
-        if faults.about_storage(error):
+        if errors.about_storage(error):
             raise
         raise Failure(Outcome.UNSUPPORTED, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
     if not set(segment.fragment_ids).issuperset(fragments):
@@ -59,7 +62,8 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     job, ds = checkpoint.job, checkpoint.ds
     column = job.request["column_name"]
     job.resumed = 0
-    disk.require_for_index(job.table.uri, ds, column, recipe.type, checkpoint.shelf.size() if job.checkpointed else 0)
+    need = of_index(ds, column, recipe.type, recipe.settings)
+    disk.require_for_index(job.table.uri, recipe.type, need, checkpoint.shelf.size() if job.checkpointed else 0)
     spread = job.cluster and ds.count_rows() >= parts.ROWS and recipe.type not in parts.NOT_SPREAD
     sizes = widths.of_fragments(ds, column) if spread or size > parts.PART // 2 else {}
     large = sum(sizes.values()) > parts.PART
@@ -70,11 +74,11 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
         try:
             return in_parts(checkpoint, recipe, sizes)
         except REFUSALS as error:
-            if faults.about_storage(error):
+            if errors.about_storage(error):
                 raise
             obstacle = f"Lance cannot build it in parts ({brief(error)})"
             checkpoint.clear()
-    if definition.is_vector(recipe.type) and size > budget.current().sample:
+    if descriptions.is_vector(recipe.type) and size > budget.current().sample:
         recipe = Trainer(job, ds, recipe.metric).for_one_piece(recipe)
     if not large:
         return in_one_piece(job, ds, recipe)
@@ -85,7 +89,7 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
 
 
 def in_parts(checkpoint: Checkpoint, recipe: Recipe, sizes: dict[int, int]) -> Index:
-    if definition.is_vector(recipe.type):
+    if descriptions.is_vector(recipe.type):
         recipe = Trainer(checkpoint.job, checkpoint.ds, recipe.metric).for_parts(recipe)
     assembly = Assembly(checkpoint, recipe, sizes)
     if assembly.job.cluster and assembly.left:
@@ -125,7 +129,7 @@ def check_files(job: Job, segment: Index) -> None:
 
 def least_memory(recipe: Recipe, column: int) -> int:
     """Estimate what no smaller buffer saves on a column of so many bytes: a partition must fit. 0 is not known."""
-    if not definition.is_vector(recipe.type):
+    if not descriptions.is_vector(recipe.type):
         return 0
     share = 1 if recipe.type.endswith(("FLAT", "HNSW_PQ")) else 1 / 4
     return int(budget.LIBRARIES + COPIES * share * column / recipe.settings["num_partitions"])

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from engine.lancelib import sizes
 from engine.quality.space import Space
 
 NARROW, WIDE, WIDER, WHOLE = 1 << 12, 1 << 14, 1 << 16, 1 << 20  # rows in a partition
 ALWAYS_PROBED = 4  # partitions: Lance searches at least so many, so a filter cannot lead it astray
-ROW_BYTES, GRAPH_BYTES = 24, 220  # for each row, beside its code
-FILE_BYTES = 16_000
 # Codes by size. Those of IVF_RQ are searched fastest; with 8 bits they are as large as IVF_SQ's, and slow to build.
 CODES = (*(("IVF_RQ", bits) for bits in range(1, 8)), ("IVF_SQ", 8), ("IVF_RQ", 8))
 # Rows times dimensions that a search compares in the time that the rest of a query in LanceDB takes. A choice by the
@@ -48,10 +47,7 @@ class Candidate:
     def size(self, space: Space, rows: int, partitions: int) -> float:
         kind = space.type.value_type
         bits = self.bits or getattr(kind, "value_type", kind).bit_width
-        beside = GRAPH_BYTES if "HNSW" in self.type else ROW_BYTES if "RQ" in self.type else 8
-        models = partitions + (256 if "PQ" in self.type else 0)
-        dimension = space.dimension + (-space.dimension % 64 if "RQ" in self.type else 0)
-        return float(rows * (dimension * bits / 8 + beside) + models * dimension * 4 + FILE_BYTES)
+        return sizes.of_vectors(self.type, rows, space.dimension, bits, {"num_partitions": partitions})
 
 
 def ladder(rows: int) -> Iterator[Candidate]:

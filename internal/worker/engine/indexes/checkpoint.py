@@ -15,7 +15,7 @@ import lance
 import pyarrow as pa
 from lance import Index, LanceDataset
 
-from engine.commit import Guard
+from engine.attempts import Attempts
 from engine.indexes.parameters import column_of
 from engine.indexes.recipe import Recipe
 from engine.indexes.shelf import MERGED, PART, PLAN, Note, Shelf, folder_of
@@ -91,7 +91,7 @@ class Checkpoint:
             self._name = str(uuid.uuid4())
             self._plan = self._planned(recipe)
         self._owner = str(uuid.uuid4())
-        latest = {"owner": self._owner, "goal": self._goal(), "missed": self.missed, "guard": Guard(self.job).id}
+        latest = {"owner": self._owner, "goal": self._goal(), "missed": self.missed, "guard": Attempts(self.job).guard}
         self.shelf.take_over({self._name: self._plan | latest})
 
     def clear(self) -> None:
@@ -131,7 +131,7 @@ class Checkpoint:
         return found
 
     def whole(self, part: Index) -> bool:
-        return all(self.shelf.place.size(f"_indices/{part.uuid}/{f.path}") == f.size_bytes for f in part.files or [])
+        return all(self.shelf.store.size(f"_indices/{part.uuid}/{f.path}") == f.size_bytes for f in part.files or [])
 
     def expect(self, part: str) -> None:
         """Note a part before it has files, so that they are removed even if it is never finished."""
@@ -187,7 +187,7 @@ def end(job: Job, committed: bool = False) -> None:
     """Remove the checkpoint of a job that is over, unless another job has gone on from it."""
     shelf = Shelf(job.table, folder_of(job.index))
     with contextlib.suppress(OSError, RuntimeError, ValueError):
-        if committed or all(plan.get("guard") == Guard(job).id for _, plan in shelf.notes(PLAN)):
+        if committed or all(plan.get("guard") == Attempts(job).guard for _, plan in shelf.notes(PLAN)):
             shelf.remove()
 
 

@@ -6,17 +6,18 @@ import contextlib
 
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
-from engine import figures
-from engine.commit import Guard, added, removed, stub, success
+from engine import commit, figures
+from engine.attempts import Attempts, success
+from engine.commit import Change
 from engine.indexes import checkpoint
 from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
+from engine.lancelib.transactions import added, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
-from engine.safety import autocleanup, memwal, readers
 
 # A finished index can be committed after these. After others it could give wrong answers.
 HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
@@ -44,50 +45,57 @@ def abandon(job: Job) -> Result:
 
 def rounds(job: Job) -> Result:
     """When others win the commit, restart, but build only what has to be built."""
-    guard, segment, built = Guard(job), None, 0
+    attempts = Attempts(job)
+    segment = None
+    built = 0
+    offered = False
     for _ in range(ROUNDS):
         ds = job.table.open()  # before the look at the history: the other order lets two attempts land
-        guard.check_history(ds)
-        if end := guard.end(ds, job.admitted):
+        attempts.check_history(ds)
+        if end := attempts.end(ds, job.admitted):
             if added(end[1]):
                 return committed(job, ds, "an earlier attempt has committed the index", *end)
             raise Failure(Outcome.STALE, "the job was ended before this attempt began")
-        if job.request["mutation_type"] == "CREATE" and guard.segments(ds):
+        if job.request["mutation_type"] == "CREATE" and attempts.segments(ds):
             raise Failure(Outcome.STALE, f"an index {job.index!r} exists already")
         if subject(job, ds) != subject(job, ds.checkout_version(job.admitted)):
             raise Failure(
                 Outcome.STALE,
                 f"the column or the index {job.index!r} changed after the job was submitted; submit it again",
             )
-        autocleanup.check(job, ds)
-        if not segment or not fits(guard, ds, built):
+        commit.check(job, ds, Change())
+        if not segment or not fits(attempts, ds, built):
             segment, built = Verifier(job, ds).build(), ds.version
-        tx = attempt(guard, ds, segment)
+        tx = attempt(attempts, ds, segment)
+        try:
+            send = commit.prepare(job, ds, tx)
+        except Failure:
+            if not offered:
+                job.table.files.discard(f"_indices/{segment.uuid}")
+            raise
+        finally:
+            attempts.check_history(job.table.open())
         check_files(job, segment)
-        newest = job.table.open()
-        guard.check_history(newest)
-        autocleanup.check(job, newest)
-        readers.check_segments(job, newest)
-        memwal.check_segment(job, newest, segment)
+        offered = True  # after a timeout of the store, Lance can report a conflict with its own commit
         job.supervisor.ready()
-        if version := guard.commit(tx):
+        if version := attempts.commit(tx, send):
             resumed = f"; resumed at {int(100 * job.resumed)} %" if job.resumed else ""
             return committed(job, ds, summary(job.measurements[0]) + resumed, version, tx)
         job.supervisor.again()
     raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
 
 
-def attempt(guard: Guard, ds: LanceDataset, segment: Index) -> Transaction:
-    old = [*guard.segments(ds), stub(guard.id, guard.job.index)]
-    return Transaction(ds.version, LanceOperation.CreateIndex([segment], old), uuid=guard.attempts[-1])
+def attempt(attempts: Attempts, ds: LanceDataset, segment: Index) -> Transaction:
+    old = [*attempts.segments(ds), stub(attempts.guard, attempts.job.index)]
+    return Transaction(ds.version, LanceOperation.CreateIndex([segment], old), uuid=attempts.ids[-1])
 
 
-def fits(guard: Guard, ds: LanceDataset, built: int) -> bool:
+def fits(attempts: Attempts, ds: LanceDataset, built: int) -> bool:
     """Say whether an index that was built on an older version is right for this one."""
-    commits = guard.commits(ds, built)
+    commits = attempts.commits(ds, built)
     for tx in commits.values():
         dropped = {index.name for index in removed(tx)} - {index.name for index in added(tx)}
-        if not isinstance(tx.operation, HARMLESS) or guard.job.index in dropped:
+        if not isinstance(tx.operation, HARMLESS) or attempts.job.index in dropped:
             return False
     return len(commits) == ds.version - built  # or one of them cannot be read
 

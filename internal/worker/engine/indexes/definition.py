@@ -7,35 +7,25 @@ import json
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from lance import Index, LanceDataset
-from lance.file import LanceFileSession
 from lance.indices import IndexConfig
 
-from engine import damage
-from engine.indexes.kinds import KINDS, STREAMING
+from engine.damage import diagnosis
 from engine.job import Job
-from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome
+from engine.lancelib import errors, private, protobuf
+from engine.lancelib.descriptions import VECTOR_DETAILS, Parameters, flattened, is_vector, type_of
+from engine.lancelib.errors import DENIED, UNREACHABLE
+from engine.lancelib.files import open_store
+from engine.lancelib.kinds import STREAMING
+from engine.outcome import Failure, Outcome
 from engine.protocol import Request
-from engine.safety import manifest
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
-Parameters = dict[str, Any]
 
-# The details of a vector index, by the names under which a build takes them.
-VECTOR_DETAILS = {
-    "metric_type": "metric",
-    "hnsw.max_connections": "m",
-    "hnsw.construction_ef": "ef_construction",
-    "hnsw.max_level": "max_level",
-    "compression.num_bits": "num_bits",
-    "compression.num_sub_vectors": "num_sub_vectors",
-    "runtime_hints.lance.ivf.sample_rate": "sample_rate",
-    "runtime_hints.lance.ivf.max_iters": "max_iters",
-}
 # Details that pylance cannot set, with the value that every build has.
 FIXED_DETAILS = {"compression.rotation_type": "fast"}
 GRAPH = ("m", "ef_construction", "max_level")
@@ -66,11 +56,7 @@ PARTITION_LENGTHS = 3  # the field of Lance's protobuf message IVF
 CODE_COLUMNS = {"flat": "IVF_FLAT", "__pq_code": "IVF_PQ", "__sq_code": "IVF_SQ"}  # of auxiliary.idx
 
 
-# Lance builds an uncommitted JSON index, but pylance's list of such types lacks it. The self-test shows if this works.
-_listed = LanceDataset._is_segment_native_scalar_index_type
-LanceDataset._is_segment_native_scalar_index_type = staticmethod(  # type: ignore[method-assign]
-    lambda index_type: _listed(index_type) or getattr(index_type, "index_type", "") == "json"
-)
+private.allow_uncommitted_json()
 
 
 @dataclass
@@ -107,19 +93,6 @@ class Definition:
 
 def irreproducible(index: str, why: str) -> Failure:
     return Failure(Outcome.REFUSED, f"{index} is not replaced: {why}; rebuild it with Lance itself, or drop it first")
-
-
-def is_vector(index_type: str) -> bool:
-    return index_type.startswith("IVF")
-
-
-def is_filter(index_type: str) -> bool:
-    """Say whether queries give the same answers without such an index."""
-    return index_type in KINDS and not is_vector(index_type) and index_type not in ("INVERTED", "MINHASHLSH")
-
-
-def type_of(index: IndexDescription) -> str:
-    return str(index.index_type).upper().replace("LABELLIST", "LABEL_LIST")
 
 
 def replaced(job: Job, ds: LanceDataset) -> Definition | None:
@@ -168,7 +141,7 @@ def in_vector_files(job: Job, name: str, segment: str) -> Definition:
             schema = reader.metadata().schema
             said = {key.decode(): value.decode() for key, value in (schema.metadata or {}).items()}
             ivf = reader.read_global_buffer(int(said["lance:ivf"]))
-            old.partitions = len(manifest.numbers(dict(manifest.fields(ivf))[PARTITION_LENGTHS]))
+            old.partitions = len(protobuf.numbers(dict(protobuf.fields(ivf))[PARTITION_LENGTHS]))
             said |= json.loads(said.get("lance:index", "{}"))
             old.parameters["metric"] = said["distance_type"]
             old.type = said.get("type") or CODE_COLUMNS[schema.names[1]]
@@ -209,10 +182,10 @@ def text_parameters(found: Parameters) -> Parameters:
 
 
 def metadata(job: Job, folder: str, file: str) -> dict[str, str]:
-    files = LanceFileSession(folder, storage_options=job.table.options)
-    for name in files.list():
+    files = open_store(folder, job.table.options)
+    for name in files.under(""):
         if name.endswith(file):  # that of a part has a prefix
-            found = files.open_reader(name).metadata().schema.metadata or {}
+            found = files.reader(name).metadata().schema.metadata or {}
             return {key.decode(): value.decode() for key, value in found.items()}
     return {}
 
@@ -224,15 +197,8 @@ def unless_damaged(job: Job, index: str) -> Iterator[None]:
         yield
     except BaseException as error:  # a panic in Lance is no Exception
         known = job.damaged and not re.search(f"{DENIED}|{UNREACHABLE}", str(error))
-        if not known and "not found" not in str(error).lower() and not damage.find(job.table, index, error):
+        if not known and not errors.says(error, errors.NO_FILE) and not diagnosis.find(job.table, index, error):
             raise
-
-
-def flattened(details: Parameters, prefix: str = "") -> Parameters:
-    flat: Parameters = {}
-    for key, value in details.items():
-        flat |= flattened(value, f"{prefix}{key}.") if isinstance(value, dict) else {prefix + key: value}
-    return flat
 
 
 def index_type(request: Request, old: Definition | None) -> str:

@@ -16,13 +16,12 @@ from typing import Any
 import lance
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
-from engine import pages
-from engine.clone import cloned
-from engine.commit import added, stub
 from engine.indexes.parameters import column_of
 from engine.indexes.recipe import Recipe
-from engine.integrity.place import place
 from engine.job import Job
+from engine.lancelib import fieldpaths, pages
+from engine.lancelib.clone import cloned
+from engine.lancelib.transactions import added, stub
 from engine.quality import columns
 
 TYPE = "IVF_SQ"
@@ -32,7 +31,7 @@ Seed = dict[str, Any]
 
 
 def seed(ds: LanceDataset, column: str, recipe: Recipe) -> Seed:
-    sample = columns.sample(ds, columns.quoted(column), SAMPLE)
+    sample = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)
     with tempfile.TemporaryDirectory() as folder:
         copy = lance.write_dataset(sample, folder, data_storage_version=ds.data_storage_version)  # type: ignore[arg-type]
         segment = copy.create_index_uncommitted("value", fragment_ids=[0], **recipe.arguments())
@@ -65,7 +64,7 @@ def build(job: Job, ds: LanceDataset, model: Seed, fragments: list[int], name: s
         if set(part.fragment_ids) != set(fragments):
             raise ValueError("Lance has indexed other fragments than those of the part")
         for file in (indexes / part.uuid).iterdir():
-            place(job.table.uri, job.table.options).put(f"_indices/{name}/{file.name}", file)
+            job.table.files.put(f"_indices/{name}/{file.name}", file)
     return replace(part, uuid=name, dataset_version=ds.version, index_details=planted.index_details)
 
 

@@ -8,10 +8,12 @@ from typing import Any
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import definition, tokenizers
-from engine.indexes.definition import Definition, Parameters
-from engine.indexes.kinds import ARGUMENTS, KINDS
+from engine.indexes import definition
+from engine.indexes.definition import Definition
 from engine.job import Job
+from engine.lancelib import fieldpaths, tokenizers
+from engine.lancelib.descriptions import Parameters
+from engine.lancelib.kinds import ARGUMENTS, KINDS
 from engine.outcome import Failure, Outcome
 from engine.quality import columns
 from engine.safety import readers
@@ -80,7 +82,7 @@ def with_tokenizer(job: Job, ds: LanceDataset, found: Parameters) -> Parameters:
         return found
     texts: list[str] = []
     if tokenizers.is_text(column_of(job, ds).to_arrow()):
-        values = columns.sample(ds, columns.path(ds, job.request["column_name"]), tokenizers.SAMPLE)["value"]
+        values = columns.sample(ds, fieldpaths.path(ds, job.request["column_name"]), tokenizers.SAMPLE)["value"]
         texts = [value if isinstance(value, str) else " ".join(filter(None, value)) for value in values.to_pylist()]
     icu = not readers.Build(job, ds).objection("INVERTED", found | {"base_tokenizer": "icu"})
     found, why = tokenizers.choose(texts, found, icu)

@@ -11,10 +11,11 @@ from lance import LanceDataset
 
 from engine.budget import MB, Budget
 from engine.indexes import definition, deltas, training
-from engine.indexes.definition import Parameters
-from engine.indexes.kinds import KINDS
 from engine.indexes.parameters import column_of, extension_of
 from engine.job import Job
+from engine.lancelib import descriptions
+from engine.lancelib.descriptions import Parameters
+from engine.lancelib.kinds import KINDS
 
 PART = 256 * MB  # of the column, unless a single fragment has more
 PARTITION_ROWS = 64  # of a part, on average; with fewer, the fixed cost of each partition shows
@@ -62,7 +63,7 @@ def obstacle(job: Job, ds: LanceDataset, index_type: str, settings: Parameters) 
         return "a build in parts would lose some of its parameters"
     if len(ds.get_fragments()) == 1:
         return "the table has only one fragment"
-    return vector_obstacle(job, ds, settings) if definition.is_vector(index_type) else ""
+    return vector_obstacle(job, ds, settings) if descriptions.is_vector(index_type) else ""
 
 
 def vector_obstacle(job: Job, ds: LanceDataset, settings: Parameters) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from engine.indexes import definition
-from engine.indexes.definition import Parameters
+from engine.lancelib.descriptions import Parameters
 
 SEED = "seed"  # the model of deltas.py, which is no argument
 

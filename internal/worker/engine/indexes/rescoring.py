@@ -11,7 +11,8 @@ import pyarrow as pa
 from engine.indexes import definition
 from engine.indexes.build import Recipe
 from engine.job import Job
-from engine.quality import columns, scores, vectors
+from engine.lancelib import descriptions, errors, fieldpaths
+from engine.quality import scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
     """A query that names no metric adopts the index's, and without an index Lance's default for the column."""
     ds, metric = exam.ds, recipe.settings.get("metric", "l2").lower()
-    column = columns.spelled(ds, job.request["column_name"])
+    column = fieldpaths.spelled(ds, job.request["column_name"])
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
     if space.metric != metric:
@@ -34,7 +35,7 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
         )
     elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
         yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
-    was_doubled = old and scores.doubled(definition.type_of(old), space)
+    was_doubled = old and scores.doubled(descriptions.type_of(old), space)
     if scores.doubled(recipe.type, replace(space, metric=metric)) and not was_doubled:
         yield "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
 
@@ -45,7 +46,7 @@ def old_scale(job: Job, exam: Exam, space: Space, old: IndexDescription) -> floa
         try:
             return scores.other_scale(job.request, space, old, exam.workload(space).plain)
         except BaseException as error:  # a panic in Lance is no Exception
-            if not columns.blames_index(error):
+            if not errors.blames_index(error):
                 raise
     return None
 

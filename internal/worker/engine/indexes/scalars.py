@@ -8,9 +8,9 @@ from collections import Counter
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import tokenizers
 from engine.indexes.parameters import column_of
 from engine.job import Job
+from engine.lancelib import fieldpaths, tokenizers
 from engine.quality import columns
 from engine.safety import readers
 
@@ -26,7 +26,7 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     kind = field.type
     if job.request["index_type"] not in ("BTREE", "BITMAP"):
         return job.request["index_type"], []  # the column leaves no choice
-    values = columns.sample(ds, columns.path(ds, name), SAMPLE)["value"]
+    values = columns.sample(ds, fieldpaths.path(ds, name), SAMPLE)["value"]
     hints = []
     if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):
         command = f"lancemaster index create TABLE {shlex.quote(name)} --type fts --name {shlex.quote(name + '_fts')}"

@@ -19,9 +19,8 @@ from typing import Any
 from lance import LanceDataset
 
 from engine.indexes.sources import digest
-from engine.integrity.place import place
-from engine.safety import disk
-from engine.table import Table
+from engine.lancelib import disk
+from engine.lancelib.table import Table
 
 PLAN, PART, MERGED = "plan", "part", "merged"
 NOTE = re.compile(r"_indices/([0-9a-f-]{36})/checkpoint-(plan|part|merged)-([0-9a-f-]{36})\.json")
@@ -37,20 +36,20 @@ def folder_of(index: str) -> str:
 class Shelf:
     def __init__(self, table: Table, folder: str) -> None:
         self.table = table
-        self.place = place(table.uri, table.options)
+        self.store = table.files
         self._folder = f"_indices/{folder}"
 
     def _path(self, kind: str, name: str) -> str:
         return f"{self._folder}/checkpoint-{kind}-{name}.json"
 
     def names(self, kind: str) -> list[str]:
-        found = filter(None, map(NOTE.fullmatch, sorted(self.place.under(self._folder))))
+        found = filter(None, map(NOTE.fullmatch, sorted(self.store.under(self._folder))))
         return [match[3] for match in found if match[2] == kind]
 
     def notes(self, kind: str) -> Iterator[tuple[str, Note]]:
         """Yield the notes that are whole."""
         for name in self.names(kind):
-            content = self.place.content(self._path(kind, name)) or b""
+            content = self.store.content(self._path(kind, name)) or b""
             try:
                 checksum, note = json.loads(content)
             except (TypeError, ValueError):
@@ -60,21 +59,21 @@ class Shelf:
 
     def write(self, kind: str, name: str, note: Note) -> None:
         note = note | {"written": time.time()}
-        self.place.write(self._path(kind, name), json.dumps([digest(json.dumps(note)), note]).encode())
+        self.store.write(self._path(kind, name), json.dumps([digest(json.dumps(note)), note]).encode())
 
     def renew(self, part: str) -> None:
         """Keep Lance's cleanup from taking a part for a leftover. An object store would have to copy it for that."""
         if folder := disk.local(self.table.uri):
-            for file in [self._path(PART, part), *self.place.under(f"_indices/{part}")]:
+            for file in [self._path(PART, part), *self.store.under(f"_indices/{part}")]:
                 with contextlib.suppress(OSError):
                     os.utime(folder / file)
 
     def forget(self, kind: str, name: str) -> None:
-        self.place.remove(self._path(kind, name))
+        self.store.remove(self._path(kind, name))
 
     def discard(self, kind: str, name: str) -> None:
         """Remove a segment, and then its note."""
-        self.table.discard(f"_indices/{name}")
+        self.table.files.discard(f"_indices/{name}")
         self.forget(kind, name)
 
     def take_over(self, plans: dict[str, Note]) -> None:
@@ -100,11 +99,11 @@ class Shelf:
     def remove(self) -> None:
         with contextlib.suppress(OSError, RuntimeError, ValueError):  # what stays goes with a later cleanup
             self.empty()
-            self.table.discard(self._folder)
+            self.table.files.discard(self._folder)
 
     def size(self) -> int:
         folders = [self._folder, *(f"_indices/{name}" for name in self.names(PART) + self.names(MERGED))]
-        return sum(self.place.size(file) or 0 for folder in folders for file in self.place.under(folder))
+        return sum(self.store.size(file) or 0 for folder in folders for file in self.store.under(folder))
 
     def abandoned(self, ds: LanceDataset) -> bool:
         plans = [plan for _, plan in self.notes(PLAN)]

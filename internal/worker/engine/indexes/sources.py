@@ -12,7 +12,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset
 
-from engine.fields import ids
+from engine.lancelib.fields import ids
 
 Stamps = list[tuple[int, str, str]]  # of each fragment: its id, and hashes of the column's files and of its deletions
 Masks = dict[str, str]  # the remaining rows of each fragment with deletions; a cleanup may take its deletion file

@@ -19,15 +19,15 @@ from typing import Any
 import lance
 import ray
 from lance import Index, LanceDataset
-from lance.file import LanceFileSession
 from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 
 from engine.indexes import parts
 from engine.indexes.assembly import OWN_IDS, Assembly
-from engine.indexes.definition import Parameters
 from engine.indexes.parts import Part, Resources
+from engine.lancelib import disk
+from engine.lancelib.descriptions import Parameters
+from engine.lancelib.files import open_store
 from engine.outcome import Failure, Outcome, size
-from engine.safety import disk
 
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
 PULSE = 1  # seconds between two signs of life
@@ -63,9 +63,9 @@ class Access:
 
     def remove(self, part: str) -> None:
         self.hide_variables()
-        files = LanceFileSession(f"{self.uri}/_indices/{part}", storage_options=self.options)
-        for file in files.list():
-            files.delete_file(file)
+        files = open_store(f"{self.uri}/_indices/{part}", self.options)
+        for file in files.under(""):
+            files.remove(file)
 
     def hide_variables(self) -> None:
         for name in [name for name in os.environ if name.upper() in self.hidden]:

@@ -12,10 +12,11 @@ from lance.lance import indices
 
 from engine import budget
 from engine.indexes import deltas
-from engine.indexes.kinds import STREAMING
 from engine.indexes.parameters import column_of
 from engine.indexes.recipe import SEED, Recipe
 from engine.job import Job
+from engine.lancelib import fieldpaths
+from engine.lancelib.kinds import STREAMING
 from engine.quality import columns
 from engine.quality.space import Space
 
@@ -34,7 +35,7 @@ def separable(job: Job, ds: LanceDataset) -> bool:
 class Trainer:
     def __init__(self, job: Job, ds: LanceDataset, metric: str) -> None:
         self.job = job
-        self.space = Space(ds, columns.spelled(ds, job.request["column_name"]), metric)
+        self.space = Space(ds, fieldpaths.spelled(ds, job.request["column_name"]), metric)
 
     def rate(self, centroids: int, wanted: int) -> int:
         """Lower a sample rate to fit the budget, unless the request names it."""
@@ -91,7 +92,7 @@ class Trainer:
 
     def vectors(self) -> int:
         """Estimate the rows that have a vector. To count them would read the whole column."""
-        ds, value = self.space.ds, {"value": columns.quoted(self.space.column)}
+        ds, value = self.space.ds, {"value": fieldpaths.quoted(self.space.column)}
         some = ds.take(sorted(columns.drawn([0], [ds.count_rows()], PROBES)), value)["value"]
         return int(ds.count_rows() * max(1, len(some) - some.null_count) // len(some))
 

@@ -12,8 +12,8 @@ import statistics
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
-from engine import faults
 from engine.indexes.recipe import Recipe
+from engine.lancelib import errors, fieldpaths
 from engine.quality import columns, truth
 from engine.quality.query import Query
 from engine.quality.selection import Selection
@@ -42,7 +42,7 @@ class Sample:
         plain, with_near_copies = workload.plain[: truth.QUERIES], workload.with_near_copies[: truth.QUERIES]
         cases = workload.filtered if filters else []
         queries = list(dict.fromkeys([*plain, *with_near_copies, *(query for c in cases for query in c.queries)]))
-        drawn = columns.sample(space.ds, columns.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
+        drawn = columns.sample(space.ds, fieldpaths.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
         self.space, ids = space.subset([*drawn, *(row for query in queries for row in query.nearest)])
         places = {row: place for place, row in enumerate(ids)}
         here = {query: moved(query, places) for query in queries}
@@ -85,5 +85,5 @@ def unless_refused() -> Iterator[None]:
     try:
         yield
     except BaseException as error:  # a panic in Lance is no Exception
-        if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or faults.about_storage(error):
+        if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or errors.about_storage(error):
             raise

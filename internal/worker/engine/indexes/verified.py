@@ -11,20 +11,20 @@ from collections.abc import Iterator
 
 from lance import Index, LanceDataset
 
-from engine import budget, widths
+from engine import budget
 from engine.indexes import definition, rescoring, scalars
 from engine.indexes.build import build, check_files, least_memory, requested
 from engine.indexes.checkpoint import Checkpoint
 from engine.indexes.choice import Chooser
 from engine.indexes.recipe import Recipe
 from engine.job import Job
+from engine.lancelib import descriptions, fieldpaths, widths
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
-from engine.quality import columns, options, preview, vectors
+from engine.quality import options, preview, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
-from engine.safety import flags
 
 BUILDS = 4  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
@@ -47,7 +47,7 @@ class Verifier:
         for recipe in itertools.islice(self.recipes(), BUILDS):
             with contextlib.ExitStack() as unless_passed:
                 segment = build(self.job, self.ds, recipe, self.checkpoint)
-                unless_passed.callback(self.job.table.discard, f"_indices/{segment.uuid}")
+                unless_passed.callback(self.job.table.files.discard, f"_indices/{segment.uuid}")
                 check_files(self.job, segment)
                 with self.checkpoint.verifying(segment):
                     found = self.measure(recipe, segment)
@@ -66,7 +66,7 @@ class Verifier:
         request = self.job.request
         if not self.chooses:
             yield self.checkpoint.resumed(requested(self.job, self.ds))
-        elif not definition.is_vector(request["index_type"].upper()):
+        elif not descriptions.is_vector(request["index_type"].upper()):
             name, hints = scalars.choose(self.job, self.ds)
             self.job.warnings += hints
             self.long_texts = bool(hints)
@@ -84,7 +84,7 @@ class Verifier:
         if earlier and self.still_fits(earlier):
             yield earlier
             checkpoint.missed[label(earlier)] = self.binding_recall(self.job.measurements[0])
-        space = Space(self.ds, columns.spelled(self.ds, request["column_name"]), metric, vectors.reader_of(request))
+        space = Space(self.ds, fieldpaths.spelled(self.ds, request["column_name"]), metric, vectors.reader_of(request))
         floor = self.old(metric).get("recall", 0) - LEAST_ERROR / 2
         chooser = Chooser(self.job, space, self.exam.workload(space), self.target, floor)
         for recipe in chooser.recipes():
@@ -107,7 +107,6 @@ class Verifier:
         partitions = recipe.settings.get("num_partitions", 0)
         previewed = preview.with_segment(self.job, self.ds, segment, recipe.type, partitions)
         with self.exam.timed(), previewed as (ds, index):
-            flags.check_preview(self.job, self.ds, ds)
             found = self.exam.measure(ds, index)
             warnings = list(self.job.warnings)
             if vectors.is_vector(index):

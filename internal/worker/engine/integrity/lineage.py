@@ -5,8 +5,8 @@ from __future__ import annotations
 from lance import LanceOperation
 from lance.fragment import FragmentMetadata
 
-from engine.integrity.flaws import CorruptError, deleted_rows
-from engine.integrity.lines import Version
+from engine.damage.structure import CorruptError, deleted_rows
+from engine.damage.versions import Version
 
 SHARED, NEW = b"\1", b"\0"
 
@@ -14,7 +14,7 @@ SHARED, NEW = b"\1", b"\0"
 def shared_rows(old: Version, new: Version) -> dict[int, int]:
     """Count for each fragment of the new version its rows that the old one has. In doubt, a row counts as new."""
     marks = Marks(old)
-    for version in filter(None, map(old.line.at, (n for n in old.line.whole if old.number < n <= new.number))):
+    for version in filter(None, map(old.history.at, (n for n in old.history.whole if old.number < n <= new.number))):
         tx = version.transaction()
         if tx and isinstance(tx.operation, LanceOperation.Rewrite):
             for group in tx.operation.groups:
@@ -52,7 +52,7 @@ class Marks:
         file = version.deletion_file(fragment)
         try:
             if file:
-                deleted = deleted_rows(file.path, version.line.roots[file.root].content(file.path) or b"")
+                deleted = deleted_rows(file.path, version.history.roots[file.root].content(file.path) or b"")
                 return bytes(mark for offset, mark in enumerate(marks) if offset not in deleted)
         except CorruptError:
             pass

@@ -6,14 +6,15 @@ import hashlib
 from collections import defaultdict
 from dataclasses import dataclass, replace
 
-from engine.indexes.definition import is_filter
+from engine.damage.structure import File, inspect
+from engine.damage.versions import History, Version
 from engine.integrity import rebuild, spares, tail
-from engine.integrity.flaws import File, inspect
-from engine.integrity.lines import HINT, Line, Version
 from engine.integrity.record import Past
-from engine.integrity.report import MOST, Loss, counted, some
 from engine.integrity.rows import Rows, Way
 from engine.integrity.survey import Survey, of
+from engine.lancelib.descriptions import is_filter
+from engine.lancelib.manifest import HINT
+from engine.report import MOST, Loss, counted, some
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
 
@@ -45,11 +46,11 @@ class Plan:
         self.dropped: list[str] = []
         self.crashed: list[str] = []
         self.abandoned: list[str] = []
-        self._past = Past.of(survey.roots.own) if survey.flaws else Past()
+        self._past = Past.of(survey.roots.own) if survey.damages else Past()
 
         self._restore()
-        for line in survey.lines:
-            self._set_aside(line)
+        for history in survey.histories:
+            self._set_aside(history)
         for head in survey.heads.values():
             if self._mend_rows(head):
                 self._mend_indexes(head)
@@ -63,7 +64,7 @@ class Plan:
 
     @property
     def needed(self) -> bool:
-        return any(self.scope(file) != RECORDED for file in self.survey.flaws)
+        return any(self.scope(file) != RECORDED for file in self.survey.damages)
 
     @property
     def risks(self) -> dict[str, str]:
@@ -78,9 +79,9 @@ class Plan:
     def automatic(self) -> bool:
         return bool(self.steps) and all(step.automatic for step in self.steps)
 
-    def _unmended(self, line: Line, *kinds: str) -> list[File]:
-        found = [file for file in self.survey.flaws if file.kind in kinds and file not in self.spares]
-        return [file for file in found if self.survey.uses[file].line is line]
+    def _unmended(self, history: History, *kinds: str) -> list[File]:
+        found = [file for file in self.survey.damages if file.kind in kinds and file not in self.spares]
+        return [file for file in found if self.survey.uses[file].history is history]
 
     def _restore(self) -> None:
         by_origin = defaultdict(list)
@@ -91,55 +92,57 @@ class Plan:
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
             self.steps.append(Step("restore_file", text))
-        if self.survey.copy and self.survey.flaws and self.survey.copy.uri not in by_origin:
+        if self.survey.copy and self.survey.damages and self.survey.copy.uri not in by_origin:
             self.survey.notes.append(f"{self.survey.copy.uri} has none of the damaged files in a whole state")
 
-    def _set_aside(self, line: Line) -> None:
-        survey, head = self.survey, self.survey.heads.get(line)
-        manifests = sorted(self._unmended(line, "manifest"), key=lambda file: -survey.uses[file].version)
-        branch = self._unmended(line, "branch")
+    def _set_aside(self, history: History) -> None:
+        survey, head = self.survey, self.survey.heads.get(history)
+        manifests = sorted(self._unmended(history, "manifest"), key=lambda file: -survey.uses[file].version)
+        branch = self._unmended(history, "branch")
         if manifests and survey.job.table.address != survey.job.table.uri:
             self.obstacles.append("DynamoDB names the damaged manifests too; restore them with --from COPY")
             return
-        if line.branch in survey.closed and not branch:  # its file has a spare
+        if history.branch in survey.closed and not branch:  # its file has a spare
             return
-        if branch and self._has_rows(line):
-            self.obstacles.append(f"nothing says where the branch {line.branch} began; restore it with --from COPY")
+        if branch and self._has_rows(history):
+            self.obstacles.append(f"nothing says where the branch {history.branch} began; restore it with --from COPY")
             return
-        if not head and self._has_rows(line):
+        if not head and self._has_rows(history):
             self.obstacles.append(
-                f"no manifest{of(line)} is whole, so nothing says which data files belong together; "
+                f"no manifest{of(history)} is whole, so nothing says which data files belong together; "
                 "restore one with --from COPY, or read the files in data/ with pylance's LanceFileReader"
             )
             return
-        if tags := [file.path for file in self._unmended(line, "tag")]:
+        if tags := [file.path for file in self._unmended(history, "tag")]:
             self.aside += tags
             self.steps.append(Step("set_aside", f"set aside {some(tags)}; create such a tag again if you need it"))
         numbers = [survey.uses[file].version for file in manifests]
-        if line.hint in numbers and line.hint > (head.number if head else 0):
-            self.aside.append(line.prefix + HINT)
-        self.aside += [file.path for file in (manifests if head else line.manifests.values())]
+        if history.hint in numbers and history.hint > (head.number if head else 0):
+            self.aside.append(history.prefix + HINT)
+        self.aside += [file.path for file in (manifests if head else history.manifests.values())]
         if not head:
-            self.aside += [ref.file.path for ref in survey.refs if (ref.file.kind, ref.name) == ("branch", line.branch)]
-            what = f"the branch {line.branch}" if line.branch else "the table"
-            text = f"set aside all manifests{of(line)}: no row of it has reached the disk, so create {what} again"
+            self.aside += [
+                ref.file.path for ref in survey.refs if (ref.file.kind, ref.name) == ("branch", history.branch)
+            ]
+            what = f"the branch {history.branch}" if history.branch else "the table"
+            text = f"set aside all manifests{of(history)}: no row of it has reached the disk, so create {what} again"
             self.steps.append(Step("set_aside", text, risk=True))
             return
         if older := [number for number in numbers if number < head.number]:
-            self.steps.append(Step("set_aside", f"set aside {versions(older)}{of(line)}; later versions stay whole"))
+            self.steps.append(Step("set_aside", f"set aside {versions(older)}{of(history)}; later versions stay whole"))
         if newer := [number for number in numbers if number > head.number]:
             self._set_aside_newest(head, newer)
 
-    def _has_rows(self, line: Line) -> bool:
+    def _has_rows(self, history: History) -> bool:
         own = self.survey.roots.own
-        paths = [path for path in own.under(f"{line.prefix}data") if path.endswith(".lance")]
-        just_made = len(line.manifests) <= 1 if line.branch else min(line.manifests) == 1
+        paths = [path for path in own.under(f"{history.prefix}data") if path.endswith(".lance")]
+        just_made = len(history.manifests) <= 1 if history.branch else min(history.manifests) == 1
         return not just_made or any(not inspect(own, File(own.uri, path, "data")) for path in paths)
 
     def _set_aside_newest(self, head: Version, numbers: list[int]) -> None:
         commits = max(numbers) - head.number
         found = tail.after(self.survey, head, commits, self._past.abandoned)
-        text = f"set aside {versions(numbers)}{of(head.line)}, so that version {head.number} counts"
+        text = f"set aside {versions(numbers)}{of(head.history)}, so that version {head.number} counts"
         unknown = found.loss.unknown_commits
         if not unknown or found.loss.rows_lost or found.loss.rows_returned:
             text += f", which {'at least ' if unknown and found.loss.rows_lost else ''}{found.loss}"
@@ -149,10 +152,10 @@ class Plan:
                 "rows and columns that were written then are lost, and those that were deleted then come back"
             )
         # A cleanup may have left only a far older version. And Lance may still read a manifest that has its footer.
-        footer = any(self.survey.flaws[head.line.manifests[number]].decoded for number in numbers)
+        footer = any(self.survey.damages[head.history.manifests[number]].decoded for number in numbers)
         automatic = commits == len(numbers) and not footer
         text += "; applications must open the table again"
-        goal = f"let version {head.number}{of(head.line)} count"
+        goal = f"let version {head.number}{of(head.history)} count"
         self.steps.append(Step("set_aside", text, risk=True, automatic=automatic, goal=goal))
         self.abandoned += found.transactions + found.leftovers
         self.loss += found.loss
@@ -171,7 +174,7 @@ class Plan:
         if not way:
             why = "no older version is whole" if wanted == "rollback" else "none of its data files is there"
             self.obstacles.append(
-                f"version {head.number}{of(head.line)} stays damaged: {why}; restore the files with --from COPY"
+                f"version {head.number}{of(head.history)} stays damaged: {why}; restore the files with --from COPY"
             )
             return False
         harmless = not (way.loss.readable_rows_lost or way.settled_rows or way.changes_values)
@@ -190,7 +193,7 @@ class Plan:
             self.obstacles.append(f"only Lance can write {system[0]}; restore its files with --from COPY")
             return
         for name in sorted({s.name for s in damaged}):
-            index, what = rebuild.assess(survey.job, head, name), f"the index {name}{of(head.line)}"
+            index, what = rebuild.assess(survey.job, head, name), f"the index {name}{of(head.history)}"
             index = replace(index, obstacle=index.obstacle or self._past.unbuildable.get(index.segments[0], ""))
             self.indexes.append(index)
             if not index.obstacle:
@@ -203,7 +206,7 @@ class Plan:
             self.steps.append(Step("drop_index", text, risk=True, automatic=is_filter(index.type), goal=f"drop {what}"))
 
     def _record(self) -> None:
-        files = [file for file in self.survey.flaws if file not in self.spares and self.scope(file) == HISTORY]
+        files = [file for file in self.survey.damages if file not in self.spares and self.scope(file) == HISTORY]
         self.lost = [self.survey.roots.name(file) for file in files]
         if self.lost:
             text = f"record that older versions lack {some(self.lost, 2)}; a cleanup removes those versions in time"

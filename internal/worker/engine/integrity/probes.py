@@ -8,10 +8,11 @@ import pyarrow as pa
 from lance import LanceDataset
 from lance.query import MatchQuery
 
-from engine.indexes.definition import type_of
-from engine.integrity import sandbox
-from engine.integrity.flaws import CorruptError, Flaw, decoding
-from engine.integrity.lines import Location, Version
+from engine.damage import sandbox
+from engine.damage.structure import CorruptError, Damage, decoding
+from engine.damage.versions import Location, Version
+from engine.lancelib import errors, fieldpaths
+from engine.lancelib.descriptions import type_of
 from engine.quality import columns, filters, predicates, text, vectors
 
 if TYPE_CHECKING:
@@ -20,12 +21,12 @@ if TYPE_CHECKING:
 SAMPLE, QUERIES = 64, 3
 
 
-def probe(version: Version, name: str) -> Flaw | None:
+def probe(version: Version, name: str) -> Damage | None:
     """Say what is wrong with an index. The rows of the table must be readable."""
     try:
-        sandbox.call(query, version.line.locate(version.number), name)
+        sandbox.call(query, version.history.locate(version.number), name)
     except CorruptError as error:
-        return Flaw("corrupt", f"a query fails: {error}", decoded=True)
+        return Damage("corrupt", f"a query fails: {error}", decoded=True)
     return None
 
 
@@ -38,12 +39,12 @@ def query(location: Location, name: str) -> None:
 
 
 def ask(ds: LanceDataset, index: IndexDescription) -> None:
-    kind, column = type_of(index), columns.quoted(index.field_names[0])
+    kind, column = type_of(index), fieldpaths.quoted(index.field_names[0])
     operands = predicates.operands(kind, column, index.details or {})
     try:
         values = columns.sample(ds, operands[1] if operands else column, SAMPLE, columns.covered(ds, index))["value"]
     except (OSError, ValueError) as error:
-        if columns.may_pass(error):
+        if errors.may_pass(error):
             raise
         return  # that is not the index's fault
     if not len(values):
@@ -64,7 +65,7 @@ def search(ds: LanceDataset, **asked: Any) -> None:
     try:
         ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
     except (TypeError, ValueError, OSError) as error:
-        if not isinstance(error, TypeError) and "Invalid user input" not in str(error).partition("corrupt file")[0]:
+        if not isinstance(error, TypeError) and not errors.says(error, errors.BAD_QUERY):
             raise
 
 

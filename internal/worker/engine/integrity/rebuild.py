@@ -9,21 +9,24 @@ from dataclasses import dataclass, field, replace
 
 from lance import LanceOperation
 
-from engine import faults
-from engine.commit import Guard, stub
+from engine import commit, failures
+from engine.attempts import Attempts
+from engine.commit import Change
+from engine.damage.structure import CorruptError, decoding
+from engine.damage.versions import Version
 from engine.indexes import definition
 from engine.indexes.build import requested
 from engine.indexes.create import create
-from engine.indexes.definition import Parameters
-from engine.indexes.kinds import KINDS
 from engine.integrity import swap
-from engine.integrity.flaws import CorruptError, decoding
-from engine.integrity.lines import Version
 from engine.integrity.record import Record
 from engine.job import Job
+from engine.lancelib import descriptions, disk
+from engine.lancelib.descriptions import Parameters
+from engine.lancelib.kinds import KINDS
+from engine.lancelib.transactions import stub
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Supervisor
-from engine.safety import autocleanup, disk, flags, memwal, readers
+from engine.safety import diskwatch, readers
 
 PERMANENT = (Outcome.REFUSED, Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.FAILED)
 
@@ -76,7 +79,7 @@ def describe(job: Job, index: Damaged) -> Damaged:
     ds = index.head.ds
     with contextlib.suppress(CorruptError), decoding():
         if found := next((d for d in ds.describe_indices() if d.name == index.name), None):
-            return replace(index, type=definition.type_of(found), column=found.field_names[0])
+            return replace(index, type=descriptions.type_of(found), column=found.field_names[0])
     # The manifests of old writers name neither the type nor the metric of a vector index.
     for segment in (s for s in index.head.segments if s.name == index.name):
         old = definition.in_vector_files(builder(job, index), index.name, segment.id)
@@ -101,7 +104,8 @@ def builder(job: Job, index: Damaged) -> Job:
     }
     request.pop("text_format_version", None)  # it keeps its own
     build = Job(request, Within(job.supervisor))
-    build.table = index.head.line.table
+    build.table = index.head.history.table
+    build.probed = job.probed
     build.damaged = job.damaged | set(index.segments)
     return build
 
@@ -115,16 +119,14 @@ def obstacle_in(failure: Failure) -> str:
 
 def rebuild(job: Job, index: Damaged, record: Record) -> None:
     """Rebuild an index. If only the build shows that this is impossible, note why for the next plan."""
-    build, line = builder(job, index), index.head.line
-    newest = line.table.open()
-    autocleanup.check(job, newest)  # these two refuse the table, not the index
-    readers.check_segments(build, newest)
-    record.commit(line.branch, index.head.number, Guard(build).attempts[-1], index.name)
+    build, history = builder(job, index), index.head.history
+    commit.check(build, history.table.open(), Change())  # that refuses the table, not the index
+    record.commit(history.branch, index.head.number, Attempts(build).ids[-1], index.name)
     try:
-        with job.table.synced():
+        with diskwatch.watched(history.table.uri, index.head.number):
             create(build)
     except Exception as error:
-        failure = error if isinstance(error, Failure) else faults.told(error, line.table)
+        failure = error if isinstance(error, Failure) else failures.told(error, history.table)
         if not failure:
             raise
         record.add(unbuildable=[[index.segments[0], obstacle_in(failure)]])
@@ -133,8 +135,6 @@ def rebuild(job: Job, index: Damaged, record: Record) -> None:
 
 
 def drop(job: Job, index: Damaged, record: Record) -> None:
-    head, job.index = index.head, index.name
-    memwal.check_drop(job, head.ds)
-    flags.check_drop(job, head.ds)
+    head = index.head
     operation = LanceOperation.CreateIndex([], [stub(uid, index.name) for uid in index.segments])
-    swap.commit(job, head, operation, record.commit(head.line.branch, head.number, index=index.name))
+    swap.commit(job, head, operation, record.commit(head.history.branch, head.number, index=index.name))

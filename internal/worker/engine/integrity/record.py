@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 
-from engine.commit import derive
-from engine.integrity.place import Place
+from engine.lancelib.files import Store
+from engine.lancelib.transactions import derive
 
 FOLDER = "_lancemaster/repairs"
 NAME = "record.json"
@@ -35,7 +35,7 @@ class Record:
     unbuildable  index segments whose rebuild has failed for good, with the reason
     """
 
-    def __init__(self, table: Place, job: str) -> None:
+    def __init__(self, table: Store, job: str) -> None:
         self.table, self.folder = table, f"{FOLDER}/{job}"
         self.content: dict[str, Any] = parse(table.content(f"{self.folder}/{NAME}"))
 
@@ -87,7 +87,7 @@ class Past:
     unbuildable: dict[str, str] = field(default_factory=dict)
 
     @classmethod
-    def of(cls, table: Place) -> Past:
+    def of(cls, table: Store) -> Past:
         records = [parse(table.content(path)) for path in table.under(FOLDER) if path.endswith(f"/{NAME}")]
 
         def noted(key: str) -> list[Any]:

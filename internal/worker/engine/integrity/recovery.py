@@ -10,13 +10,13 @@ import pyarrow as pa
 from lance import LanceOperation
 from lance.fragment import DataFile, FragmentMetadata, LanceFragment
 
-from engine.fields import leaves
-from engine.integrity import reading
-from engine.integrity.flaws import CorruptError, File, decoding
-from engine.integrity.lines import Line, Version
+from engine.damage import reading
+from engine.damage.structure import CorruptError, File, decoding
+from engine.damage.versions import History, Version
 from engine.integrity.survey import Survey
+from engine.lancelib import disk
+from engine.lancelib.fields import leaves
 from engine.outcome import Failure, Outcome
-from engine.safety import disk
 
 VOLATILE = r"(?i)\b(now|today|random|uuid|current_\w+)\b"  # in a predicate that may select other rows next time
 
@@ -37,15 +37,17 @@ def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, 
 
 def origin(survey: Survey, version: Version, file: File, fragment: int) -> Version | None:
     """Return the oldest version that has a file. A branch may have it from its parent."""
-    first = version.line.first(file, fragment, version.number)
+    first = version.history.first(file, fragment, version.number)
     for ref in survey.refs:
-        if (ref.file.kind, ref.name, ref.content.get("parentVersion")) == ("branch", version.line.branch, first):
+        if (ref.file.kind, ref.name, ref.content.get("parentVersion")) == ("branch", version.history.branch, first):
             parents = (
-                line.at(first) for line in survey.heads if line.branch == (ref.content.get("parentBranch") or "")
+                history.at(first)
+                for history in survey.heads
+                if history.branch == (ref.content.get("parentBranch") or "")
             )
             if parent := next(parents, None):
                 return origin(survey, parent, file, fragment)
-    return version.line.at(first)
+    return version.history.at(first)
 
 
 @dataclass(frozen=True)
@@ -53,7 +55,7 @@ class Compacted:
     """A compaction copies the live rows of some fragments in their order."""
 
     source: Version
-    target: Line
+    target: History
     fragments: list[FragmentMetadata]
     offset: int
     file: DataFile  # as the compaction wrote it
@@ -111,10 +113,10 @@ def compacted_rows(
         columns = reading.columns_in(made, written.fields)
         if not set().union(*map(leaves, columns)) <= set(written.fields):
             return None
-        for source in filter(None, map(made.line.at, (tx.read_version, made.number - 1))):
+        for source in filter(None, map(made.history.at, (tx.read_version, made.number - 1))):
             same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
             if same and survey.is_sound(source, old, mended):
-                return Compacted(source, head.line, old, sum(f.physical_rows for f in new[:position]), written)
+                return Compacted(source, head.history, old, sum(f.physical_rows for f in new[:position]), written)
     return None
 
 
@@ -123,7 +125,7 @@ class Deleted:
     """A delete keeps its predicate, and that selects the same rows of the same files again."""
 
     source: Version
-    target: Line
+    target: History
     predicate: str
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
@@ -131,7 +133,7 @@ class Deleted:
         written = old.delete(self.predicate) if old else None
         if not written or written.num_deletions != fragment.num_deletions:
             raise Failure(Outcome.DAMAGED, f"the deletes of fragment {fragment.id} select other rows now")
-        parent = self.source.line
+        parent = self.source.history
         if parent is not self.target and (file := self.source.deletion_file(written)):
             parent.roots.own.duplicate(file.path, self.target.prefix + file.path.removeprefix(parent.prefix))
         return replace(fragment, deletion_file=written.deletion_file)
@@ -140,9 +142,9 @@ class Deleted:
 def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
     predicates: list[str] = []
     version, then = head, fragment
-    while (file := version.deletion_file(then)) and file in survey.flaws and file not in mended:
+    while (file := version.deletion_file(then)) and file in survey.damages and file not in mended:
         made = origin(survey, version, file, fragment.id)
-        tx, source = (made.transaction(), made.line.at(made.number - 1)) if made else (None, None)
+        tx, source = (made.transaction(), made.history.at(made.number - 1)) if made else (None, None)
         if not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
             return None
         older = source.fragments.get(fragment.id)
@@ -162,4 +164,4 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
             count = sum(batch.num_rows for batch in selected)
     except CorruptError:
         return None
-    return Deleted(version, head.line, predicate) if then.num_deletions + count == fragment.num_deletions else None
+    return Deleted(version, head.history, predicate) if then.num_deletions + count == fragment.num_deletions else None

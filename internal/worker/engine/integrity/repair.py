@@ -7,25 +7,27 @@ import fcntl
 import time
 from collections.abc import Iterator
 
-from engine.integrity import rebuild, sandbox, swap
-from engine.integrity.flaws import inspect
-from engine.integrity.place import Folder, Place, place
+from engine.damage import sandbox
+from engine.damage.structure import inspect
+from engine.integrity import rebuild, swap
 from engine.integrity.plan import Plan
 from engine.integrity.record import Record
-from engine.integrity.report import Options, Report, counted, some
 from engine.integrity.survey import Survey, being_written
 from engine.integrity.verify import examine, options_of, report, summary, unrecorded
 from engine.job import ROUNDS, Job
+from engine.lancelib import durability
+from engine.lancelib.files import LocalStore, Store
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import durability, store
+from engine.report import Options, Report, counted, some
+from engine.safety import store
 
 STAGES = 4
 LOCK_WAIT = 60  # seconds
 
 
 def repair(job: Job) -> Result:
-    table, options = place(job.table.uri, job.table.options), options_of(job)
+    table, options = job.table.files, options_of(job)
     with locked(table), sandbox.used():
         record, plan = Record(table, job.request["job_uuid"]), examine(job, options)
         found = report(plan)
@@ -46,9 +48,9 @@ def repair(job: Job) -> Result:
 
 
 @contextlib.contextmanager
-def locked(table: Place) -> Iterator[None]:
+def locked(table: Store) -> Iterator[None]:
     """Keep two masters from setting aside the same manifest, of which the second would be a new one."""
-    if not isinstance(table, Folder) or not table.folder.is_dir():
+    if not isinstance(table, LocalStore) or not table.folder.is_dir():
         yield
         return
     with durability.opened(table.folder) as fd:
@@ -97,11 +99,11 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         except Failure as failure:
             if failure.outcome not in (Outcome.CONFLICT, Outcome.STALE):
                 raise
-        suspects |= {plan.survey.roots.name(file) for file, flaw in plan.survey.flaws.items() if flaw.decoded}
+        suspects |= {plan.survey.roots.name(file) for file, damage in plan.survey.damages.items() if damage.decoded}
         if not plan.survey.heads and not plan.spares:  # there is no table any more
             return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
         again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
-        plan = Plan(Survey(job, options | again).run(known=plan.survey.flaws))
+        plan = Plan(Survey(job, options | again).run(known=plan.survey.damages))
     else:
         raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
     done_so = f"repaired: {some(record.get('steps'), 4, '; ')}"
@@ -119,7 +121,7 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
     elif plan.ways:
         record.add(dropped=[[path, job.request.get("job_id", 0)] for path in plan.dropped])
         for head, way in plan.ways:
-            swap.commit(job, head, way.operation(), record.commit(head.line.branch, head.number))
+            swap.commit(job, head, way.operation(), record.commit(head.history.branch, head.number))
             job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
     elif plan.indexes:
         for index in plan.indexes:
@@ -137,7 +139,9 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
     record.add(restored=restored)
     for file in sorted(plan.spares, key=lambda file: (file.kind == "manifest", survey.uses[file].version)):
         plan.spares[file].put()
-    manifests = {file.path: file for file, flaw in survey.flaws.items() if file.kind == "manifest" and not flaw.decoded}
+    manifests = {
+        file.path: file for file, damage in survey.damages.items() if file.kind == "manifest" and not damage.decoded
+    }
     for path in plan.aside:
         if path in manifests and not inspect(own, manifests[path]):
             raise being_written(path)

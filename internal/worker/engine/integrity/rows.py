@@ -9,16 +9,16 @@ from dataclasses import dataclass, field
 from lance import LanceOperation
 from lance.fragment import FragmentMetadata
 
+from engine.damage.structure import File
+from engine.damage.versions import Version
 from engine.integrity import recovery
-from engine.integrity.flaws import File
 from engine.integrity.lineage import shared_rows
-from engine.integrity.lines import Version
-from engine.integrity.place import Folder
 from engine.integrity.record import Past
 from engine.integrity.recovery import Recovery
-from engine.integrity.report import Loss, counted, some
 from engine.integrity.survey import Survey, of
 from engine.integrity.swap import Swap, towards
+from engine.lancelib.files import LocalStore
+from engine.report import Loss, counted, some
 
 ROLLBACK, DROP = "rollback", "drop-fragments"
 UNSYNCED = 60  # seconds before a crash in which written files may not have reached the disk
@@ -63,7 +63,7 @@ class Rows:
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
         # After a crash an application expects to lose its last writes, but no older rows.
-        empty = all(self.survey.flaws[file].problem == "empty" for file in self.lost_files)
+        empty = all(self.survey.damages[file].problem == "empty" for file in self.lost_files)
         keeps_old = self.crashed or (empty and self._unsynced())
         # A lost manifest may hide a compaction. Then the rows that seem to go are those that seem to come back.
         same_rows = base is not None and self._has_gap(base)
@@ -75,56 +75,58 @@ class Rows:
         return sorted(found, key=cost)
 
     def _has_gap(self, base: Version) -> bool:
-        return not set(range(base.number, self.head.number)).issubset(self.head.line.whole)
+        return not set(range(base.number, self.head.number)).issubset(self.head.history.whole)
 
     def _all_gone(self) -> bool:
         """Without any data file, a disk is more likely to be missing than the rows."""
         files = [file for f in self.head.fragments.values() for file in self.head.data_files(f)]
-        return all(file in self.survey.flaws and self.survey.flaws[file].problem == "missing" for file in files)
+        return all(file in self.survey.damages and self.survey.damages[file].problem == "missing" for file in files)
 
     def _unsynced(self) -> bool:
         """Say whether the lost files lack their bytes, and were written just before the table's last write."""
         survey, files = self.survey, self.lost_files
-        own, line = survey.roots.own, self.head.line
-        if not isinstance(own, Folder) or any(file.root != own.uri for file in files):
+        own, history = survey.roots.own, self.head.history
+        if not isinstance(own, LocalStore) or any(file.root != own.uri for file in files):
             return False
-        if any(survey.flaws[file].problem == "missing" or survey.flaws[file].decoded for file in files):
+        if any(survey.damages[file].problem == "missing" or survey.damages[file].decoded for file in files):
             return False
-        newest = line.manifests[max(line.manifests)]
+        newest = history.manifests[max(history.manifests)]
         return all(own.modified(file.path) >= own.modified(newest.path) - UNSYNCED for file in files)
 
     def _looks_crashed(self) -> bool:
         """Say whether the damage is what a power cut leaves: unsynced files, up to the very last write."""
         if not self._unsynced():
             return False
-        survey, line = self.survey, self.head.line
-        newest = line.manifests[max(line.manifests)]
+        survey, history = self.survey, self.head.history
+        newest = history.manifests[max(history.manifests)]
         uses = [(file, number) for number, damaged in self.damage.items() for file in damaged]
         indexes = [(file, None) for s in self.head.segments for file in survey.damaged(survey.files_in(s))]
-        last = max(line.first(file, number, self.head.number) for file, number in (*uses, *indexes))
+        last = max(history.first(file, number, self.head.number) for file, number in (*uses, *indexes))
         return last == self.head.number or bool(survey.damaged(filter(None, [newest, self.head.transaction_file()])))
 
     def _whole_version(self) -> Version | None:
-        line = self.head.line
+        history = self.head.history
         known = ((file, f.id) for f in self.lost for file in self.damage[f.id] if file.kind != "blob")
-        before = min((line.first(file, number, self.head.number) for file, number in known), default=self.head.number)
-        for version in itertools.islice(line.before(before), TRIES):
+        before = min(
+            (history.first(file, number, self.head.number) for file, number in known), default=self.head.number
+        )
+        for version in itertools.islice(history.before(before), TRIES):
             if self.survey.is_sound(version, version.fragments.values(), self.mended):
                 return version
         return None
 
     def _readable(self, fragment: FragmentMetadata) -> bool:
         files = self.head.data_files(fragment)
-        return any(f not in self.damage.get(fragment.id, []) or self.survey.flaws[f].decoded for f in files)
+        return any(f not in self.damage.get(fragment.id, []) or self.survey.damages[f].decoded for f in files)
 
     def _only_rows(self, fragment: FragmentMetadata) -> frozenset[int] | None:
         """Return the offsets of the damaged rows, if the others can stay."""
-        offsets = [self.survey.flaws[file].offsets for file in self.damage[fragment.id]]
+        offsets = [self.survey.damages[file].offsets for file in self.damage[fragment.id]]
         return None if None in offsets else frozenset().union(*filter(None, offsets))
 
     def _is_append(self, fragment: FragmentMetadata) -> bool:
-        line, file = self.head.line, self.head.data_files(fragment)[0]
-        made = line.at(line.first(file, fragment.id, self.head.number))
+        history, file = self.head.history, self.head.data_files(fragment)[0]
+        made = history.at(history.first(file, fragment.id, self.head.number))
         tx = made.transaction() if made else None
         if not tx or not (tx.read_version == 0 or isinstance(tx.operation, LanceOperation.Append)):
             return False
@@ -135,7 +137,7 @@ class Rows:
         way = Way(DROP if self.lost else "", self._without, [])
         if self.recoveries:
             sources = sorted({found.source.number for ways in self.recoveries.values() for found in ways})
-            what = f"{fragments(list(self.recoveries))}{of(self.head.line)}"
+            what = f"{fragments(list(self.recoveries))}{of(self.head.history)}"
             text = (
                 f"write the damaged files of {what} again, from the same rows in version {some([*map(str, sources)])}"
             )
@@ -149,7 +151,7 @@ class Rows:
         if self.lost:
             partly = any(self._only_rows(f) is not None for f in self.lost)
             what = f"{'the damaged rows of ' if partly else ''}{fragments([f.id for f in self.lost])}"
-            way.steps.append(("drop_fragments", f"drop {what}{of(self.head.line)}, which {way.loss}"))
+            way.steps.append(("drop_fragments", f"drop {what}{of(self.head.history)}, which {way.loss}"))
         return way
 
     def _without(self) -> LanceOperation.BaseOperation:
@@ -179,12 +181,12 @@ class Rows:
             for file in {*head.data_files(head.fragments[number])} - {*base.data_files(then)}
         ]
         same_schema = base.ds.lance_schema == head.ds.lance_schema
-        text = f"go back to version {base.number}{of(head.line)}, which {loss}"
+        text = f"go back to version {base.number}{of(head.history)}, which {loss}"
         if loss.rows_lost and loss.rows_returned and self._has_gap(base):
             text += "; these may be the same rows, since a version in between is gone"
         if written or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
-        changes_values = any(file not in self.survey.flaws for file in written)
+        changes_values = any(file not in self.survey.damages for file in written)
         if same_schema and {s.name for s in base.segments} <= {s.name for s in head.segments}:
             swap = towards(base, head, indexed_alike=base.segments == head.segments)
             if swap.added and head.segments:

@@ -9,10 +9,11 @@ from lance import LanceDataset, LanceOperation, Transaction
 from lance.commit import CommitConflictError
 from lance.fragment import DeletionFile, FragmentMetadata
 
-from engine.integrity.lines import Version
+from engine.commit import transaction
+from engine.damage.versions import Version
 from engine.job import Job
+from engine.lancelib import manifest
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, manifest, readers
 
 LAST_FRAGMENT = 11  # the field of a Manifest with the highest id that was ever used
 HEADROOM = 1000  # fragment ids that writers may take before the commit
@@ -58,27 +59,23 @@ def renumbered(version: Version, fragment: FragmentMetadata, number: int) -> Fra
     if not deletions or not file:
         return replace(fragment, id=number)
     own = DeletionFile(deletions.read_version, deletions.id, deletions.file_type, deletions.num_deleted_rows)
-    roots = version.line.roots
+    roots = version.history.roots
     if (content := roots[file.root].content(file.path)) is not None:
-        roots.own.write(f"{version.line.prefix}{own.path(number)}", content)
+        roots.own.write(f"{version.history.prefix}{own.path(number)}", content)
     return replace(fragment, id=number, deletion_file=own)
 
 
 def commit(job: Job, head: Version, operation: LanceOperation.BaseOperation, uid: str) -> None:
     """Commit on top of a version, or raise a conflict."""
-    table = head.line.table
-    autocleanup.check(job, table.open())
-    if not isinstance(operation, LanceOperation.CreateIndex):  # that may drop the very index that pylance cannot read
-        readers.check_segments(job, job.table.open())
+    table = head.history.table
     tx = Transaction(head.number, operation, uuid=uid)
     restores = isinstance(operation, LanceOperation.Restore)
     if restores and table.open().version != head.number:
         raise conflict()
     try:
-        with job.table.synced():
-            landed = LanceDataset.commit(table.address, tx, storage_options=table.options).version
-            if restores:
-                give_back(head, landed)
+        landed = transaction(job.on(table), head.ds, tx).version
+        if restores:
+            give_back(head, landed)
     except OSError as error:
         if isinstance(error, CommitConflictError) or re.search(LOST, str(error)):
             raise conflict() from error
@@ -87,7 +84,7 @@ def commit(job: Job, head: Version, operation: LanceOperation.BaseOperation, uid
 
 def give_back(head: Version, landed: int) -> None:
     """Lance lets a restore win against every other commit. If it has overrun one, restore that."""
-    table, expected = head.line.table, head.number + 1
+    table, expected = head.history.table, head.number + 1
     if landed == expected:
         return
     # Writers that had read an older version fail at a restore, so at most a few new ones get in between.

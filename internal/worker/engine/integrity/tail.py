@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import cast
 
-from engine import listing
-from engine.integrity.flaws import File
-from engine.integrity.lines import Version
-from engine.integrity.report import Loss
+from engine.damage.structure import File
+from engine.damage.versions import Version
 from engine.integrity.survey import Survey
-from engine.safety.manifest import fields, numbers
+from engine.lancelib.files import DATA
+from engine.lancelib.protobuf import fields, numbers
+from engine.report import Loss
 
 # Fields of Lance's protobuf messages. For each operation that changes rows: its new, changed and removed fragments.
 APPEND, DELETE, OVERWRITE, UPDATE = 100, 101, 102, 108
@@ -34,8 +34,8 @@ class Tail:
 
 def after(survey: Survey, head: Version, commits: int, abandoned: frozenset[str]) -> Tail:
     """Describe the commits after the newest whole version. An earlier crash may have left files with their numbers."""
-    line, own = head.line, survey.roots.own
-    named = (re.search(r"/(\d+)-([\w-]+)\.txn$", path) for path in own.under(f"{line.prefix}_transactions"))
+    history, own = head.history, survey.roots.own
+    named = (re.search(r"/(\d+)-([\w-]+)\.txn$", path) for path in own.under(f"{history.prefix}_transactions"))
     later = [name for name in named if name and int(name[1]) >= head.number and name.string not in abandoned]
     changes = Changes(head)
     for name in sorted(later, key=lambda name: int(name[1])):
@@ -43,8 +43,8 @@ def after(survey: Survey, head: Version, commits: int, abandoned: frozenset[str]
             with contextlib.suppress(LookupError, TypeError, ValueError):
                 changes.take(name[2], own.content(name.string) or b"")
     since = cast(datetime, head.ds.get_version()["timestamp"]).timestamp() - SLACK
-    written = [f.path for f in listing.files(line.table, head.ds, listing.DATA) if f.modified >= since]
-    paths = {line.prefix + path for path in (*written, *changes.added) if path.endswith(".lance")} - abandoned
+    written = [f.path for f in history.table.files.listing(head.ds, DATA) if f.modified >= since]
+    paths = {history.prefix + path for path in (*written, *changes.added) if path.endswith(".lance")} - abandoned
     leftovers = [p for p in sorted(paths) if File(own.uri, p, "data") not in survey.uses and own.size(p) is not None]
     loss = Loss(
         rows_lost=sum(changes.added.values()),

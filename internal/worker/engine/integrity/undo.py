@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 from typing import cast
 
+from engine.damage.versions import History, Roots
 from engine.integrity import undo_index, undo_repair
-from engine.integrity.lines import Line, Roots
-from engine.integrity.report import Undone
 from engine.job import ROUNDS, Job
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
+from engine.report import Undone
 
 
 def undo(job: Job) -> Result:
@@ -21,7 +21,7 @@ def undo(job: Job) -> Result:
             if undone["mutation"] == "REPAIR":
                 done = undo_repair.take_back(job, undone["uuid"])
             else:
-                done = undo_index.take_back(job, Line(Roots(job.table)), undone)
+                done = undo_index.take_back(job, History(Roots(job.table)), undone)
         except Failure as failure:
             if failure.outcome == Outcome.CONFLICT:
                 continue

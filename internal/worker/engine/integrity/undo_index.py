@@ -6,15 +6,14 @@ from dataclasses import replace
 
 from lance import Index, LanceDataset, LanceOperation
 
-from engine.clone import cloned
-from engine.commit import derive, read, removed, stub
+from engine.damage.structure import inspect
+from engine.damage.versions import CACHE, History, Segment, Version
 from engine.integrity import swap
-from engine.integrity.flaws import inspect
-from engine.integrity.lines import CACHE, Line, Segment, Version
-from engine.integrity.report import Undone
 from engine.job import Job
+from engine.lancelib.clone import cloned
+from engine.lancelib.transactions import derive, read, removed, stub
 from engine.outcome import Failure, Outcome
-from engine.safety import flags, memwal
+from engine.report import Undone
 
 # After these, rows may be back that the old index never had.
 REWINDS = (LanceOperation.Overwrite, LanceOperation.Restore)
@@ -24,15 +23,15 @@ def refused(why: str) -> Failure:
     return Failure(Outcome.REFUSED, why)
 
 
-def take_back(job: Job, line: Line, undone: Undone) -> str:
+def take_back(job: Job, history: History, undone: Undone) -> str:
     """Undo the commit that made a version. Return what was done, or nothing if it is undone already."""
     name = job.index = undone["index_name"]
     number, transaction = undone["version"], undone["transaction"]
-    before, after = around(line, number, transaction)
-    head = line.open(max(line.whole))
+    before, after = around(history, number, transaction)
+    head = history.open(max(history.whole))
     if segments(head, name) == segments(before, name):
         return ""
-    later = [version for n in range(number + 1, head.number + 1) if (version := line.at(n))]
+    later = [version for n in range(number + 1, head.number + 1) if (version := history.at(n))]
     mark = derive(transaction, "undo")
     if any((tx := version.transaction()) and tx.uuid == mark for version in later):
         return ""
@@ -45,19 +44,16 @@ def take_back(job: Job, line: Line, undone: Undone) -> str:
         if undone["mutation"] != "REPAIR":  # that has replaced a damaged index
             check_files(before, name)
         old = described(before, name)
-    else:
-        memwal.check_drop(job, head.ds)
-    flags.check_drop(job, head.ds)
     new = [stub(uid, name) for uid in segments(head, name)]
     swap.commit(job, head, LanceOperation.CreateIndex(old, new), uid=mark)
     return f"{name} is as it was in version {before.number}" if old else f"dropped {name}"
 
 
-def around(line: Line, number: int, transaction: str) -> tuple[Version, Version]:
+def around(history: History, number: int, transaction: str) -> tuple[Version, Version]:
     """Open the versions before and after a commit."""
-    if not line.whole or not line.at(max(line.whole)):
-        line.table.open()  # says why
-    before, after = line.at(number - 1), line.at(number)
+    if not history.whole or not history.at(max(history.whole)):
+        history.table.open()  # says why
+    before, after = history.at(number - 1), history.at(number)
     if not before or not after:
         raise refused(f"version {number if before else number - 1} is no longer there, as after a cleanup")
     made = after.transaction()
@@ -117,7 +113,7 @@ def check_fits(name: str, before: Version, later: list[Version]) -> None:
 
 
 def check_files(before: Version, name: str) -> None:
-    roots = before.line.roots
+    roots = before.history.roots
     for segment in segments(before, name).values():
         folder = segment.folder
         files = segment.listed or [replace(folder, path=path) for path in roots[folder.root].under(folder.path)]
@@ -127,7 +123,7 @@ def check_files(before: Version, name: str) -> None:
 
 def described(before: Version, name: str) -> list[Index]:
     """Return all that a commit needs to know of an index. pylance tells it only of one that is dropped."""
-    with cloned(before.line.table, before.ds, CACHE) as clone:
+    with cloned(before.history.table, before.ds, CACHE) as clone:
         (source,) = clone.base_paths().keys() - before.ds.base_paths().keys()
         clone.drop_index(name)
         tx = read(clone, clone.version)

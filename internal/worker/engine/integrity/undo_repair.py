@@ -6,15 +6,15 @@ from typing import Any
 
 from lance import LanceOperation
 
-from engine.commit import derive
-from engine.damage import version_of
+from engine.damage.versions import History, Roots, Version
 from engine.integrity import swap, undo_index
-from engine.integrity.lines import HINT, Line, Roots, Version
 from engine.integrity.record import Record
 from engine.integrity.repair import locked
-from engine.integrity.report import Undone
 from engine.integrity.undo_index import around, refused
 from engine.job import Job
+from engine.lancelib.manifest import HINT, version_of
+from engine.lancelib.transactions import derive
+from engine.report import Undone
 
 
 def take_back(job: Job, repair: str) -> str:
@@ -30,11 +30,11 @@ def take_back(job: Job, repair: str) -> str:
             check_files(roots, record)
             commits = [(entry, number) for entry in reversed(record.get("commits")) if (number := landed(roots, entry))]
             for entry, number in commits:
-                around(Line(roots, entry["branch"]), number, entry["transaction"])
+                around(History(roots, entry["branch"]), number, entry["transaction"])
                 if "index" not in entry:
-                    reverse(Line(roots, entry["branch"]), number, entry["transaction"], record)
+                    reverse(History(roots, entry["branch"]), number, entry["transaction"], record)
             for entry, number in commits:
-                take_back_commit(job, Line(roots, entry["branch"]), entry, number, record)
+                take_back_commit(job, History(roots, entry["branch"]), entry, number, record)
             record.add(undoing=[job.request["job_uuid"]])  # from here on the table may not open
         put_back(record)
         record.add(undone=[job.request["job_uuid"]])
@@ -65,35 +65,37 @@ def check_files(roots: Roots, record: Record) -> None:
 
 def landed(roots: Roots, entry: dict[str, Any]) -> int:
     """Return the version that a commit has made, or 0 if it made none."""
-    line = Line(roots, entry["branch"])
-    if entry["after"] not in line.whole:
+    history = History(roots, entry["branch"])
+    if entry["after"] not in history.whole:
         raise refused(f"version {entry['after']} is no longer there, as after a cleanup")
-    return made_by(line, entry["after"], entry["transaction"])
+    return made_by(history, entry["after"], entry["transaction"])
 
 
-def made_by(line: Line, after: int, transaction: str) -> int:
-    for version in filter(None, map(line.at, (n for n in line.whole if n > after))):
+def made_by(history: History, after: int, transaction: str) -> int:
+    for version in filter(None, map(history.at, (n for n in history.whole if n > after))):
         if (tx := version.transaction()) and tx.uuid == transaction:
             return version.number
     return 0
 
 
-def take_back_commit(job: Job, line: Line, entry: dict[str, Any], number: int, record: Record) -> None:
+def take_back_commit(job: Job, history: History, entry: dict[str, Any], number: int, record: Record) -> None:
     if "index" in entry:
         undone = Undone(mutation="REPAIR", index_name=entry["index"], version=number, transaction=entry["transaction"])
-        undo_index.take_back(job, line, undone)
-    elif change := reverse(line, number, entry["transaction"], record):
-        head = line.open(max(line.whole))
+        undo_index.take_back(job, history, undone)
+    elif change := reverse(history, number, entry["transaction"], record):
+        head = history.open(max(history.whole))
         operation = change.operation(head) if isinstance(change, swap.Swap) else change
         swap.commit(job, head, operation, uid=derive(entry["transaction"], "undo"))
 
 
-def reverse(line: Line, number: int, transaction: str, record: Record) -> swap.Swap | LanceOperation.Restore | None:
+def reverse(
+    history: History, number: int, transaction: str, record: Record
+) -> swap.Swap | LanceOperation.Restore | None:
     """Return the change that takes back a commit of rows, or None if it has been made."""
-    if made_by(line, number, derive(transaction, "undo")):
+    if made_by(history, number, derive(transaction, "undo")):
         return None
-    before, after = around(line, number, transaction)
-    head = line.open(max(line.whole))
+    before, after = around(history, number, transaction)
+    head = history.open(max(history.whole))
     made = after.transaction()
     if made and isinstance(made.operation, LanceOperation.Restore):
         if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:

@@ -6,14 +6,14 @@ import contextlib
 import json
 from typing import cast
 
-from engine.integrity import sandbox
-from engine.integrity.flaws import File
+from engine.damage import sandbox
+from engine.damage.structure import File
 from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
-from engine.integrity.report import MOST, Finding, Options, Report, counted, some
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.outcome import Outcome, size
 from engine.protocol import Result
+from engine.report import MOST, Finding, Options, Report, counted, some
 
 SCOPES = (CURRENT, HISTORY, RECORDED)
 KINDS = ("manifest", "data", "deletion", "blob", "index", "branch", "tag", "transaction")  # the worst first
@@ -36,7 +36,7 @@ def examine(job: Job, options: Options) -> Plan:
     survey = Survey(job, options).run()
     plan = Plan(survey)
     job.count(
-        versions=sum(len(line.manifests) for line in survey.lines),
+        versions=sum(len(history.manifests) for history in survey.histories),
         files=len(survey.uses),
         bytes_read=survey.bytes_read,
         damaged_files=len(unrecorded(plan)),
@@ -52,23 +52,23 @@ def unrecorded(plan: Plan) -> list[File]:
 def ranked(plan: Plan) -> list[File]:
     uses = plan.survey.uses
     return sorted(
-        plan.survey.flaws, key=lambda f: (SCOPES.index(plan.scope(f)), KINDS.index(f.kind), -uses[f].version, f.path)
+        plan.survey.damages, key=lambda f: (SCOPES.index(plan.scope(f)), KINDS.index(f.kind), -uses[f].version, f.path)
     )
 
 
 def summary(plan: Plan) -> str:
     survey = plan.survey
     if files := unrecorded(plan):
-        first = f"{survey.roots.name(files[0])} is {survey.flaws[files[0]].problem}"
+        first = f"{survey.roots.name(files[0])} is {survey.damages[files[0]].problem}"
         return first if len(files) == 1 else f"{len(files):,} files are damaged: {first}"
     read = f", and read {size(survey.bytes_read)}" if survey.bytes_read else ", without decoding rows"
-    versions = sum(len(line.manifests) for line in survey.lines)
+    versions = sum(len(history.manifests) for history in survey.histories)
     return f"found no damage in {counted(len(survey.uses), 'file')} of {counted(versions, 'version')}{read}"
 
 
 def report(plan: Plan) -> Report:
     survey, files = plan.survey, ranked(plan)
-    head = survey.heads.get(survey.lines[0])
+    head = survey.heads.get(survey.histories[0])
     found: Report = {
         "version": head.number if head else 0,
         "rows": head.rows if head else 0,
@@ -85,11 +85,11 @@ def report(plan: Plan) -> Report:
 def broken_tags(plan: Plan) -> list[str]:
     """A repair makes a new version, so a tag of an older one keeps its damage."""
     survey, names = plan.survey, []
-    files = [f for f in survey.flaws if f.kind in ("data", "deletion", "index") and f not in plan.spares]
-    lines = {line.branch: line for line in survey.heads}
+    files = [f for f in survey.damages if f.kind in ("data", "deletion", "index") and f not in plan.spares]
+    histories = {history.branch: history for history in survey.heads}
     for ref in survey.refs if files else []:
         branch, number = ref.target
-        version = lines[branch].at(number) if ref.file.kind == "tag" and branch in lines else None
+        version = histories[branch].at(number) if ref.file.kind == "tag" and branch in histories else None
         if version and any(version.needs(file, survey.uses[file].fragment) for file in files):
             names.append(ref.name)
     return [f"only --from COPY repairs the damaged versions of these tags: {some(names)}"] if names else []
@@ -106,19 +106,19 @@ def limits(survey: Survey) -> str:
 
 def finding(plan: Plan, file: File) -> Finding:
     survey = plan.survey
-    use, flaw = survey.uses[file], survey.flaws[file]
+    use, damage = survey.uses[file], survey.damages[file]
     found: Finding = {
         "file": survey.roots.name(file),
         "kind": file.kind,
-        "problem": flaw.problem,
+        "problem": damage.problem,
         "scope": plan.scope(file),
-        "detail": flaw.detail,
-        "branch": use.line.branch,
+        "detail": damage.detail,
+        "branch": use.history.branch,
         "index": use.index,
         "first_version": use.version,
         "last_version": use.version,
     }
-    version = use.line.at(use.version)
+    version = use.history.at(use.version)
     if not version or (use.fragment is None and not use.index):
         return found
     if use.fragment is None:
@@ -128,8 +128,8 @@ def finding(plan: Plan, file: File) -> Finding:
         fragment = version.fragments[use.fragment]
         found["fragment"] = fragment.id
         found["first_row"] = sum(f.num_rows for f in version.fragments.values() if f.id < fragment.id)
-        found["rows"] = fragment.num_rows if flaw.offsets is None else len(flaw.offsets)
+        found["rows"] = fragment.num_rows if damage.offsets is None else len(damage.offsets)
         if file.kind == "blob":  # it is as old as its data file
             file = next(f for f in version.data_files(fragment) if file.path.startswith(f.path.removesuffix(".lance")))
-    found["first_version"] = use.line.first(file, use.fragment, use.version)
+    found["first_version"] = use.history.first(file, use.fragment, use.version)
     return found

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 
-from engine.integrity.report import MOST, Options
+from engine.report import MOST, Options
 
 
 class Window:

@@ -7,16 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Any
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
-from engine import listing
-from engine.maintenance.rewrite import live_bytes
-from engine.table import Table
-
-EXTENSION = "lance.blob.v2"
+from engine.lancelib.fields import holds_blobs
+from engine.lancelib.files import BLOBS
+from engine.lancelib.table import Table
 
 
 class Blobs:
@@ -29,7 +26,7 @@ class Blobs:
 
     def _list(self, ds: LanceDataset) -> dict[str, int]:
         found = Counter({folder_of(file.path): 0 for f in ds.get_fragments() for file in f.data_files()})
-        for file in listing.files(self._table, ds, listing.BLOBS):
+        for file in self._table.files.listing(ds, BLOBS):
             found[file.path.rpartition("/")[0]] += file.size
         return dict(found)
 
@@ -39,7 +36,7 @@ class Blobs:
             return {}
         names = [folder_of(file.path) for f in fragments for file in f.files]
         for name in set(names) - self._bytes.keys():  # written since the listing
-            self._bytes[name] = sum(map(self._table.files.size, self._table.files.under(name)))
+            self._bytes[name] = self._table.files.folder_size(name)
         return {name: self._bytes[name] for name in names if self._bytes[name]}
 
     def live_bytes(self, f: FragmentMetadata) -> int:
@@ -51,5 +48,6 @@ def folder_of(data_file: str) -> str:
     return f"data/{data_file.removesuffix('.lance')}"
 
 
-def holds_blobs(field: Any) -> bool:  # the stub of LanceField lacks metadata
-    return field.metadata.get("ARROW:extension:name") == EXTENSION or any(map(holds_blobs, field.children()))
+def live_bytes(f: FragmentMetadata) -> int:
+    """Estimate the size of a fragment without its deleted rows."""
+    return sum(file.file_size_bytes or 0 for file in f.files) * f.num_rows // max(f.physical_rows, 1)

@@ -5,30 +5,27 @@ from __future__ import annotations
 import os
 import re
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
-import lance
 from lance import LanceDataset
 
+from engine import commit
+from engine.damage import gates
 from engine.indexes import shelf
-from engine.integrity import gates
 from engine.job import Job
+from engine.lancelib import disk
+from engine.lancelib.errors import DENIED
+from engine.lancelib.table import Table
 from engine.maintenance.report import report
-from engine.outcome import DENIED, Failure, Outcome, size
+from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
-from engine.safety import disk, readers
-from engine.safety.branches import spares_branches
-from engine.table import Table
-
-if TYPE_CHECKING:
-    from lance.lance import CleanupStats
+from engine.safety.branches import forks
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
 
 
 def cleanup(job: Job) -> Result:
     ds = job.table.open()
-    readers.check_foreign_indexes(job, "a cleanup would delete it")
     return report(job, ds, *clean(job, ds))
 
 
@@ -41,12 +38,6 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     job.supervisor.progress("cleaning up")
     files = job.table.files.under("")
     check_no_table_inside(files)
-    if ds.branches.list() and not spares_branches(lambda ds: remove(ds, timedelta(0), set(range(ds.version)))):
-        raise Failure(
-            Outcome.REFUSED,
-            f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
-            "no version was removed; install pylance 15.0.0 on this worker",
-        )
     age = timedelta(milliseconds=job.request["older_than_ms"])
     end = newest_at(ds, datetime.now().astimezone() - age)
     expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
@@ -57,8 +48,7 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     if unpinned := going - pinned(ds):
         gates.check_cleanup(job, ds, unpinned)
     parts = shelf.sweep(job.table, ds, files)
-    with job.table.synced():  # until then an old version may be the only one on disk
-        stats = remove(ds, age, going)
+    stats = commit.cleanup(job, ds, age, going)
     job.count(bytes_freed=stats.bytes_removed + parts)
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
     if parts:
@@ -98,7 +88,7 @@ def denies_deletes(table: Table, folder: str) -> bool:
     if path := disk.local(f"{table.uri}/{folder}"):
         return path.is_dir() and not os.access(path, os.W_OK | os.X_OK, effective_ids=True)
     try:
-        table.files.delete(f"{folder}/nothing")
+        table.files.remove(f"{folder}/nothing")
     except (OSError, ValueError) as error:
         return re.search(DENIED, str(error)) is not None
     return False
@@ -109,19 +99,6 @@ def newest_at(ds: LanceDataset, moment: datetime) -> int:
     return max((version for version, at in written.items() if at <= moment), default=0)
 
 
-def forks(ds: LanceDataset) -> set[int]:
-    return {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
-
-
 def pinned(ds: LanceDataset) -> set[int]:
     """Return the versions that a cleanup leaves for tags and branches."""
     return forks(ds) | {tag["version"] for tag in ds.tags.list().values() if not tag.get("branch")}
-
-
-def remove(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
-    """Remove versions, but none that a branch starts from.
-
-    Before 15, pylance overlooks a branch whose writer spelled the table's address in another way.
-    """
-    chosen = [0, *versions - forks(ds)]  # the list must not be empty; no version has the number 0
-    return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)

@@ -11,36 +11,37 @@ import copy
 import itertools
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
-from lance.optimize import Compaction, CompactionOptions, CompactionTask, RewriteResult
+from lance.optimize import Compaction, CompactionMetrics, CompactionOptions, CompactionTask, RewriteResult
 
-from engine import budget, figures, pages, widths
-from engine.fields import leaves
-from engine.integrity import gates
+from engine import budget, commit, figures
+from engine.commit import Change
+from engine.damage import gates
 from engine.job import Job
-from engine.maintenance import copying, deferred, remap, tiers
+from engine.lancelib import disk, pages, remap, widths
+from engine.lancelib.errors import is_conflict
+from engine.lancelib.fields import leaves
+from engine.lancelib.table import Table
+from engine.maintenance import copying, deferred, tiers
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.report import report
-from engine.maintenance.rewrite import lost
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import autocleanup, disk, readers
+from engine.safety import readers
 from engine.safety.writers import Writers
-from engine.table import Table
 
 IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
-COMMITS = 2  # of Lance for one of ours: the first reserves the ids of the new fragments
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
 def compact(job: Job) -> Result:
     """Compact the table. Fragments that others are changing are left out."""
     ds = job.table.open()
-    readers.check_foreign_indexes(job, "would point to wrong rows after a compaction")
+    commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
     for name, why in readers.unreadable(job.request, ds).items():
         raise Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {why}")
     caught_up = deferred.finish(job, ds)
@@ -114,7 +115,7 @@ class Run:
         first = next(tasks, None)
         if not first or (not self.removed and self.yields(ds)):
             return
-        autocleanup.check(self.job, ds, COMMITS)
+        commit.check(self.job, ds, Change(commit.COMPACTION_COMMITS))
         results: list[RewriteResult] = []
         try:
             for task in self.batch(affected, itertools.chain([first], tasks)):
@@ -128,12 +129,13 @@ class Run:
             if self.writers.waited:
                 self.ds = self.job.table.open()
                 results = self.unchanged(results)
-            if results:
-                self.check_cleanup(results)
+            if not results:
+                return
+            send = commit.prepare_compaction(self.job, self.ds, results)
         except BaseException:
             self.discard(results)
             raise
-        self.commit(results)
+        self.commit(results, send)
 
     def tasks(self, ds: LanceDataset, reach: set[int]) -> Iterator[CompactionTask]:
         """Plan the groups that have some of these fragments."""
@@ -190,7 +192,7 @@ class Run:
         try:
             result = pages.compact(self.job.table, ds, task)
         except BaseException as error:
-            if not lost(error):
+            if not is_conflict(error):
                 raise
             self.leave_out({f.id for f in task.fragments})
             return []
@@ -211,21 +213,15 @@ class Run:
                 self.discard([result])
         return valid
 
-    def check_cleanup(self, results: list[RewriteResult]) -> None:
-        autocleanup.check(self.job, self.ds, COMMITS + remap.is_large(self.ds, results))
-
-    def commit(self, results: list[RewriteResult]) -> None:
-        if not results:
-            return
+    def commit(self, results: list[RewriteResult], send: Callable[[], tuple[LanceDataset, CompactionMetrics]]) -> None:
         ds, sources = self.ds, sources_of(results)
         segments = figures.segments(ds)
         self.job.supervisor.progress("updating indexes")
         budget.release()
         try:
-            with self.job.table.synced():
-                ds, metrics = remap.commit(self.job.table, ds, results)
+            ds, metrics = send()
         except BaseException as error:
-            if not lost(error):
+            if not is_conflict(error):
                 raise
             self.salvage(results)
         else:
@@ -250,9 +246,7 @@ class Run:
         middle = len(valid) // 2
         for half in (valid[:middle], valid[middle:]):
             if rest := self.unchanged(half, offered=True):
-                self.check_cleanup(rest)
-                disk.require(self.job.table.uri, remap.Affected(self.ds).size({f.id for f in sources_of(rest)}))
-                self.commit(rest)
+                self.commit(rest, commit.prepare_compaction(self.job, self.ds, rest))
 
     def abandon(self, results: list[RewriteResult]) -> None:
         """The files stay: after a timeout of the store, Lance can report a conflict with its own commit."""
@@ -270,9 +264,9 @@ class Run:
             kept = {file.path for f in result.original_fragments for file in f.files}  # a column repack reuses some
             for file in (file for f in result.new_fragments for file in f.files if file.path not in kept):
                 if self.blobs.possible:
-                    self.job.table.discard(folder_of(file.path))
+                    self.job.table.files.discard(folder_of(file.path))
                 try:
-                    self.job.table.files.delete(f"data/{file.path}")
+                    self.job.table.files.remove(f"data/{file.path}")
                 except (OSError, ValueError):
                     self.job.count(bytes_wasted=file.file_size_bytes or 0)
 

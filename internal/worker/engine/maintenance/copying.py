@@ -9,9 +9,9 @@ from __future__ import annotations
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
-from engine.maintenance.rewrite import live_bytes
-from engine.safety import disk
-from engine.table import Table
+from engine.lancelib import disk
+from engine.lancelib.table import Table
+from engine.maintenance.blobs import live_bytes
 
 LEAST_ROWS = 20_000  # of the average fragment
 LEAST_BYTES = 64_000_000  # likewise, for wide rows

@@ -10,18 +10,20 @@ from typing import TYPE_CHECKING
 
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
-from engine import damage
-from engine.indexes import definition
+from engine import commit
+from engine.commit import Change
+from engine.damage import diagnosis
+from engine.damage.versions import History, Roots
 from engine.indexes.create import create
-from engine.indexes.kinds import KINDS
 from engine.integrity import rebuild
-from engine.integrity.lines import Line, Roots
 from engine.job import Job
-from engine.maintenance import reuse, segments
-from engine.maintenance.optimize import spoiled
-from engine.maintenance.rewrite import lost
+from engine.lancelib import descriptions, errors, reuse
+from engine.lancelib.descriptions import spoiled
+from engine.lancelib.errors import is_conflict
+from engine.lancelib.kinds import KINDS
+from engine.maintenance import segments
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, compatibility, flags, readers
+from engine.safety import compatibility, readers
 from engine.safety.features import Features
 from engine.safety.writers import Writers
 
@@ -44,14 +46,14 @@ def finish(job: Job, ds: LanceDataset) -> list[str]:
             f"{CAUSE}, in a form that pylance cannot finish; keep compacting it with the program that did so, "
             "and give its rule --never compact",
         )
-    damage.check_indexes(job.table, ds)
+    diagnosis.check_indexes(job.table, ds)
     work = CatchUp(job, record)
     try:
         work.run(ds)
     except Failure as failure:
         raise failure.after(work.done) from failure
     except BaseException as error:  # a panic in Lance is no Exception
-        if not lost(error):
+        if not is_conflict(error):
             raise
         raise overtaken().after(work.done) from error
     return [*work.done, "finished a compaction that was made with defer_index_remap"]
@@ -90,8 +92,8 @@ class CatchUp:
 
     def remappable(self, ds: LanceDataset, index: IndexDescription) -> bool:
         """A merge translates the addresses of a vector index and keeps its training, so searches find the same rows."""
-        kind = definition.type_of(index)
-        if not definition.is_vector(kind) or index.name in spoiled(ds):
+        kind = descriptions.type_of(index)
+        if not descriptions.is_vector(kind) or index.name in spoiled(ds):
             return False
         return not readers.objection(self.job.request, "optimize", kind, Features.of(ds, index), {})
 
@@ -100,11 +102,10 @@ class CatchUp:
         self.job.supervisor.progress(f"remapping {name}")
         ds = self.job.table.open()
         count = len(described(ds, name).segments)
-        flags.check_optimize(self.job, ds, name)
         try:
             segments.Index(self.job, ds, name).optimize(count)
         except OSError as error:
-            if "do not share" not in str(error):  # the segments were trained apart
+            if not errors.says(error, errors.TRAINED_APART):
                 raise
             return False
         if any(index.name == name for index in self.dependents(ds)):
@@ -114,10 +115,10 @@ class CatchUp:
 
     def builder(self, ds: LanceDataset, index: IndexDescription) -> Job:
         """Return the job that rebuilds an index as it is, or refuse."""
-        head = Line(Roots(self.job.table)).at(ds.version)
+        head = History(Roots(self.job.table)).at(ds.version)
         if not head:
             raise overtaken()
-        if (kind := definition.type_of(index)) not in KINDS:
+        if (kind := descriptions.type_of(index)) not in KINDS:
             raise refusal(index.name, f"this worker builds no index of type {kind}")
         if compatibility.reader(self.job.request) < compatibility.version(REBUILDS_SINCE):
             raise refusal(index.name, "that is safe only once the application has Lance 10 (lancedb 0.37.1) or newer")
@@ -131,7 +132,7 @@ class CatchUp:
 
     def rebuild(self, name: str) -> None:
         ds = self.job.table.open()
-        autocleanup.check(self.job, ds)
+        commit.check(self.job, ds, Change())
         build = self.builder(ds, described(ds, name))
         try:
             version = create(build)["version"]
@@ -155,25 +156,20 @@ class CatchUp:
         ds = table.open()
         if self.dependents(ds):
             raise overtaken()
-        autocleanup.check(self.job, ds)
-        readers.check_segments(self.job, ds)
-        with table.synced():
-            ds = table.open()
-            if self.has_unknown_segments(ds):
+        drop = commit.prepare(self.job, ds, Transaction(ds.version, LanceOperation.CreateIndex([], [self.record])))
+        with table.synced():  # the slow sync comes before the last check
+            if self.has_unknown_segments(table.open()):
                 raise overtaken()
-            ds = self.commit(ds, [], [self.record])
+            ds = drop()
             if reuse.entry(table, ds):
                 raise overtaken()
             if self.has_unknown_segments(ds):
-                self.commit(ds, [self.record], [])
+                back = Transaction(ds.version, LanceOperation.CreateIndex([self.record], []))
+                commit.transaction(self.job, ds, back, exempt=set(commit.Guard))  # until then, queries miss rows
                 raise overtaken()
 
     def has_unknown_segments(self, ds: LanceDataset) -> bool:
         return any(s.uuid not in self.cleared for d in reuse.indexes(ds) for s in d.segments)
-
-    def commit(self, ds: LanceDataset, new: list[Index], old: list[Index]) -> LanceDataset:
-        tx = Transaction(ds.version, LanceOperation.CreateIndex(new, old))
-        return LanceDataset.commit(self.job.table.address, tx, storage_options=self.job.table.options)
 
 
 def described(ds: LanceDataset, name: str) -> IndexDescription:

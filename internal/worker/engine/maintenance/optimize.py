@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from lance import LanceDataset
 
-from engine import damage, faults
+from engine.damage import diagnosis
+from engine.failures import classify
 from engine.job import ROUNDS, Job
-from engine.maintenance.rewrite import lost
+from engine.lancelib import errors
+from engine.lancelib.descriptions import spoiled
+from engine.lancelib.errors import is_conflict
 from engine.maintenance.segments import Index
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
-from engine.safety import disk, flags, readers
+from engine.safety import readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
 
@@ -33,9 +36,9 @@ def optimize(job: Job) -> Result:
             ds, did = update(job, ds, name)
             done += did
         except BaseException as error:  # a panic in Lance is no Exception
-            if disk.is_full(str(error)):  # diskwatch.py has to see it
+            if errors.is_full(str(error)):  # diskwatch.py has to see it
                 raise
-            failure = faults.classify(error, job.table, name)
+            failure = classify(error, job.table, name)
             if failure.outcome == Outcome.UNREACHABLE:
                 raise failure.after(done) from error
             failures.append(Failure(failure.outcome, f"cannot optimize {name}: {failure}", failure.retry))
@@ -53,27 +56,18 @@ def optimize(job: Job) -> Result:
     return {"outcome": Outcome.DONE, "message": "; ".join(done + skipped)}
 
 
-def spoiled(ds: LanceDataset) -> dict[str, str]:
-    """Return the indexes that Lance's optimize ruins: it encodes their new rows so that they crowd out the others."""
-    why = "Lance's optimize ruins the recall of PQ with the metric dot; rebuild it with --recall 0.95, as another type"
-    quantized = [d for d in ds.describe_indices() if str(d.index_type).endswith("_PQ")]
-    return {d.name: why for d in quantized if (d.details or {}).get("metric_type") == "DOT"}
-
-
 def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:
     """Optimize one index, again if others win the commit. Return the newest version, and what was done."""
-    damage.check_indexes(job.table, ds, name)
+    diagnosis.check_indexes(job.table, ds, name)
     for _ in range(ROUNDS):
         if not any(d.name == name for d in ds.describe_indices()):
             return ds, []
         try:
-            flags.check_optimize(job, ds, name)
             return ds, optimized(Index(job, ds, name))
         except BaseException as error:
-            if not lost(error):
+            if not is_conflict(error):
                 raise
         ds = job.table.open()
-        readers.check_segments(job, ds)
     raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
 
 

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import os
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine import budget, figures, widths
-from engine.indexes.definition import type_of
-from engine.indexes.kinds import KINDS
+from engine import budget, commit, figures
 from engine.job import Job
+from engine.lancelib import errors, widths
+from engine.lancelib.descriptions import parameters_of, type_of
+from engine.lancelib.kinds import KINDS
+from engine.lancelib.sizes import of_index
 from engine.maintenance import tiers
-from engine.maintenance.rewrite import live_bytes
 from engine.outcome import Failure, Outcome
-from engine.safety import autocleanup, disk, readers
+from engine.safety import readers
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -110,7 +111,7 @@ class Index:
         try:
             self.optimize(count)
         except OSError as error:
-            if "do not share" not in str(error):
+            if not errors.says(error, errors.TRAINED_APART):
                 raise
             if not self.new_rows:
                 raise Failure(
@@ -120,12 +121,10 @@ class Index:
             self.optimize(1)  # segments that were trained apart can still grow
 
     def optimize(self, count: int | None) -> None:
-        autocleanup.check(self.job, self.ds)
-        disk.require(self.job.table.uri, self.need(len(self.segments) if count is None else count))
-        options: dict[str, Any] = {} if count is None else {"num_indices_to_merge": count}
+        size = self.need(len(self.segments) if count is None else count)
         read, before, rows = self.ds.version, figures.segments(self.ds), self.description.num_rows_indexed
-        with self.job.table.synced(), budget.batches(self.row_bytes()):
-            self.ds.optimize.optimize_indices(index_names=[self.name], **options)
+        with budget.batches(self.row_bytes()):
+            commit.optimize(self.job, self.ds, self.name, count, size)
         self.read()
         if self.ds.version > read + 1:
             before = figures.segments_before(self.ds, before)
@@ -137,11 +136,13 @@ class Index:
         return 1 if self.new_rows <= widths.FEW else widths.of_row(self.ds, self.description.field_names[0])
 
     def need(self, count: int) -> int:
-        """Estimate the bytes that a merge writes. An index of unknown size is taken to be as large as the data."""
+        """Estimate the bytes that a merge writes. Where the manifest has the size of the index, that counts."""
         largest = max(self.segments, key=lambda s: s.rows)
         if largest.rows and largest.size:
             per_row = largest.size / largest.rows
         else:
-            per_row = sum(live_bytes(f.metadata) for f in self.ds.get_fragments()) / max(self.ds.count_rows(), 1)
+            index = self.description
+            whole = of_index(self.ds, index.field_names[0], type_of(index), parameters_of(index))
+            per_row = whole / max(self.ds.count_rows(), 1)
         merged = self.segments[len(self.segments) - count :]
         return int(self.new_rows * per_row + sum(s.size or s.rows * per_row for s in merged))

@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine.indexes import definition
 from engine.job import Job
+from engine.lancelib import descriptions
+from engine.lancelib.table import new_session
 from engine.outcome import Failure, Outcome
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
 from engine.quality.exam import Exam
-from engine.table import new_session
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -51,8 +51,8 @@ def chosen(job: Job, ds: LanceDataset) -> list[IndexDescription]:
 
 
 def parameters(ds: LanceDataset, index: IndexDescription) -> list[str]:
-    details = definition.flattened(index.details or {})
-    named = {name: details[key] for key, name in definition.VECTOR_DETAILS.items() if key in details}
+    details = descriptions.flattened(index.details or {})
+    named = {name: details[key] for key, name in descriptions.VECTOR_DETAILS.items() if key in details}
     stated = named | {"num_partitions": vectors.partitions(ds, index)}
     return sorted(f"{name}={value}".lower() for name, value in stated.items() if name not in TRAINING)
 

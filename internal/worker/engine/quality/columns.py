@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import random
-import re
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import pyarrow as pa
 from lance import LanceDataset
 from lance.fragment import LanceFragment
 
-from engine import damage
-from engine.outcome import DENIED, UNREACHABLE
 from engine.protocol import Measurement
 
 if TYPE_CHECKING:
@@ -21,28 +18,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-NAME = r"`(?:[^`]|``)*`|[^.]+"  # in a field path
 PROBE = 16  # rows that tell how large the others are
 SAMPLE_BYTES = 32 << 20
-CUT_OFF = r"failed to fill whole buffer|invalid seek|416 Range Not Satisfiable|Invalid range|too small|exceeds buffer"
-PASSING = rf"{DENIED}|{UNREACHABLE}|Not found: |Resources exhausted|os error"
-
-
-def quoted(path: str) -> str:
-    """Spell a field path for SQL. Lance's own spelling quotes only the names that have a dot or a backtick."""
-    return ".".join(name if name.startswith("`") else f"`{name}`" for name in re.findall(NAME, path))
-
-
-def path(ds: LanceDataset, name: str) -> str:
-    """Spell a requested column for SQL. The request may have it in another case than the table."""
-    names = re.findall(NAME, name)
-    fields: list[Any] = [ds.lance_schema.field_case_insensitive(".".join(names[: i + 1])) for i in range(len(names))]
-    return ".".join("`" + field.name().replace("`", "``") + "`" for field in fields)
-
-
-def spelled(ds: LanceDataset, name: str) -> str:
-    """Spell a requested column as Lance does."""
-    return ".".join(part if re.search("[.`]", part[1:-1]) else part[1:-1] for part in re.findall(NAME, path(ds, name)))
 
 
 def covered(ds: LanceDataset, index: IndexDescription) -> list[LanceFragment]:
@@ -102,19 +79,3 @@ def timed(run: Callable[[], T]) -> tuple[T, float]:
 
 def untested(why: str) -> Measurement:
     return {"queries": 0, "warnings": [f"the index was not tested: {why}"]}
-
-
-def may_pass(error: BaseException) -> bool:
-    """Say whether an error is one of the store or the process, and not one of the table."""
-    stopped = isinstance(error, KeyboardInterrupt | SystemExit | MemoryError)
-    return stopped or re.search(f"{DENIED}|{UNREACHABLE}", str(error)) is not None
-
-
-def blames_index(error: BaseException) -> bool:
-    """Say whether the error of a query is its index's fault, given that the data could be read."""
-    text = str(error)
-    if re.search(r"Not found: \S*/tokens\.lance", text):  # Lance takes unreadable full text for an early format
-        return True
-    if isinstance(error, KeyboardInterrupt | SystemExit | MemoryError) or re.search(PASSING, text):
-        return False
-    return "LanceError(IO)" not in text or re.search(f"{damage.UNDECODABLE}|{CUT_OFF}", text) is not None

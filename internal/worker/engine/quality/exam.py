@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from lance import LanceDataset
 
-from engine import budget, figures, pages
-from engine.indexes import definition
+from engine import budget, figures
 from engine.job import Job
+from engine.lancelib import descriptions, fieldpaths, pages
 from engine.outcome import share
 from engine.protocol import Measurement, QueryOptions
 from engine.quality import columns, filters, options, vectors
@@ -64,11 +64,11 @@ class Exam:
             found: Measurement = {
                 "index": index.name,
                 "column": index.field_names[0],
-                "type": definition.type_of(index),
+                "type": descriptions.type_of(index),
                 "rows": ds.count_rows(),
                 "bytes": figures.total(self.job.table, sizes),
             }
-            alike = [d for d in ds.describe_indices() if d.fields == index.fields and definition.type_of(d) == TEXT]
+            alike = [d for d in ds.describe_indices() if d.fields == index.fields and descriptions.type_of(d) == TEXT]
             if found["type"] == TEXT and len(alike) > 1:
                 return found | columns.untested("the column has several full-text indexes, and a search uses only one")
             if not any(fragment.count_rows() for fragment in columns.covered(ds, index)):
@@ -84,7 +84,7 @@ class Exam:
             warnings = found.setdefault("warnings", [])
             tested = {result.get("column", "").lower() for result in found.get("filters", [])}
             for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
-                if columns.spelled(ds, name).lower() not in tested:
+                if fieldpaths.spelled(ds, name).lower() not in tested:
                     warnings.append(f"no filter on {name} could be tested, so a synthetic category stands in for it")
             if found.get("cold_bytes", 0) > budget.current().largest_cache:
                 warnings.append("the query times are too long, since the job had no room to cache the index")
@@ -101,7 +101,7 @@ class Exam:
         """Try at least so many query options on a vector index, and more until their recall is enough."""
         with self.timed():
             space = vectors.space_of(self.job.request, ds, index)
-            ladder = options.plain_ladder(definition.type_of(index), vectors.partitions(ds, index))
+            ladder = options.plain_ladder(descriptions.type_of(index), vectors.partitions(ds, index))
             tried = options.tried(space, self.workload(space).plain_lists, ladder, vectors.reads(index), self._fetches)
             return options.until(tried, enough, least)
 
@@ -119,7 +119,7 @@ class Exam:
             space = vectors.space_of(self.job.request, ds, index)
             recalls = {result["filter"]: result["recall"] for result in results}
             case = min(self.workload(space).filtered, key=lambda case: recalls[case.name])
-            ladder = options.filtered_ladder(definition.type_of(index), vectors.partitions(ds, index))
+            ladder = options.filtered_ladder(descriptions.type_of(index), vectors.partitions(ds, index))
             tried = options.until(
                 options.tried(space, [case.queries], ladder, vectors.reads(index), self._fetches), target
             )

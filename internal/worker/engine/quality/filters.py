@@ -13,9 +13,10 @@ import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
-from engine import budget, faults
-from engine.indexes.definition import type_of
-from engine.outcome import brief
+from engine import budget
+from engine.lancelib import errors, fieldpaths
+from engine.lancelib.descriptions import type_of
+from engine.lancelib.errors import brief
 from engine.protocol import Measurement
 from engine.quality import columns, predicates, text, timing
 from engine.quality.columns import untested
@@ -113,7 +114,7 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
         return untested("it covers no rows")
     if kind in text.SEARCHES:
         return text.SEARCHES[kind](ds, index)
-    operands = predicates.operands(kind, columns.quoted(index.field_names[0]), index.details or {})
+    operands = predicates.operands(kind, fieldpaths.quoted(index.field_names[0]), index.details or {})
     if not operands:
         return untested(f"no filter is known that uses this {kind} index")
     (column, sampled), size = operands, max(ROWS, ds.count_rows() // SHARE)
@@ -125,7 +126,7 @@ def measure(ds: LanceDataset, index: IndexDescription) -> Measurement:
     try:
         values = columns.sample(ds, sampled, SAMPLE, indexed)["value"].combine_chunks()
     except (OSError, ValueError) as error:
-        if faults.about_storage(error) or not columns.blames_index(error):
+        if errors.about_storage(error) or not errors.blames_index(error):
             raise
         return untested(f"{sampled} cannot be evaluated: {brief(error)}")
     part.batch = BATCHES * budget.current().rows(BATCHES * values.nbytes / max(1, len(values)))
@@ -145,7 +146,7 @@ def compare(part: Part, filters: list[str]) -> Measurement:
                 continue
             rows = part.found(where)
         except BaseException as error:  # a panic in Lance is no Exception
-            if not columns.blames_index(error):
+            if not errors.blames_index(error):
                 raise
             return {"queries": len(used) + 1, "wrong": f"the filter {shown} fails: {brief(error)}"}
         used.append(where)

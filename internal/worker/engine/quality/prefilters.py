@@ -15,12 +15,14 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset
 
-from engine.indexes.definition import type_of
+from engine.lancelib import errors, fieldpaths
+from engine.lancelib.descriptions import type_of
+from engine.lancelib.pages import STREAMED
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, predicates, shortlist
 from engine.quality.query import K, Vector
 from engine.quality.selection import Region, Selection, in_share
-from engine.quality.space import STREAMED, Space
+from engine.quality.space import Space
 
 SHARES = (0.1, 0.01, 0.001)
 HANDFUL = 6  # rows: fewer than a query asks for
@@ -72,7 +74,7 @@ def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
 def spelled(ds: LanceDataset, name: str) -> str:
     if ds.lance_schema.field_case_insensitive(name) is None:
         raise Failure(Outcome.STALE, f"the table has no column {name!r} to filter on; give another --filter")
-    return columns.spelled(ds, name)
+    return fieldpaths.spelled(ds, name)
 
 
 def indexed_columns(ds: LanceDataset) -> list[str]:
@@ -84,15 +86,15 @@ def indexed_columns(ds: LanceDataset) -> list[str]:
 def by_value(ds: LanceDataset, column: str, share: float) -> list[Selection]:
     """Select rows by sampled values of a column. One that cannot be read or compared gives no selection."""
     try:
-        values = columns.sample(ds, columns.quoted(column), SAMPLE)["value"].combine_chunks()
-        tests = {f"test{i}": where for i, where in enumerate(conditions(columns.quoted(column), values))}
+        values = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)["value"].combine_chunks()
+        tests = {f"test{i}": where for i, where in enumerate(conditions(fieldpaths.quoted(column), values))}
         selections = {name: Selection() for name in tests}
         for batch in ds.scanner(tests, with_row_id=True, batch_size=BATCH, **STREAMED).to_batches() if tests else []:
             kept = in_share(batch["_rowid"], share)
             for name, selection in selections.items():
                 selection.add(batch["_rowid"].filter(pc.and_(batch[name], kept)))
     except BaseException as error:  # a panic in Lance is no Exception
-        if columns.may_pass(error):
+        if errors.may_pass(error):
             raise
         return []
     return [selection for selection in selections.values() if len(selection.ids)]

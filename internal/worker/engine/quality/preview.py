@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from lance import Index, LanceDataset, LanceOperation, Transaction
+from lance import Index, LanceDataset, LanceOperation
 
-from engine.clone import cloned
-from engine.commit import Guard, stub
-from engine.indexes.definition import type_of
+from engine.attempts import Attempts
 from engine.job import Job
-from engine.maintenance.optimize import spoiled
+from engine.lancelib.clone import cloned, previewed
+from engine.lancelib.descriptions import spoiled, type_of
+from engine.lancelib.table import Table
+from engine.lancelib.transactions import stub
 from engine.quality.exam import TEXT
 from engine.quality.vectors import cache_for, cache_size
-from engine.table import Table
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -28,17 +27,13 @@ if TYPE_CHECKING:
 def with_segment(job: Job, ds: LanceDataset, segment: Index, index_type: str, partitions: int = 0) -> Iterator[Preview]:
     """Preview the commit of a new index."""
     size = sum(file.size_bytes for file in segment.files or [])
-    with cloned(job.table, ds, cache_size(index_type, size, partitions)) as clone:
-        (source,) = clone.base_paths().keys() - ds.base_paths().keys()
-        # A full-text query cannot name its index, so the column keeps no other.
-        rivals = [
-            d for d in clone.describe_indices() if d.fields == segment.fields and type_of(d) == index_type == TEXT
-        ]
-        old = Guard(job).segments(ds) + [
-            stub(s.uuid, d.name) for d in rivals if d.name != job.index for s in d.segments
-        ]
-        operation = LanceOperation.CreateIndex([replace(segment, base_id=source)], old)
-        yield described(LanceDataset.commit(clone, Transaction(clone.version, operation)), segment.name)
+    old = Attempts(job).segments(ds)
+    for index in ds.describe_indices():  # a full-text query cannot name its index, so the column keeps no other
+        if index.name != job.index and index.fields == segment.fields and type_of(index) == index_type == TEXT:
+            old += [stub(s.uuid, index.name) for s in index.segments]
+    operation = LanceOperation.CreateIndex([segment], old)
+    with previewed(job.table, ds, operation, cache_size(index_type, size, partitions)) as clone:
+        yield described(clone, segment.name)
 
 
 @contextlib.contextmanager

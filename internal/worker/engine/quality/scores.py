@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from engine.indexes.definition import type_of
+from engine.lancelib.descriptions import type_of
 from engine.protocol import Measurement, Request
 from engine.quality import columns, truth
 from engine.quality.query import ROUNDING, Query

@@ -13,11 +13,12 @@ from typing import Any
 
 import pyarrow as pa
 
-from engine import budget, pages
-from engine.quality import columns
+from engine import budget
+from engine.lancelib import fieldpaths, pages
+from engine.lancelib.pages import STREAMED
 from engine.quality.query import Hits, Query, Vector
 from engine.quality.selection import Region, Selection, in_share
-from engine.quality.space import STREAMED, Space
+from engine.quality.space import Space
 
 VALUES = 1 << 20  # in a batch
 THREADS = min(budget.current().threads, 16)
@@ -126,7 +127,7 @@ class Pass:
 
     def run(self) -> list[Shortlist]:
         size = max(256, min(VALUES // self.space.dimension, 4096))
-        read = {"vector": columns.quoted(self.space.column)}
+        read = {"vector": fieldpaths.quoted(self.space.column)}
         ds, width = self.space.ds, 4 * self.space.dimension
         batches = pages.scan(ds, ds.get_fragments(), width, columns=read, with_row_id=True, batch_size=size, **STREAMED)
         with ThreadPoolExecutor(THREADS) as pool:

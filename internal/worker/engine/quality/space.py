@@ -15,8 +15,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from lance import LanceDataset, LanceScanner
 
-from engine import budget
-from engine.quality import columns
+from engine.lancelib import fieldpaths, private
+from engine.lancelib.pages import STREAMED
 from engine.quality.query import Answer, Query, Vector
 from engine.quality.selection import Selection, encode
 
@@ -28,12 +28,6 @@ CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
 FIXED_PROBES = 20
 PAIRS = 20_000
 THREADS = 3  # for small searches, each of which leaves the processors idle half of the time
-
-STREAMED: dict[str, Any] = {
-    "io_buffer_size": min(64 << 20, budget.current().read_ahead),
-    "batch_readahead": 2,
-    "fragment_readahead": 2,
-}
 
 
 @dataclass(frozen=True)
@@ -137,9 +131,9 @@ class Space:
 
     def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
         """Copy rows into memory. The list has the original id of each row of the copy."""
-        ids, read = sorted(set(rows)), {"vector": columns.quoted(self.column), "id": "_rowid"}
+        ids, read = sorted(set(rows)), {"vector": fieldpaths.quoted(self.column), "id": "_rowid"}
         if self.ds.data_storage_version == "0.1":  # it cannot be filtered by row id
-            table = self.ds._take_rows(ids, read)
+            table = private.take_rows(self.ds, ids, read)
         else:
             table = self.ds.to_table(read, f"_rowid IN ({', '.join(map(str, ids))})")
         copy = lance.write_dataset(table.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)

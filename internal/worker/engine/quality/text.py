@@ -16,9 +16,9 @@ import pyarrow as pa
 from lance import LanceDataset, LanceScanner
 from lance.query import DocumentGranularity, FullTextOperator, MatchQuery, MinHashQuery
 
-from engine.indexes import tokenizers
-from engine.indexes.tokenizers import Tokenizer
-from engine.outcome import brief
+from engine.lancelib import errors, fieldpaths, tokenizers
+from engine.lancelib.errors import brief
+from engine.lancelib.tokenizers import Tokenizer
 from engine.protocol import Measurement
 from engine.quality import columns, predicates, timing
 from engine.quality.columns import untested
@@ -44,7 +44,7 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
     try:
         settings = ds.stats.index_stats(index.name)["indices"][0]["params"]  # the manifest lacks custom stop words
     except BaseException as error:  # a panic in Lance is no Exception
-        if "tokenizer" in str(error):  # its dictionary may be on the application's machines alone
+        if errors.says(error, errors.NO_TOKENIZER):  # its dictionary may be on the application's machines alone
             return untested(brief(error))
         return failed("opening it", error)
     tokenizer = Tokenizer(settings)
@@ -57,7 +57,7 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
 
 def sampled(ds: LanceDataset, index: IndexDescription) -> Texts:
     """Return the texts of some indexed rows."""
-    column = columns.quoted(index.field_names[0])
+    column = fieldpaths.quoted(index.field_names[0])
     try:
         if not tokenizers.is_text(ds.scanner({"value": column}).projected_schema.field(0)):
             return {}
@@ -79,7 +79,7 @@ def by_element(index: IndexDescription) -> bool:
 
 def in_documents(ds: LanceDataset, index: IndexDescription) -> tuple[Texts, str]:
     """Return sampled texts of a JSON column, and their key. It is one that holds only strings."""
-    table = columns.sample(ds, columns.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
+    table = columns.sample(ds, fieldpaths.quoted(index.field_names[0]), SAMPLE, columns.covered(ds, index))
     parsed = zip(table["id"].to_pylist(), map(json.loads, table["value"].to_pylist()), strict=True)
     documents = {row: document for row, document in parsed if isinstance(document, dict)}
     keys = Counter(key for document in documents.values() for key in document if key.isidentifier())
@@ -173,7 +173,7 @@ def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
     rows = {row: texts[0] for row, texts in sampled(ds, index).items()}
     usable = [row for row, text in rows.items() if len(tokenizer(text)) >= details.get("shingle_size", 1)]
     # This search wants quotes around exactly the names that need them.
-    column = re.sub(r"`(\w+)`", r"\1", columns.quoted(index.field_names[0]))
+    column = re.sub(r"`(\w+)`", r"\1", fieldpaths.quoted(index.field_names[0]))
     for row in predicates.spaced(usable, QUERIES // 2):
         query, what = MinHashQuery(rows[row], column), f"a search for {rows[row][:SHOWN]!r}"
         try:
@@ -192,7 +192,7 @@ def duplicates(ds: LanceDataset, index: IndexDescription) -> Measurement:
 def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:
     """Time a search without an index, on a copy of some texts. Lance then tokenizes each of them."""
     rows = max(1, min(SCANNED, COPIED_BYTES * SAMPLE // max(1, sample_bytes(ds, index))))
-    texts = ds.to_table({"value": columns.quoted(index.field_names[0])}, limit=rows)
+    texts = ds.to_table({"value": fieldpaths.quoted(index.field_names[0])}, limit=rows)
     if not pa.types.is_string(texts["value"].type) and not pa.types.is_large_string(texts["value"].type):
         return scan_time(ds, index)  # only an index can search such a column
     copy = lance.write_dataset(texts, f"memory://{uuid.uuid4()}")
@@ -201,18 +201,18 @@ def search_time(ds: LanceDataset, index: IndexDescription, word: str) -> float:
 
 
 def sample_bytes(ds: LanceDataset, index: IndexDescription) -> int:
-    return int(ds.to_table({"value": columns.quoted(index.field_names[0])}, limit=SAMPLE).nbytes)
+    return int(ds.to_table({"value": fieldpaths.quoted(index.field_names[0])}, limit=SAMPLE).nbytes)
 
 
 def scan_time(ds: LanceDataset, index: IndexDescription) -> float:
     """Time what a search without an index takes at least: to read the texts."""
-    batches = ds.scanner({"value": columns.quoted(index.field_names[0])}, limit=SCANNED).to_batches
+    batches = ds.scanner({"value": fieldpaths.quoted(index.field_names[0])}, limit=SCANNED).to_batches
     rows, took = columns.timed(lambda: sum(batch.num_rows for batch in batches()))
     return float(took * ds.count_rows() / rows)
 
 
 def failed(what: str, error: BaseException) -> Measurement:
-    if not columns.blames_index(error):
+    if not errors.blames_index(error):
         raise error
     return {"queries": 1, "wrong": f"{what} fails: {brief(error)}"}
 

@@ -9,7 +9,8 @@ from lance import LanceDataset, LanceScanner
 from lance.fragment import LanceFragment
 
 from engine import budget
-from engine.outcome import brief
+from engine.lancelib import errors
+from engine.lancelib.errors import brief
 from engine.protocol import Measurement
 from engine.quality import columns
 
@@ -27,7 +28,7 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
         query_ms = statistics.median([before, query(), query()])  # one busy moment can spoil a whole round
         return found | {"query_ms": query_ms, "scan_ms": scan_ms, "fetches_rows": True}
     except BaseException as error:  # a panic in Lance is no Exception
-        if columns.may_pass(error):
+        if errors.may_pass(error):
             raise
         warning = f"queries were not timed, since their rows cannot be read: {brief(error)}"
         return found | {"warnings": [*found.get("warnings", []), warning]}

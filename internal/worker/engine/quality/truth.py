@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from engine.lancelib import fieldpaths
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
@@ -45,7 +46,7 @@ class Recall:
 def stored(space: Space, times: int = 1) -> list[Query]:
     """Draw different vectors from the rows. They are spread as the data is, so no query traffic is needed."""
     count = times * (QUERIES if space.batches or shortlist.possible(space) else FEW_QUERIES)
-    rows = columns.sample(space.ds, columns.quoted(space.column), 4 * count)
+    rows = columns.sample(space.ds, fieldpaths.quoted(space.column), 4 * count)
     drawn = sorted(zip(rows["id"].to_pylist(), range(len(rows)), strict=True), key=lambda row: scrambled(row[0]))
     queries: dict[object, Query] = {}
     for row, place in drawn:

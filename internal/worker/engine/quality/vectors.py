@@ -13,9 +13,11 @@ from lance import LanceDataset
 from lance.fragment import LanceFragment
 
 from engine import budget
-from engine.indexes.definition import is_vector as is_vector_type
-from engine.indexes.definition import type_of
-from engine.outcome import brief, share
+from engine.lancelib import errors, fieldpaths
+from engine.lancelib.descriptions import is_vector as is_vector_type
+from engine.lancelib.descriptions import type_of
+from engine.lancelib.errors import brief
+from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement, Request
 from engine.quality import columns, scores, timing, truth
 from engine.quality.query import K, Query
@@ -55,7 +57,7 @@ def cache_for(ds: LanceDataset, index: IndexDescription) -> int:
     try:
         return cache_size(type_of(index), size, partitions(ds, index))
     except BaseException as error:  # the test of a damaged index will say so
-        if columns.may_pass(error):
+        if errors.may_pass(error):
             raise
         return CACHE
 
@@ -83,7 +85,7 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
     try:
         found = examine(request, space, index, workload)
     except BaseException as error:  # a panic in Lance is no Exception
-        if not columns.blames_index(error):
+        if not errors.blames_index(error):
             raise
         return {"queries": len(workload.plain), "wrong": f"a vector search fails: {brief(error)}"}
     if not finds_right_rows(found):
@@ -166,7 +168,7 @@ def flaw(space: Space, graded: Sequence[Graded], recall: float) -> str:
     if recall >= 1 - STRAY or len(graded) < 2:  # noqa: PLR2004
         return ""
     some = graded[:FEW]
-    random_rows, _ = space.subset(columns.sample(space.ds, columns.quoted(space.column), WIDE)["id"].to_pylist())
+    random_rows, _ = space.subset(columns.sample(space.ds, fieldpaths.quoted(space.column), WIDE)["id"].to_pylist())
     distances = random_rows.scan([one.query.vector for one in some], WIDE).group_by("query_index")
     typical = dict(zip(*distances.aggregate([("_distance", "approximate_median")]).to_pydict().values(), strict=True))
     near = sum(distance <= typical.get(i, 0) for i, one in enumerate(some) for distance in one.exact.values())
@@ -193,7 +195,7 @@ def scan_time(space: Space, query: Query) -> float:
     """Return the milliseconds of a query without an index."""
     if space.large_pages:  # to read the vectors is most of it
         rows = min(space.ds.count_rows(), 1 + budget.current().page // (4 * space.dimension))
-        took = timing.settled(partial(space.ds.scanner, {"vector": columns.quoted(space.column)}, limit=rows))
+        took = timing.settled(partial(space.ds.scanner, {"vector": fieldpaths.quoted(space.column)}, limit=rows))
         return took * space.ds.count_rows() / rows
     part = scanned_part(space)
     took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True))

@@ -11,10 +11,10 @@ from datetime import datetime, timedelta
 from typing import cast
 
 import lance
-from lance import LanceDataset
+from lance import LanceDataset, LanceOperation
 
-from engine import history
 from engine.job import Job
+from engine.lancelib import history
 from engine.outcome import Failure, Outcome
 from engine.safety.branches import spares_branches
 
@@ -52,9 +52,9 @@ def least_age(found: dict[str, str]) -> timedelta:
     return min(map(duration, ages), default=timedelta(0))
 
 
-def check_branches(ds: LanceDataset) -> None:
+def check_branches(ds: LanceDataset, commits: int) -> None:
     """Refuse any commit if this pylance's cleanup could take the files of a branch."""
-    if not interval(settings(ds)) or not ds.branches.list():
+    if not commits or not interval(settings(ds)) or not ds.branches.list():
         return
     if not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
         raise Failure(
@@ -64,10 +64,11 @@ def check_branches(ds: LanceDataset) -> None:
         )
 
 
-def check(job: Job, ds: LanceDataset, commits: int = 1) -> None:
-    """Refuse the next commits if one of them could remove a branch's files, or versions that the table's rule keeps."""
-    check_branches(ds)
+def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.BaseOperation | None) -> None:
+    """Refuse the next commits if one of them could remove versions that the table's rule keeps."""
     found = settings(ds)
+    if isinstance(operation, LanceOperation.Restore):  # it brings back the settings, too
+        found = settings(ds.checkout_version(operation.version))
     every = interval(found)
     if not every or "keep_since_ms" not in job.request:
         return

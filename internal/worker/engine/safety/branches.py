@@ -9,6 +9,8 @@ import lance
 import pyarrow as pa
 from lance import LanceDataset
 
+from engine.outcome import Failure, Outcome
+
 
 def spares_branches(cleanup: Callable[[LanceDataset], object]) -> bool:
     """Try on a small table whether a branch survives a compaction and a cleanup with this pylance."""
@@ -23,3 +25,16 @@ def spares_branches(cleanup: Callable[[LanceDataset], object]) -> bool:
             return bool(lance.dataset(folder).checkout_version(("tried", None)).to_table().num_rows == 2 * len(rows))
         except (OSError, ValueError):
             return False
+
+
+def forks(ds: LanceDataset) -> set[int]:
+    return {b["parent_version"] for b in ds.branches.list().values() if not b["parent_branch"]}
+
+
+def check_cleanup(ds: LanceDataset, cleanup: Callable[[LanceDataset], object]) -> None:
+    if ds.branches.list() and not spares_branches(cleanup):
+        raise Failure(
+            Outcome.REFUSED,
+            f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
+            "no version was removed; install pylance 15.0.0 on this worker",
+        )

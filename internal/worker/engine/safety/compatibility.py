@@ -11,8 +11,8 @@ from typing import Any
 
 import lance
 
+from engine.lancelib.manifest import Flags
 from engine.protocol import Request
-from engine.safety.manifest import Flags
 
 Version = tuple[int, ...]  # major and minor
 

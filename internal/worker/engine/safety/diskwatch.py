@@ -15,8 +15,8 @@ from pathlib import Path
 
 import lance
 
+from engine.lancelib import disk, errors
 from engine.outcome import Failure, Outcome
-from engine.safety import disk
 
 POLL, SLOW_POLL = 0.01, 0.05  # seconds
 LONG_JOB = 10  # seconds, after which it is polled slowly: the polls took a tenth of its CPU
@@ -37,7 +37,7 @@ def watched(uri: str, since: int) -> Iterator[None]:
             isinstance(error, Failure) and error.outcome == Outcome.UNKNOWN
         ):  # its commit may still land, and need the files
             raise
-        if not watch.stopped and not disk.is_full(str(error)):
+        if not watch.stopped and not errors.is_full(str(error)):
             raise
         if table := disk.local(uri):
             with contextlib.suppress(OSError, ValueError):  # then a cleanup removes them after 7 days

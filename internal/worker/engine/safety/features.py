@@ -8,10 +8,9 @@ from typing import TYPE_CHECKING, Any
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.indexes import definition
-from engine.indexes.definition import Parameters
-from engine.quality import columns
-from engine.quality.space import STREAMED
+from engine.lancelib import descriptions, fieldpaths
+from engine.lancelib.descriptions import Parameters
+from engine.lancelib.pages import STREAMED
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -35,8 +34,7 @@ class Features:
 
     @classmethod
     def of(cls, ds: LanceDataset, index: IndexDescription) -> Features:
-        details = definition.flattened(index.details or {})
-        parameters = {definition.VECTOR_DETAILS.get(key, key): value for key, value in details.items()}
+        parameters = descriptions.parameters_of(index)
         parameters["format_version"] = max([1, *(min(s.index_version, TEXT_FORMAT) for s in index.segments)])
         return cls(ds, index.field_names[0] if index.field_names else "", parameters)
 
@@ -63,7 +61,7 @@ class Features:
     def nullable(self, before: bool) -> list[str]:
         """Return the nullable columns before the indexed one, or after it. A partial upsert can begin with any."""
         names = ["`" + field.name.replace("`", "``") + "`" for field in self.ds.schema]
-        path = columns.path(self.ds, self.column)
+        path = fieldpaths.path(self.ds, self.column)
         if path not in names:  # a nested field is no key
             return []
         key = names.index(path)
@@ -76,7 +74,7 @@ class Features:
 
     @functools.cached_property
     def nulls(self) -> bool:
-        return self.may_get("nulls") and self.any_null(columns.path(self.ds, self.column))
+        return self.may_get("nulls") and self.any_null(fieldpaths.path(self.ds, self.column))
 
     @functools.cached_property
     def leading_nulls(self) -> bool:

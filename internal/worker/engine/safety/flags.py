@@ -6,85 +6,101 @@ optimize or a compaction, the clone is cut down to a few rows.
 
 from __future__ import annotations
 
-import contextlib
-import uuid
-from collections.abc import Iterator
+from collections.abc import Callable
 
 from lance import LanceDataset, LanceOperation, Transaction
 from lance.fragment import FragmentMetadata, LanceFragment
 
-from engine.clone import cloned
-from engine.commit import stub
 from engine.job import Job
-from engine.maintenance import reuse
+from engine.lancelib import manifest, reuse
+from engine.lancelib.clone import previewed
+from engine.lancelib.manifest import Flags
+from engine.lancelib.transactions import no_change, stub
 from engine.outcome import Failure, Outcome
-from engine.safety import compatibility, manifest
-from engine.safety.manifest import Flags
+from engine.safety import compatibility
 
-BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 ROWS = 256  # that stay of a fragment
 COPIED_ROWS = 2  # likewise for a compaction, which copies whole rows with their blobs into memory
 LARGE = 64 << 20  # bytes of an index that a trial does not remap
 
 
-def needed(job: Job) -> bool:
-    return compatibility.reader(job.request) < compatibility.version(compatibility.pylance())
-
-
-def check_preview(job: Job, ds: LanceDataset, preview: LanceDataset) -> None:
-    """Compare a table with a clone of it in which the commit was made."""
-    check(job, manifest.flags(preview) - manifest.flags(ds) - BASE_PATHS)
-
-
-def check_drop(job: Job, ds: LanceDataset) -> None:
-    check_removal(job, ds, {job.index})
-
-
-def check_seal(job: Job, ds: LanceDataset) -> None:
-    check_removal(job, ds, set())
-
-
-def check_removal(job: Job, ds: LanceDataset, indexes: set[str]) -> None:
-    if needed(job):
-        with cloned(job.table, ds, LARGE) as clone:
-            check_preview(job, ds, without(clone, indexes))
-
-
-def check_optimize(job: Job, ds: LanceDataset, name: str) -> None:
-    if not needed(job):
+def check(job: Job, added: Callable[[], Flags]) -> None:
+    """Refuse a change whose trial adds a flag that the oldest reader lacks."""
+    if compatibility.reader(job.request) >= compatibility.version(compatibility.pylance()):
         return
+    if found := lockout(job, added()):
+        who, harm, flag = found
+        why = f"the table is used with {who}, which could no longer {harm} it: the commit would add {flag}"
+        raise Failure(Outcome.REFUSED, f"{why}; upgrade the application")
+
+
+def lockout(job: Job, flags: Flags) -> tuple[str, str, str] | None:
+    """Say who is locked out by some flags, what it cannot do, and by which of them."""
+    unknown = compatibility.unknown_flags(job.request, flags)
+    bits = unknown.reader or unknown.writer
+    if not bits:
+        return None
+    kind, harm = ("reader", "open") if unknown.reader else ("writer", "write")
+    numbers = ", ".join(f"2^{bit}" for bit in range(bits.bit_length()) if bits >> bit & 1)
+    reader = ".".join(map(str, compatibility.reader(job.request)))
+    return f"Lance {reader}", harm, f"the {kind} feature flag {numbers}"
+
+
+def needless(job: Job, model: LanceDataset) -> Flags:
+    """Return the flag that pylance may derive from the indexes of a version, although that did without it."""
+    if job.table.address != job.table.uri:  # DynamoDB has the ETag of each manifest, so none can be corrected
+        return Flags()
+    return compatibility.unknown_flags(job.request, manifest.ROW_ADDRESS_INDEXES - manifest.flags(model))
+
+
+def added_in(clone: LanceDataset, ds: LanceDataset) -> Flags:
+    return manifest.flags(clone) - manifest.flags(ds) - manifest.BASE_PATHS
+
+
+def of_operation(job: Job, ds: LanceDataset, newest: LanceDataset, operation: LanceOperation.BaseOperation) -> Flags:
+    """Try an operation that has read `ds`. Lance rebases it on the newest version, which may have other indexes."""
+    with previewed(job.table, ds, operation) as clone:
+        added = added_in(clone, newest)
+    if formats(newest) - formats(ds):
+        with previewed(job.table, newest, no_change()) as clone:
+            added |= added_in(clone, newest)
+    return added
+
+
+def formats(ds: LanceDataset) -> frozenset[tuple[str, str, int]]:
+    return frozenset((d.name, d.type_url, s.index_version) for d in ds.describe_indices() for s in d.segments)
+
+
+def of_optimize(job: Job, ds: LanceDataset, name: str) -> Flags:
     segments = next(d.segments for d in ds.describe_indices() if d.name == name)
     covered = {fragment for segment in segments for fragment in segment.fragment_ids}
     some = {f.fragment_id in covered: f.fragment_id for f in ds.get_fragments()}  # one indexed, one not
-    if False in some or len(segments) > 1:
-        with trial(job, ds, set(some.values()), set(), ROWS) as clone:
-            clone.optimize.optimize_indices(index_names=[name], num_indices_to_merge=0)
-
-
-def check_compaction(job: Job, ds: LanceDataset) -> None:
-    if not needed(job):
-        return
-    dropped = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE or d.name == reuse.NAME}
-    with trial(job, ds, {f.fragment_id for f in ds.get_fragments()[:2]}, dropped, COPIED_ROWS) as clone:
-        clone.optimize.compact_files(defer_index_remap=False, compaction_mode="reencode")
-
-
-@contextlib.contextmanager
-def trial(job: Job, ds: LanceDataset, fragments: set[int], dropped: set[str], rows: int) -> Iterator[LanceDataset]:
-    """Yield a clone with the first rows of some fragments, and check what is done to it."""
-    with cloned(job.table, ds, LARGE) as whole:
-        clone = without(whole, set())
-        check_preview(job, ds, clone)
-        clone = shrunk(without(clone, dropped) if dropped else clone, fragments, rows)
+    with previewed(job.table, ds, no_change(), LARGE) as whole:
+        clone = shrunk(whole, set(some.values()), ROWS)
         before = manifest.flags(clone)
-        yield clone
-        check(job, manifest.flags(clone) - before)
+        clone.optimize.optimize_indices(index_names=[name], num_indices_to_merge=0)
+        return added_in(whole, ds) | manifest.flags(clone) - before
+
+
+def of_compaction(job: Job, ds: LanceDataset) -> Flags:
+    """Try a compaction once for each set of indexes, since a job may make many commits."""
+    key = formats(ds)
+    if key in job.compaction_flags:
+        return job.compaction_flags[key]
+    dropped = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE or d.name == reuse.NAME}
+    with previewed(job.table, ds, no_change(), LARGE) as whole:
+        clone = shrunk(without(whole, dropped), {f.fragment_id for f in ds.get_fragments()[:2]}, COPIED_ROWS)
+        before = manifest.flags(clone)
+        clone.optimize.compact_files(defer_index_remap=False, compaction_mode="reencode")
+        job.compaction_flags[key] = added_in(whole, ds) | manifest.flags(clone) - before
+    return job.compaction_flags[key]
 
 
 def without(clone: LanceDataset, indexes: set[str]) -> LanceDataset:
     gone = [stub(s.uuid, d.name) for d in clone.describe_indices() if d.name in indexes for s in d.segments]
-    operation = LanceOperation.CreateIndex([], gone or [stub(str(uuid.uuid4()), "nothing")])
-    return LanceDataset.commit(clone, Transaction(clone.version, operation))
+    return (
+        LanceDataset.commit(clone, Transaction(clone.version, LanceOperation.CreateIndex([], gone))) if gone else clone
+    )
 
 
 def shrunk(clone: LanceDataset, fragments: set[int], rows: int) -> LanceDataset:
@@ -96,17 +112,3 @@ def shrunk(clone: LanceDataset, fragments: set[int], rows: int) -> LanceDataset:
     kept = [rest for f in chosen if (rest := first_rows(f))]
     gone = {f.fragment_id for f in clone.get_fragments()} - {f.id for f in kept}
     return LanceDataset.commit(clone, Transaction(clone.version, LanceOperation.Delete(kept, sorted(gone), "")))
-
-
-def check(job: Job, added: Flags) -> None:
-    unknown = compatibility.unknown_flags(job.request, added)
-    if unknown == Flags():
-        return
-    kind, bits, harm = ("reader", unknown.reader, "open") if unknown.reader else ("writer", unknown.writer, "write")
-    numbers = ", ".join(f"2^{bit}" for bit in range(bits.bit_length()) if bits >> bit & 1)
-    reader = ".".join(map(str, compatibility.reader(job.request)))
-    raise Failure(
-        Outcome.REFUSED,
-        f"the table is used with Lance {reader}, which could no longer {harm} it: the commit would add the {kind} "
-        f"feature flag {numbers}; upgrade the application",
-    )

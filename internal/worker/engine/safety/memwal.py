@@ -4,46 +4,58 @@ from __future__ import annotations
 
 import uuid
 
-from lance import Index, LanceDataset
+from lance import LanceDataset, LanceOperation
 
-from engine import faults
 from engine.job import Job
-from engine.outcome import Failure, Outcome, brief
-from engine.quality import preview
+from engine.lancelib import errors
+from engine.lancelib.clone import previewed
+from engine.lancelib.errors import brief
+from engine.outcome import Failure, Outcome
+
+NAME = "__lance_mem_wal"  # of the index that records which of its rows are merged into the table
 
 
-def maintains(ds: LanceDataset, index: str) -> bool:
-    """Say whether the MemWAL names an index. One that maintains all indexes skips those that it cannot."""
-    return index in (ds.mem_wal_index_details() or {}).get("maintained_indexes", [])
+def check(
+    job: Job, newest: LanceDataset, ds: LanceDataset | None, operation: LanceOperation.BaseOperation | None
+) -> None:
+    """Refuse an operation on `ds` after which no writer could go on. Optimize and compaction keep the kinds."""
+    if ds is None or not operation:
+        return
+    details = newest.mem_wal_index_details()
+    if not details:
+        return
+    if NAME not in segments(ds):
+        ds = newest
+    before = segments(ds)
+    with previewed(job.table, ds, operation) as clone:
+        after = segments(clone)
+        if after.get(NAME) != before.get(NAME):
+            why = "the table's MemWAL has changed since that version, and its writers would lose their position"
+            raise Failure(Outcome.REFUSED, f"{why}; use --from COPY or --strategy drop-fragments")
+        # A MemWAL that maintains all indexes names none, and skips those that it cannot maintain.
+        for name in details.get("maintained_indexes", []):
+            if name in before and name not in after:  # these writers make no commits, so their version is unknown
+                raise Failure(
+                    Outcome.REFUSED,
+                    f"the table's MemWAL maintains {name}, and without it a writer on Lance 12 or older cannot start; "
+                    "if all writers are newer, drop it with Lance itself",
+                )
+            if after.get(name) != before.get(name):
+                start_writer(clone, name)
 
 
-def check_drop(job: Job, ds: LanceDataset) -> None:
-    """These writers make no commits, so the table does not show their version."""
-    if maintains(ds, job.index):
+def segments(ds: LanceDataset) -> dict[str, set[str]]:
+    return {index.name: {s.uuid for s in index.segments} for index in ds.describe_indices()}
+
+
+def start_writer(clone: LanceDataset, index: str) -> None:
+    try:
+        clone.mem_wal_writer(str(uuid.uuid4())).close()
+    except (OSError, ValueError) as error:
+        if errors.about_storage(error):
+            raise
         raise Failure(
             Outcome.REFUSED,
-            f"the table's MemWAL maintains {job.index}, and without it a writer on Lance 12 or older cannot start; "
-            "if all writers are newer, drop it with Lance itself",
-        )
-
-
-def check_segment(job: Job, ds: LanceDataset, segment: Index) -> None:
-    """Start a writer in a preview of the new index. If that fails, delete the index's files and refuse the job."""
-    if not maintains(ds, job.index):
-        return
-    kind = job.measurements[0]["type"]
-    with preview.with_segment(job, ds, segment, kind) as (clone, _):
-        try:
-            clone.mem_wal_writer(str(uuid.uuid4())).close()
-        except (OSError, ValueError) as error:
-            if faults.about_storage(error):
-                raise
-            objection = brief(error)
-        else:
-            return
-    job.table.discard(f"_indices/{segment.uuid}")
-    raise Failure(
-        Outcome.REFUSED,
-        f"the table's MemWAL maintains {job.index}, and as {kind} it would lock out the writers; "
-        f"keep its type and column, or give the new index another name ({objection})",
-    )
+            f"the table's MemWAL maintains {index}, and the new index would lock out the writers; "
+            f"keep its type and column, or give the new index another name ({brief(error)})",
+        ) from error

@@ -18,8 +18,8 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
+from engine.lancelib.disk import local
 from engine.outcome import Failure, Outcome
-from engine.safety.disk import local
 
 PR_SET_PDEATHSIG = 1
 ACL_USER, ACL_GROUP, RWX = 2, 8, 7

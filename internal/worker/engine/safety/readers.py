@@ -7,11 +7,13 @@ import re
 import lance
 from lance import LanceDataset
 
-from engine.indexes.definition import Parameters, is_filter, type_of
 from engine.job import Job
+from engine.lancelib import manifest
+from engine.lancelib.descriptions import Parameters, is_filter, type_of
+from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
-from engine.safety import compatibility, manifest
+from engine.safety import compatibility
 from engine.safety.compatibility import Finding
 from engine.safety.features import Features, described
 
@@ -75,14 +77,19 @@ def check_segments(job: Job, ds: LanceDataset) -> None:
 
 def check_foreign_indexes(job: Job, harm: str) -> None:
     """Refuse a table with an index that Lance does not know, such as a Tantivy index of older LanceDB."""
-    files = [path.removeprefix("_indices/") for path in job.table.files.under("_indices")]
-    for folder in {file.partition("/")[0] for file in files if "/" in file}:
-        if not re.fullmatch(r"[0-9a-f-]{36}|\..*", folder):
-            raise Failure(
-                Outcome.REFUSED,
-                f"_indices/{folder} is not an index of Lance, and {harm}; if it is one of Tantivy, "
-                "create it with use_tantivy=False and remove that folder",
-            )
+    if not harm:
+        return
+    for folder in foreign_indexes(job.table):
+        raise Failure(
+            Outcome.REFUSED,
+            f"{folder} is not an index of Lance, and {harm}; if it is one of Tantivy, "
+            "create it with use_tantivy=False and remove that folder",
+        )
+
+
+def foreign_indexes(table: Table) -> list[str]:
+    names = {path.split("/")[1] for path in table.files.under("_indices") if path.count("/") > 1}
+    return [f"_indices/{name}" for name in sorted(names) if not re.fullmatch(r"[0-9a-f-]{36}|\..*", name)]
 
 
 def unreadable(request: Request, ds: LanceDataset) -> dict[str, str]:

@@ -14,21 +14,23 @@ import uuid
 import lance
 import pyarrow as pa
 from lance import LanceDataset, LanceOperation, Transaction
-from lance.file import LanceFileSession
 
-from engine.outcome import Failure, Outcome, brief
+from engine.job import Job
+from engine.lancelib import errors
+from engine.lancelib.errors import brief
+from engine.lancelib.files import Store, open_store
+from engine.lancelib.table import DYNAMODB
+from engine.outcome import Failure, Outcome
 
-DYNAMODB = "s3+ddb://"
 FOLDER = "_lancemaster_probe"  # inside the table, since credentials may reach no further
 ABANDONED = 3600  # seconds after which a scratch table is that of a killed job
-UNSUPPORTED = r"(?i)not ?(yet )?(implemented|supported)"
 
 
-def plain(address: str) -> str:
-    """Return where the files of a table are, without the way in which it is committed."""
-    if address.startswith(DYNAMODB):
-        return "s3://" + address.removeprefix(DYNAMODB).partition("?")[0]
-    return address
+def check(job: Job) -> None:
+    """Probe the store before the first write, unless the supervisor knows that it has passed."""
+    if needs_probe(job.table.address) and not (job.request.get("probed") or job.probed):
+        probe(job.table.uri, job.table.options)
+        job.probed = True
 
 
 def needs_probe(address: str) -> bool:
@@ -41,13 +43,13 @@ def probe(uri: str, options: dict[str, str] | None) -> None:
     Lance itself commits, so options, variables and proxies count just as they do for the real table.
     """
     options = (options or {}) | {"client_max_retries": "3"}  # a 501 would be retried for minutes
-    files = LanceFileSession(f"{uri}/{FOLDER}", storage_options=options)
+    files = open_store(f"{uri}/{FOLDER}", options)
     name = f"{int(time.time())}-{uuid.uuid4()}" if may_delete(files) else "kept"
     try:
         if overwrites(f"{uri}/{FOLDER}/{name}", options):
             raise refusal("ignores conditional put (If-None-Match), so a commit could erase one of the application")
     except (OSError, ValueError) as error:
-        if not re.search(UNSUPPORTED, str(error)):
+        if not errors.says(error, errors.NO_CONDITIONAL_PUT):
             raise
         why = "does not implement conditional put (If-None-Match), or a storage option turns it off"
         raise refusal(why, f" ({brief(error)})") from error
@@ -70,30 +72,30 @@ def overwrites(uri: str, options: dict[str, str]) -> bool:
         tx = Transaction(version - 1, empty, uuid=str(uuid.uuid5(uuid.NAMESPACE_OID, role)))
         LanceDataset.commit(uri, tx, storage_options=options, max_retries=0)
 
-    there = LanceFileSession(uri, storage_options=options).list("_versions")
+    there = open_store(uri, options).under("_versions")
     for version in range(sum(file.endswith(".manifest") for file in there), 2):
         commit(version + 1, f"version-{version}")
     mark = uuid.uuid4().hex
     try:
         commit(2, "late", mark)
     except OSError as error:
-        if "commit conflict" not in str(error).lower():
+        if not errors.says(error, errors.VERSION_TAKEN):
             raise
     return mark in lance.dataset(uri, version=2, storage_options=options).schema.names
 
 
-def may_delete(files: LanceFileSession) -> bool:
+def may_delete(files: Store) -> bool:
     try:
-        files.delete_file("nothing")
+        files.remove("nothing")
     except (OSError, ValueError) as error:
-        return "not found" in str(error).lower()
+        return errors.says(error, errors.NO_FILE)
     return True
 
 
-def sweep(files: LanceFileSession, own: str) -> None:
+def sweep(files: Store, own: str) -> None:
     """Remove this scratch table and abandoned ones. What cannot be removed does no harm."""
     with contextlib.suppress(OSError, ValueError):
-        for file in files.list():
+        for file in files.under(""):
             began = re.match(r"\d+", file)
             if file.startswith(own) or (began and int(began[0]) < time.time() - ABANDONED):
-                files.delete_file(file)
+                files.remove(file)

@@ -14,10 +14,10 @@ from pathlib import Path
 
 from lance import LanceDataset
 
-from engine import history, listing
-from engine.listing import File
-from engine.safety import disk, diskwatch
-from engine.table import Table
+from engine.lancelib import disk, history
+from engine.lancelib.files import DATA, INDEXES, Entry
+from engine.lancelib.table import Table
+from engine.safety import diskwatch
 
 PATIENCE, POLL = 3.0, 0.1  # seconds; an ordinary write commits within the first
 SILENCE = 3600  # seconds without a new file, after which a backfill counts as dead
@@ -32,7 +32,7 @@ class Writers:
         self.table = table
         self.own: set[str] = set()  # paths that the job has written
         self.waited = False  # the last check took time, so the table may have a newer version
-        self._dead: set[File] = set()
+        self._dead: set[Entry] = set()
         self._next_listing = 0.0
 
     def at_work(self, ds: LanceDataset) -> str:
@@ -66,13 +66,13 @@ class Writers:
             if (committed and early) or time.monotonic() >= deadline:
                 return committed
 
-    def _uncommitted(self, ds: LanceDataset) -> set[File]:
+    def _uncommitted(self, ds: LanceDataset) -> set[Entry]:
         known = self.own | {f"data/{file.path}" for f in ds.get_fragments() for file in f.data_files()}
         segments = {s.uuid for d in ds.describe_indices() for s in d.segments}
         recent = time.time() - ABANDONED
         files = {
             file
-            for file in listing.files(self.table, ds, listing.DATA, listing.INDEXES)
+            for file in self.table.files.listing(ds, DATA, INDEXES)
             if file.modified > recent and file.path not in known and file.path.split("/")[1] not in segments
         }
         files -= self._dead
@@ -82,7 +82,7 @@ class Writers:
         rows, newest = history.written(ds, last_row_change(ds)), history.written(ds, ds.version)
         return {f for f in files if (f.modified > rows if is_data(f) else f.modified > newest or is_temporary(f))}
 
-    def _unfinished(self, ds: LanceDataset, file: File) -> bool:
+    def _unfinished(self, ds: LanceDataset, file: Entry) -> bool:
         """Say whether a file that has not grown belongs to a slow writer all the same."""
         young = file.modified > time.time() - SILENCE
         folder = disk.local(self.table.uri)
@@ -91,7 +91,7 @@ class Writers:
             return young if is_open is None else is_open
         return bool(is_open) or (young and is_data(file) and self._holds_other_columns(ds, file))
 
-    def _holds_other_columns(self, ds: LanceDataset, file: File) -> bool:
+    def _holds_other_columns(self, ds: LanceDataset, file: Entry) -> bool:
         """A backfill writes such files. Those with all columns are of an append, or of a compaction that was killed."""
         try:
             return bool(self.table.files.reader(file.path).metadata().schema.names != ds.schema.names)
@@ -103,11 +103,11 @@ def last_row_change(ds: LanceDataset) -> int:
     return history.last_version(ds, but=history.WITHOUT_ROWS)
 
 
-def is_data(file: File) -> bool:
+def is_data(file: Entry) -> bool:
     return file.path.startswith("data/")
 
 
-def is_temporary(file: File) -> bool:
+def is_temporary(file: Entry) -> bool:
     """Lance gives a file its name once it is complete."""
     return not file.path.endswith((".lance", ".idx"))
 

@@ -10,7 +10,8 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.integrity import sandbox, survey
+from engine.damage import sandbox
+from engine.integrity import survey
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
 from engine.tests import training

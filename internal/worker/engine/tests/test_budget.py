@@ -12,9 +12,10 @@ import pytest
 from lance.indices import IndicesBuilder
 from lance.optimize import Compaction
 
-from engine import budget, pages
+from engine import budget
 from engine.budget import MB, Budget
 from engine.indexes import parts
+from engine.lancelib import pages
 from engine.outcome import Outcome
 from engine.tests.conftest import rows
 from engine.tests.test_engine import request, run

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import lance
 
-from engine.maintenance import cleanup
+from engine import commit
 from engine.outcome import Outcome
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, compact
@@ -36,7 +36,9 @@ def test_branches_survive_however_the_address_is_spelled(uri):
 
 
 def test_a_pylance_that_fails_the_self_test_cleans_no_table_with_branches(uri, monkeypatch):
-    monkeypatch.setattr(cleanup, "remove", lambda ds, *_: shutil.rmtree(Path(ds.uri.removeprefix("file://"), "data")))
+    monkeypatch.setattr(
+        commit, "remove_versions", lambda ds, *_: shutil.rmtree(Path(ds.uri.removeprefix("file://"), "data"))
+    )
     lance.dataset(uri).create_branch("dev")
     ended = keep(uri, "CLEANUP")
     assert (ended["outcome"], "self-test" in ended["message"]) == (Outcome.REFUSED, True)
@@ -44,7 +46,7 @@ def test_a_pylance_that_fails_the_self_test_cleans_no_table_with_branches(uri, m
 
 
 def test_denied_deletes_fail_the_job(uri, monkeypatch):
-    monkeypatch.setattr(cleanup, "remove", lambda *_: SimpleNamespace(bytes_removed=0, failed_deletes=9))
+    monkeypatch.setattr(commit, "remove_versions", lambda *_: SimpleNamespace(bytes_removed=0, failed_deletes=9))
     ended = keep(uri, "CLEANUP")
     assert (ended["outcome"], ended["retry"]) == (Outcome.DENIED, False)
     assert ended["message"].startswith("9 files could not be deleted")

@@ -10,8 +10,8 @@ import pyarrow as pa
 import pytest
 from lance import LanceOperation
 
-from engine.commit import added, removed
-from engine.maintenance import reuse
+from engine.lancelib import reuse
+from engine.lancelib.transactions import added, removed
 from engine.outcome import Outcome
 from engine.tests.conftest import COMMIT, intercept_commits, rows
 from engine.tests.test_engine import request, run

@@ -13,8 +13,9 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine.lancelib import disk, sizes
 from engine.outcome import Failure, Outcome
-from engine.safety import disk, diskwatch
+from engine.safety import diskwatch
 from engine.tests.conftest import ROWS, intercept_commits
 from engine.tests.test_engine import append, coverage, request, run
 
@@ -49,7 +50,7 @@ def test_a_build_needs_room_in_the_table_and_the_temporary_folder(uri, monkeypat
 
 def test_the_estimate_is_of_all_rows(tmp_path):
     ds = lance.write_dataset(pa.table({"s": [""] * 1000 + ["x" * 1000] * 1000}), tmp_path)
-    assert disk.index_size(ds, "s", "BTREE") == pytest.approx(MB, rel=0.1)
+    assert sizes.of_index(ds, "s", "BTREE", {}) == pytest.approx(MB, rel=0.1)
 
 
 def test_no_file_grows_into_the_reserve_between_two_polls(tmp_path, monkeypatch):

@@ -13,10 +13,11 @@ import pyarrow as pa
 import pytest
 from lance.optimize import Compaction
 
-from engine.maintenance import cleanup
+from engine import commit
+from engine.lancelib import durability
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
-from engine.safety import durability
-from engine.table import Table
+from engine.safety import branches
 from engine.tests.conftest import COMMIT, intercept_commits, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
@@ -69,8 +70,8 @@ def around_changes(monkeypatch, before) -> None:
     intercept_commits(monkeypatch, preceded(COMMIT))
     monkeypatch.setattr(Compaction, "commit", preceded(Compaction.commit))
     monkeypatch.setattr(optimizer, "optimize_indices", preceded(optimizer.optimize_indices))
-    monkeypatch.setattr(cleanup, "spares_branches", lambda _: True)
-    monkeypatch.setattr(cleanup, "remove", preceded(cleanup.remove))
+    monkeypatch.setattr(branches, "spares_branches", lambda _: True)
+    monkeypatch.setattr(commit, "remove_versions", preceded(commit.remove_versions))
 
 
 @pytest.mark.parametrize("job", JOBS)

@@ -10,10 +10,10 @@ from datetime import timedelta
 import lance
 import pytest
 
-from engine import commit, operations, selftest
+from engine import attempts, operations, selftest
 from engine.indexes import create, verified
-from engine.indexes.kinds import KINDS, NEEDED
 from engine.job import Job
+from engine.lancelib.kinds import KINDS, NEEDED
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS, intercept_commits, rows
@@ -94,7 +94,7 @@ def test_every_type_is_built_and_used(uri, column, kind, properties, query, plan
     ds = lance.dataset(uri)
     assert coverage(uri) == [ROWS]
     assert (
-        ds.read_transaction(ended["version"]).uuid == ended["transaction"] == commit.Guard(Job(asked, None)).attempts[0]
+        ds.read_transaction(ended["version"]).uuid == ended["transaction"] == attempts.Attempts(Job(asked, None)).ids[0]
     )
     scanner = ds.scanner(**query)
     assert re.search(plan, scanner.explain_plan())
@@ -173,7 +173,7 @@ def test_only_one_attempt_lands(uri):
     late = run(first, lambda: ended.append(run(second)))
     # The one that lost finds the commit of the other.
     assert [late["outcome"], ended[0]["outcome"]] == [Outcome.DONE, Outcome.DONE]
-    assert late["transaction"] == ended[0]["transaction"] == commit.Guard(Job(second, None)).attempts[1]
+    assert late["transaction"] == ended[0]["transaction"] == attempts.Attempts(Job(second, None)).ids[1]
     assert coverage(uri) == [ROWS]
 
 
@@ -226,7 +226,7 @@ def test_a_verdict_that_cannot_be_reached_is_asked_for_again(uri, monkeypatch):
         raise OSError("403 Forbidden")
 
     intercept_commits(monkeypatch, denied)
-    monkeypatch.setattr(commit.time, "sleep", pytest.fail)
+    monkeypatch.setattr(attempts.time, "sleep", pytest.fail)
     ended = run(request(uri) | {"settle": True})
     assert (ended["outcome"], ended["retry"], "403" in ended["message"]) == (Outcome.DENIED, True, True)
 
@@ -243,7 +243,7 @@ def test_an_unclear_answer_is_checked_against_the_table(uri, monkeypatch, landed
             raise OSError("the connection broke")
 
     intercept_commits(monkeypatch, unclear)
-    monkeypatch.setattr(commit, "PAUSES", (0, 0))
+    monkeypatch.setattr(attempts, "PAUSES", (0, 0))
     assert (run(request(uri))["outcome"], len(calls), coverage(uri)) == (Outcome.DONE, 1 if landed else 2, [ROWS])
     intercept_commits(monkeypatch, lambda *_, **__: None)
     ended = run(request(uri, "REPLACE"))

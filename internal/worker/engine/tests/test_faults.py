@@ -16,7 +16,8 @@ from pathlib import Path
 import lance
 import pytest
 
-from engine import commit, faults, table
+from engine import attempts, failures
+from engine.lancelib import table
 from engine.outcome import Outcome
 from engine.tests.conftest import PYLANCE, ROWS, intercept_commits, rows
 from engine.tests.test_engine import append, compact, coverage, request, run
@@ -105,7 +106,7 @@ def test_a_file_that_a_cleanup_took_from_an_old_version_is_no_damage(uri):
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
     with pytest.raises((OSError, ValueError), match="Not found") as raised:
         old.to_table()
-    failure = faults.classify(raised.value, table.Table(uri, None), "")
+    failure = failures.classify(raised.value, table.Table(uri, None), "")
     assert (failure.outcome, failure.retry) == (Outcome.FAILED, True)
 
 
@@ -164,7 +165,7 @@ def test_a_commit_is_in_doubt_only_while_it_may_be_on_its_way(uri, monkeypatch, 
         raise OSError(left.pop(0))
 
     intercept_commits(monkeypatch, answer)
-    monkeypatch.setattr(commit, "PAUSES", (0, 0))
+    monkeypatch.setattr(attempts, "PAUSES", (0, 0))
     ended = run(request(uri))
     assert (ended["outcome"], ended["retry"], left) == (outcome, outcome == Outcome.UNKNOWN, [])
 

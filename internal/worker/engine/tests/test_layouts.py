@@ -10,9 +10,10 @@ import lance
 import pyarrow as pa
 import pytest
 
+from engine.lancelib import disk
 from engine.maintenance import tiers
 from engine.outcome import Outcome
-from engine.safety import disk, writers
+from engine.safety import writers
 from engine.tests.conftest import rows
 from engine.tests.test_maintenance import keep
 

@@ -13,7 +13,8 @@ from lance.fragment import write_fragments
 from lance.optimize import Compaction
 
 from engine import operations
-from engine.maintenance import cleanup, rewrite, tiers
+from engine.lancelib import errors
+from engine.maintenance import cleanup, tiers
 from engine.outcome import Outcome, size
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS, rows
@@ -100,8 +101,8 @@ def test_what_lance_says_after_a_lost_commit(uri):
     lance.dataset(uri).cleanup_old_versions(timedelta(0))
     with pytest.raises(OSError, match="was not found") as gone:
         tasks[0].execute(lance.dataset(uri))
-    assert rewrite.lost(conflict.value)
-    assert rewrite.lost(gone.value)
+    assert errors.is_conflict(conflict.value)
+    assert errors.is_conflict(gone.value)
 
 
 def test_compact(uri):

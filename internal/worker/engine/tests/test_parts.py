@@ -8,9 +8,9 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine import widths
 from engine.indexes import parts
 from engine.indexes.parts import MB, PART, Resources
+from engine.lancelib import widths
 
 
 @pytest.mark.parametrize("seed", range(100))

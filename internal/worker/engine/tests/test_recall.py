@@ -14,8 +14,8 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from engine import clone
 from engine.indexes import candidates, choice, verified
+from engine.lancelib import clone
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space

@@ -13,9 +13,9 @@ import pyarrow.compute as pc
 import pytest
 from lance.optimize import Compaction
 
-from engine.maintenance import compaction, remap
+from engine.lancelib import disk, manifest, remap
+from engine.maintenance import compaction
 from engine.outcome import Outcome
-from engine.safety import disk, manifest
 from engine.tests.test_deferred import answers, index
 from engine.tests.test_maintenance import keep
 
@@ -57,7 +57,7 @@ def test_the_compact_mode_answers_alike_and_leaves_no_setting(uri, monkeypatch):
         modes.append(json.loads(Compaction.plan(ds, {}).json())["options"]["index_remap_mode"])
         return Compaction.commit(ds, *args)
 
-    monkeypatch.setattr(remap, "Compaction", SimpleNamespace(commit=commit))
+    monkeypatch.setattr("engine.commit.Compaction", SimpleNamespace(commit=commit))
     monkeypatch.setattr(remap, "MANY_ROWS", 0)
     assert (keep(uri, "COMPACT")["outcome"], modes, answers(uri)) == (Outcome.DONE, ["Compact"], expected)
     for version in range(first.version, first.latest_version):
@@ -76,7 +76,7 @@ def test_a_lost_commit_costs_only_the_fragment_that_changed(sparse, monkeypatch,
             lance.dataset(sparse).delete(deletes.pop())
         return Compaction.commit(*args)
 
-    monkeypatch.setattr(remap, "Compaction", SimpleNamespace(commit=commit))
+    monkeypatch.setattr("engine.commit.Compaction", SimpleNamespace(commit=commit))
     assert keep(sparse, "COMPACT")["message"] == "rewrote 4 fragments into 4; left out 2 that others were changing"
     assert remaps(sparse)
     assert lance.dataset(sparse).count_rows() == FRAGMENTS * 300 - 2

@@ -13,9 +13,9 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.integrity import place, swap
+from engine.integrity import swap
+from engine.lancelib import disk, files
 from engine.outcome import Outcome
-from engine.safety import disk
 from engine.tests.damages import (
     WAYS,
     accepted,
@@ -414,7 +414,7 @@ def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monk
     append(model, 3000)
     for file in manifests(model)[:2]:
         harm(file, "empty")
-    sync = place.sync
+    sync = files.sync
     for survived in itertools.count(first_kill, 2):
         uri, calls = str(shutil.copytree(model, tmp_path / str(survived))), itertools.count()
         asked = accepted(uri, copy=copy)
@@ -426,7 +426,7 @@ def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monk
                 sync(path)
 
         with monkeypatch.context() as patch:
-            patch.setattr(place, "sync", dying)
+            patch.setattr(files, "sync", dying)
             first = run(asked)["outcome"]
         assert run(asked | {"attempt": 2})["outcome"] == Outcome.DONE
         assert (content(uri), found(verify(uri))) == (content(copy), [])

@@ -14,9 +14,9 @@ import pytest
 from engine import operations
 from engine.indexes import choice, parts, shelf, training
 from engine.indexes.verified import Verifier
+from engine.lancelib.table import Table
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
-from engine.table import Table
 from engine.tests.conftest import rows
 from engine.tests.test_engine import coverage, request
 

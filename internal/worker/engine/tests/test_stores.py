@@ -7,9 +7,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
-from engine.table import Table
 from engine.tests.test_engine import request, run
 
 LISTING = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import lance
 import pytest
 
-from engine.indexes.kinds import KINDS
+from engine.lancelib.kinds import KINDS
 from engine.tests import training
 
 

@@ -14,8 +14,8 @@ import pyarrow as pa
 import pytest
 
 from engine import selftest
-from engine.indexes import definition
-from engine.indexes.kinds import ARGUMENTS, KINDS
+from engine.lancelib import descriptions
+from engine.lancelib.kinds import ARGUMENTS, KINDS
 from engine.outcome import Outcome
 from engine.quality import filters
 from engine.tests.conftest import PYLANCE
@@ -132,7 +132,7 @@ def check(uri, column):
     ds = lance.dataset(uri)
     (index,) = ds.describe_indices()
     assert index.num_rows_indexed == ds.count_rows()
-    if definition.is_vector(index.index_type):
+    if descriptions.is_vector(index.index_type):
         nearest = {"column": "c", "q": COLUMNS[column][5].as_py(), "k": 1, "refine_factor": 100}
         assert ds.to_table(nearest=nearest, fast_search=True)["c"][0] == COLUMNS[column][5]
     else:

@@ -16,8 +16,8 @@ from lance.indices import IndicesBuilder, IvfModel
 from lance.lance import indices
 from numpy.random import default_rng
 
-from engine.indexes.kinds import KINDS
-from engine.quality import columns
+from engine.lancelib import fieldpaths
+from engine.lancelib.kinds import KINDS
 
 ITERATIONS = 3
 
@@ -48,7 +48,7 @@ def train_ivf(builder: IndicesBuilder, num_partitions: int, distance_type: str, 
 
 def read(ds: LanceDataset, column: str, metric: str) -> np.ndarray:
     """Return the vectors that Lance would train on. A column of another type has none."""
-    values = ds.to_table({"value": columns.quoted(columns.spelled(ds, column))})["value"].combine_chunks()
+    values = ds.to_table({"value": fieldpaths.quoted(fieldpaths.spelled(ds, column))})["value"].combine_chunks()
     values = getattr(values, "storage", values)
     if pa.types.is_list(values.type):
         values = pc.list_flatten(values)

@@ -8,14 +8,15 @@ from typing import Any
 
 import pyarrow as pa
 from lance import LanceDataset
-from lance.file import LanceFileReader
 from lance.fragment import FragmentMetadata
 
-from engine import budget, pages
-from engine.fields import ids, is_blob
-from engine.integrity import sandbox
-from engine.integrity.flaws import CorruptError, File, Flaw, decoding, stands_alone
-from engine.integrity.lines import Location, Roots, Version
+from engine import budget
+from engine.damage import sandbox
+from engine.damage.structure import CorruptError, Damage, File, decoding, stands_alone
+from engine.damage.versions import Location, Roots, Version
+from engine.lancelib import pages
+from engine.lancelib.fields import ids, is_blob
+from engine.lancelib.files import open_store
 
 BATCH, MOST_ROWS = min(8 << 20, budget.current().batch), budget.current().rows(1)  # bytes and rows of a batch
 BUFFER = min(64 << 20, budget.current().read_ahead)  # bytes; Lance would read 2 GB ahead
@@ -24,7 +25,7 @@ PACKED, DEDICATED = 1, 2  # kinds of blobs that are in files beside their data f
 EXTERNAL = 3  # the kind that is only a URI
 ROW_IN_FRAGMENT = (1 << 32) - 1
 
-Found = dict[File, Flaw]
+Found = dict[File, Damage]
 Progress = Callable[[int], None]  # hears of bytes that were read
 
 
@@ -52,7 +53,7 @@ class Reader:
         self._blobs = names(blob_columns(version))
 
     def size(self, fragment: FragmentMetadata) -> int:
-        roots, files = self.version.line.roots, self.version.data_files(fragment)
+        roots, files = self.version.history.roots, self.version.data_files(fragment)
         stored = sum(file.size or roots[file.root].size(file.path) or 0 for file in files)
         return max(stored + self.blob_bytes.get(fragment.id, 0), 1)
 
@@ -66,7 +67,7 @@ class Reader:
     def decode(self, fragments: list[FragmentMetadata], whole: bool = True, **options: Any) -> None:
         """Raise CorruptError unless the fragments give their rows."""
         version, expected = self.version, sum(f.num_rows for f in fragments)
-        location, options = version.line.locate(version.number), self._options(fragments) | options
+        location, options = version.history.locate(version.number), self._options(fragments) | options
         rows, external = sandbox.call(decode_rows, location, options)
         if self._blobs and not external:  # Lance would follow their URIs, and those files are not the table's
             sandbox.call(decode_rows, location, {"columns": self._blobs, "blob_handling": "all_binary"} | options)
@@ -113,15 +114,15 @@ class Reader:
         """Find the files behind an error. Lance's errors often name none."""
         files = self.version.files_of(fragment)
         if len(fragment.files) == 1:
-            return {next((file for file in files if file.path in str(error)), files[0]): error.flaw()}
+            return {next((file for file in files if file.path in str(error)), files[0]): error.damage()}
         found = {}
         for file, stored in zip(files, fragment.files, strict=False):
             try:
                 if fields := columns_in(self.version, stored.fields):
                     self.decode([fragment], columns=names(fields))
             except CorruptError as own:
-                found[file] = own.flaw()
-        return found or {files[0]: error.flaw()}
+                found[file] = own.damage()
+        return found or {files[0]: error.damage()}
 
     def blob_files(self, fragment: FragmentMetadata) -> dict[File, list[tuple[int, int]]]:
         """Return the blob files of a fragment, with the offset of each row in them and the byte where its blob ends.
@@ -188,22 +189,22 @@ def blob_file(data: File, number: int, size: int) -> File:
     return File(data.root, f"{data.path.removesuffix('.lance')}/{f'{number:032b}'[::-1]}.blob", "blob", size)
 
 
-def check_file(roots: Roots, file: File, start: float = 0, end: float = 1) -> Flaw | None:
+def check_file(roots: Roots, file: File, start: float = 0, end: float = 1) -> Damage | None:
     """Decode a file by itself, between two shares of its rows. One in another format than Lance's own passes."""
-    place = roots[file.root]
-    if not stands_alone(place, file.path):
+    store = roots[file.root]
+    if not stands_alone(store, file.path):
         return None
-    size = place.size(file.path) or 1
+    size = store.size(file.path) or 1
     try:
-        sandbox.call(decode_file, f"{place.uri}/{file.path}", roots.table.options, size, (start, end))
+        sandbox.call(decode_file, file, roots.table.options, size, (start, end))
     except CorruptError as error:
-        return error.flaw()
+        return error.damage()
     return None
 
 
-def decode_file(uri: str, options: dict[str, str] | None, size: int, shares: tuple[float, float]) -> None:
+def decode_file(file: File, options: dict[str, str] | None, size: int, shares: tuple[float, float]) -> None:
     with decoding():
-        reader = LanceFileReader(uri, storage_options=options)
+        reader = open_store(file.root, options).reader(file.path)
         rows = reader.num_rows()
         batch = max(1, min(MOST_ROWS, BATCH * rows // size))
         step = batch * (BUFFER // BATCH)  # this reader has no bound on what it reads ahead

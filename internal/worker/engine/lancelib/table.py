@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-import bisect
 import contextlib
 import functools
 import queue
-import re
-import shutil
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
 import lance
-import pyarrow as pa
 from lance import LanceDataset
-from lance.file import LanceFileReader, LanceFileSession, LanceFileWriter
 
 from engine import budget
-from engine.outcome import DENIED, UNREACHABLE, Failure, Outcome, brief
-from engine.safety import disk, durability, store
+from engine.lancelib import disk, durability, errors
+from engine.lancelib.errors import brief
+from engine.lancelib.files import Store, open_store
+from engine.outcome import Failure, Outcome
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
-LARGEST = 1 << 40  # bytes of a file
+DYNAMODB = "s3+ddb://"
 
 T = TypeVar("T")
 
@@ -49,7 +46,9 @@ class Sessions:
 
     def lend(self, uri: str) -> lance.Session:
         if uri in self._served:
-            self._session, self._served, self.last = new_session(), set(), None
+            self._session = new_session()
+            self._served = set()
+            self.last = None
         self._served.add(uri)
         return self._session
 
@@ -60,7 +59,7 @@ SESSIONS = Sessions()
 class Table:
     def __init__(self, address: str, options: dict[str, str] | None) -> None:
         self.address = address.rstrip("/")  # to open and commit
-        self.uri = store.plain(self.address)  # of its files
+        self.uri = plain(self.address)  # of its files
         self.options = options
         self._session: lance.Session | None = None
         self._syncer: durability.Syncer | None = None
@@ -103,10 +102,10 @@ class Table:
         read = functools.partial(lance.dataset, self.address, storage_options=self.options, session=session)
         path = disk.local(self.uri)
         try:
-            ds = read() if path else self.bounded(read)
+            ds = self.bounded(read)
         except (OSError, ValueError) as error:
             # Without the folder around it, a disk may be missing.
-            if re.search("was not found|NoSuchBucket", str(error)) and (not path or listable(path)):
+            if errors.says(error, errors.NO_TABLE) and (not path or listable(path)):
                 raise Failure(Outcome.STALE, f"the table is gone: {brief(error)}") from error
             raise
         if session is self._session:
@@ -118,10 +117,14 @@ class Table:
     def branch(self, name: str) -> Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""
         address, mark, query = self.address.partition("?")
-        return Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options)
+        branch = Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options)
+        branch._syncer = self._syncer
+        return branch
 
     def bounded(self, read: Callable[[], T]) -> T:
         """Make the first request to an object store."""
+        if disk.local(self.uri):
+            return read()
         answers: queue.SimpleQueue[T | BaseException] = queue.SimpleQueue()
 
         def ask() -> None:
@@ -139,22 +142,9 @@ class Table:
             raise answer
         return answer
 
-    def discard(self, folder: str) -> None:
-        """Remove a folder that no commit has named. What stays goes with a later cleanup."""
-        with contextlib.suppress(OSError, ValueError):
-            if path := disk.local(self.uri):
-                shutil.rmtree(path / folder)
-            else:
-                for file in self.files.under(folder):
-                    self.files.delete(file)
-
     @functools.cached_property
-    def files(self) -> Files:
-        parent, _, name = self.uri.rpartition("/")
-        # Lance escapes other characters differently in a URI and in a path below it.
-        if "://" in parent and not disk.local(self.uri) and re.fullmatch(r"[\w.-]+", name, re.ASCII):
-            return Files(client(parent, tuple((self.options or {}).items())), f"{name}/")
-        return Files(LanceFileSession(self.uri, storage_options=self.options), "")
+    def files(self) -> Store:
+        return open_store(self.uri, self.options)
 
 
 def listable(path: Path) -> bool:
@@ -166,57 +156,8 @@ def listable(path: Path) -> bool:
     return True
 
 
-@functools.lru_cache(maxsize=8)
-def client(folder: str, options: tuple[tuple[str, str], ...]) -> LanceFileSession:
-    return LanceFileSession(folder, storage_options=dict(options))
-
-
-class Files:
-    """The files of a table, by their paths in it."""
-
-    def __init__(self, session: LanceFileSession, prefix: str) -> None:
-        self._session, self._prefix = session, prefix
-
-    def under(self, folder: str) -> list[str]:
-        return [path.removeprefix(self._prefix) for path in self._session.list(self._prefix + folder)]
-
-    def contains(self, path: str) -> bool:
-        try:
-            return self._session.contains(self._prefix + path)
-        except (OSError, RuntimeError) as error:
-            # To those who may list only some prefixes, S3 answers 403 for a missing key.
-            if "403 Forbidden" in str(error) and path not in self.under(path.rpartition("/")[0]):
-                return False
-            raise
-
-    def size(self, path: str) -> int:
-        if hasattr(self._session, "size"):
-            return self._session.size(self._prefix + path)
-        # Before pylance 15, only a read tells where a file ends.
-        return bisect.bisect_left(range(LARGEST), True, key=lambda offset: self._ends_before(path, offset))
-
-    def _ends_before(self, path: str, offset: int) -> bool:
-        try:
-            return not self.read(path, offset, 1)
-        except OSError as error:
-            if re.search(f"{DENIED}|{UNREACHABLE}|Not found", str(error)):
-                raise
-            return True
-
-    def read(self, path: str, offset: int, length: int) -> bytes:
-        return self._session.read_range(self._prefix + path, offset, length)
-
-    def reader(self, path: str) -> LanceFileReader:
-        return self._session.open_reader(self._prefix + path)
-
-    def writer(self, path: str, schema: pa.Schema, version: str) -> LanceFileWriter:
-        return self._session.open_writer(self._prefix + path, schema=schema, version=version)
-
-    def delete(self, path: str) -> None:
-        self._session.delete_file(self._prefix + path)
-
-    def download(self, path: str, to: Path) -> None:
-        self._session.download_file(self._prefix + path, to)
-
-    def upload(self, source: Path, path: str) -> None:
-        self._session.upload_file(source, self._prefix + path)
+def plain(address: str) -> str:
+    """Return where the files of a table are, without the way in which it is committed."""
+    if address.startswith(DYNAMODB):
+        return "s3://" + address.removeprefix(DYNAMODB).partition("?")[0]
+    return address

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import uuid
+from lance import LanceDataset, Session
+from lance.optimize import RewriteResult
 
-from lance import LanceDataset, LanceOperation, Session, Transaction
-from lance.optimize import Compaction, CompactionMetrics, RewriteResult
-
-from engine.commit import stub
-from engine.safety import manifest
-from engine.table import Table
+from engine.lancelib import manifest
+from engine.lancelib.table import Table
 
 MANY_ROWS = 500_000  # from which the compact mode is worth its extra commit
 CACHE = 32 << 20  # bytes; a remap reads each part of an index once
@@ -51,21 +48,12 @@ def is_large(ds: LanceDataset, results: list[RewriteResult]) -> bool:
     return rows >= MANY_ROWS and bool(Affected(ds).segments({number for ids in groups for number in ids}))
 
 
-def commit(table: Table, ds: LanceDataset, results: list[RewriteResult]) -> tuple[LanceDataset, CompactionMetrics]:
-    """Commit a compaction, and return the new version."""
-    if is_large(ds, results):
-        ds = in_compact_mode(table, ds)
-    return ds, Compaction.commit(ds, results, {"defer_index_remap": False})
-
-
 def in_compact_mode(table: Table, ds: LanceDataset) -> LanceDataset:
     """pylance takes the mode only from the table's config, so return a handle whose copy of the manifest has it.
 
-    The setting must not reach the table. Lance bases each commit on the newest manifest, so an empty commit first makes
-    sure that this copy is not the newest.
+    The setting must not reach the table. Lance bases each commit on the newest manifest, so the caller makes an
+    empty commit first: then this copy is not the newest.
     """
-    nothing = LanceOperation.CreateIndex([], [stub(str(uuid.uuid4()), "__lancemaster_nothing")])
-    LanceDataset.commit(table.address, Transaction(ds.version, nothing), storage_options=table.options)
     changed = manifest.with_setting(ds, MODE, "compact")
     own = Session(index_cache_size_bytes=CACHE, metadata_cache_size_bytes=CACHE)  # no other handle may get the copy
     return LanceDataset(

@@ -7,7 +7,7 @@ from typing import cast
 
 from lance import LanceDataset
 
-from engine.commit import read
+from engine.lancelib.transactions import read
 
 LOOK_BACK = 64  # versions
 # Operations by their names in pylance, which shows the reservation of fragment ids as BaseOperation.

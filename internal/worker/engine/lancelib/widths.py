@@ -9,7 +9,7 @@ from typing import Any
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.quality import columns
+from engine.lancelib import fieldpaths
 
 PLACES, PROBES = 64, 16  # fragments that are sampled, and rows of each
 FEW = 100  # rows, which are not worth the requests for a sample
@@ -63,7 +63,7 @@ def sampled(ds: LanceDataset, column: str, offset: int, rows: int) -> int:
 
 def readable(ds: LanceDataset, column: str) -> str:
     """Spell a column for SQL, which reaches into structs only. A list stands for a field of its elements."""
-    names = re.findall(columns.NAME, columns.path(ds, column))
+    names = re.findall(fieldpaths.NAME, fieldpaths.path(ds, column))
     paths = [".".join(names[: i + 1]) for i in range(len(names))]
     fields: list[Any] = [ds.lance_schema.field(path) for path in paths]
     ends = (path for path, field in zip(paths, fields, strict=True) if not pa.types.is_struct(field.to_arrow().type))

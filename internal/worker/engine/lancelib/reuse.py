@@ -9,18 +9,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from lance import Index, LanceDataset
-from lance.file import LanceFileSession
 
-from engine import faults
-from engine.indexes.definition import is_vector, type_of
-from engine.safety import manifest
-from engine.table import Table
+from engine.lancelib import errors, manifest, protobuf
+from engine.lancelib.descriptions import is_vector, type_of
+from engine.lancelib.files import open_store
+from engine.lancelib.table import Table
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription, IndexSegmentDescription
 
 NAME = "__lance_frag_reuse"
-DETAILS, TYPE_URL, VALUE = 6, 1, 2  # fields of Lance's protobuf message IndexMetadata, and of Any
+TYPE_URL, VALUE = 1, 2  # fields of a protobuf Any
 
 # Where an index has its row addresses: the end of the files' names, and the column.
 VECTOR_ADDRESSES = ("auxiliary.idx", "_rowid")
@@ -33,7 +32,7 @@ def entry(table: Table, ds: LanceDataset) -> Index | None:
     segment = next((d.segments[0] for d in ds.describe_indices() if d.name == NAME), None)
     if not segment:
         return None
-    details = dict(manifest.fields(manifest.entries(table, ds)[segment.uuid][DETAILS]))
+    details = dict(protobuf.fields(manifest.entries(table, ds)[segment.uuid][manifest.SEGMENT_DETAILS]))
     covered: Any = segment.fragment_ids
     return Index(
         uuid=segment.uuid,
@@ -64,8 +63,8 @@ def dependents(table: Table, ds: LanceDataset, cleared: set[str]) -> list[IndexD
 def translated(table: Table, ds: LanceDataset, kind: str, segment: IndexSegmentDescription) -> bool:
     """Say whether the files of a segment prove that none of its addresses has moved."""
     root = table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
-    files = LanceFileSession(f"{root}/_indices/{segment.uuid}", storage_options=table.options)
-    names = files.list()
+    files = open_store(f"{root}/_indices/{segment.uuid}", table.options)
+    names = files.under("")
     if not names:
         return not segment.fragment_ids  # it is not trained yet
     place = VECTOR_ADDRESSES if is_vector(kind) else ADDRESSES.get(kind)
@@ -75,11 +74,11 @@ def translated(table: Table, ds: LanceDataset, kind: str, segment: IndexSegmentD
     names = [name for name in names if name.endswith(ending)]
     try:
         for name in names:
-            for batch in files.open_reader(name, [column]).read_all(batch_size=BATCH).to_batches():
+            for batch in files.reader(name, [column]).read_all(batch_size=BATCH).to_batches():
                 if ds.remap_row_addrs(batch[column]) != batch[column]:
                     return False
     except (OSError, ValueError) as error:  # an old writer's format
-        if faults.about_storage(error):
+        if errors.about_storage(error):
             raise
         return False
     return bool(names)

@@ -10,21 +10,21 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
-from engine.integrity.flaws import File, Flaw
-from engine.integrity.lines import TRANSACTION_FILE, Line, inline_transaction, top
-from engine.integrity.place import Place
-from engine.safety.manifest import fields
+from engine.damage.structure import Damage, File
+from engine.damage.versions import History
+from engine.lancelib import transactions
+from engine.lancelib.files import Store
+from engine.lancelib.manifest import ManifestFile
 
 KINDS = {"tags": ("tag", "version"), "branches": ("branch", "parentVersion")}  # by folder, with the key that it needs
-CLONE, PARENT = 113, 2  # fields of Lance's protobuf messages Transaction and Clone
 
 
 @dataclass(frozen=True)
 class Ref:
     file: File
     name: str
-    content: dict[str, Any]  # empty if it has a flaw
-    flaw: Flaw | None
+    content: dict[str, Any]  # empty if it has a damage
+    damage: Damage | None
 
     @property
     def target(self) -> tuple[str, int]:
@@ -32,17 +32,17 @@ class Ref:
         return self.content.get("branch") or "", self.content.get("version", 0)
 
 
-def read_all(place: Place) -> list[Ref]:
-    return [ref for path in sorted(place.under("_refs")) if (ref := read(place, path))]
+def read_all(store: Store) -> list[Ref]:
+    return [ref for path in sorted(store.under("_refs")) if (ref := read(store, path))]
 
 
-def read(place: Place, path: str) -> Ref | None:
+def read(store: Store, path: str) -> Ref | None:
     named = re.fullmatch(r"_refs/(tags|branches)/(.+)\.json", path)
-    content = place.content(path) if named else None
+    content = store.content(path) if named else None
     if not named or content is None:
         return None
     kind, key = KINDS[named[1]]
-    file, name = File(place.uri, path, kind), unquote(named[2])
+    file, name = File(store.uri, path, kind), unquote(named[2])
     try:
         found = json.loads(content)
         if isinstance(found, dict) and isinstance(found.get(key), int):
@@ -50,31 +50,29 @@ def read(place: Place, path: str) -> Ref | None:
     except ValueError:
         pass
     if not content:
-        return Ref(file, name, {}, Flaw("empty", "it is empty"))
+        return Ref(file, name, {}, Damage("empty", "it is empty"))
     if not any(content):
-        return Ref(file, name, {}, Flaw("zeroed", "it holds only zeros"))
-    return Ref(file, name, {}, Flaw("corrupt", "it is cut off or overwritten"))
+        return Ref(file, name, {}, Damage("zeroed", "it holds only zeros"))
+    return Ref(file, name, {}, Damage("corrupt", "it is cut off or overwritten"))
 
 
-def of_branch(line: Line, others: list[Ref]) -> bytes | None:
+def of_branch(history: History, others: list[Ref]) -> bytes | None:
     """Write the file of a branch again, from the commit that made it. Without it a cleanup would delete its files."""
-    own, first = line.roots.own, min(line.manifests, default=0)
+    own, first = history.roots.own, min(history.manifests, default=0)
     try:  # Lance opens no version of such a branch
-        stored = own.content(line.manifests[first].path) or b""
-        named = f"{line.prefix}_transactions/{top(stored)[TRANSACTION_FILE].decode()}"
-        made = inline_transaction(stored, top(stored)) or own.content(named) or b""
-        clone = dict(fields(dict(fields(made))[CLONE]))
-        parent = clone.get(PARENT, b"").decode() or None
+        stored = ManifestFile(own.content(history.manifests[first].path) or b"")
+        named = f"{history.prefix}_transactions/{stored.transaction_file}"
+        parent = transactions.parent_branch(stored.inline_transaction() or own.content(named) or b"")
     except (AttributeError, LookupError, TypeError, ValueError):
         return None
     lineages = {ref.name: ref.content.get("identifier", {}).get("version_mapping", []) for ref in others}
-    children = [lineages[ref.name][:-1] for ref in others if ref.content.get("parentBranch") == line.branch]
+    children = [lineages[ref.name][:-1] for ref in others if ref.content.get("parentBranch") == history.branch]
     lineage = children[0] if children else [*lineages.get(parent or "", []), [first, uuid.uuid4().hex]]
     content = {
         "parentBranch": parent,
         "identifier": {"version_mapping": lineage},
         "parentVersion": first,
         "createAt": int(time.time()),
-        "manifestSize": len(stored),
+        "manifestSize": len(stored.content),
     }
     return json.dumps(content, indent=2).encode()

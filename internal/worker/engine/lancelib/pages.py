@@ -20,11 +20,17 @@ from lance.fragment import DataFile, LanceFragment
 from lance.optimize import CompactionTask, RewriteResult
 
 from engine import budget
-from engine.fields import ids, is_blob
-from engine.safety import disk, manifest
-from engine.table import Table, new_session
+from engine.lancelib import disk, manifest
+from engine.lancelib.fields import ids, is_blob
+from engine.lancelib.table import Table, new_session
 
 LARGEST_RANGE = 128 * budget.MB
+# Options of a scan that reads little ahead.
+STREAMED: dict[str, Any] = {
+    "io_buffer_size": min(64 << 20, budget.current().read_ahead),
+    "batch_readahead": 2,
+    "fragment_readahead": 2,
+}
 
 
 def scan(ds: LanceDataset, fragments: list[LanceFragment], width: float, **options: Any) -> Iterator[pa.RecordBatch]:
@@ -77,7 +83,7 @@ def view(table: Table, ds: LanceDataset, files: list[DataFile]) -> Iterator[Lanc
     with tempfile.TemporaryDirectory() as folder:
         disk.require(folder, sum(file.file_size_bytes or 0 for file in files))
         scratch = Table(folder, None)
-        sizes = {f.path: scratch.files.size(f.path) for f in files if copy(table, f, scratch, f.path)}
+        sizes = {f.path: scratch.files.size(f.path) or 0 for f in files if copy(table, f, scratch, f.path)}
         moved = manifest.with_files_in(ds, folder, sizes)
         yield LanceDataset(
             ds.uri, ds.version, storage_options=table.options, serialized_manifest=moved, session=new_session()
@@ -109,4 +115,4 @@ def compact(table: Table, ds: LanceDataset, task: CompactionTask) -> RewriteResu
 
 def remove(table: Table, path: str) -> None:
     with contextlib.suppress(OSError, ValueError):  # what stays goes with a later cleanup
-        table.files.delete(path)
+        table.files.remove(path)

@@ -1,4 +1,4 @@
-"""Decodes in a process of its own, since some corrupt bytes make Lance abort: python -m engine.integrity.sandbox."""
+"""Decodes in a process of its own, since some corrupt bytes make Lance abort: python -m engine.damage.sandbox."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import ParamSpec, TypeVar, cast
 
-from engine.integrity.flaws import CorruptError
+from engine.damage.structure import CorruptError
 from engine.outcome import Failure, Outcome
 
 CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGILL)  # a lack of memory is a SIGKILL

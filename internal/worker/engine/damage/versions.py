@@ -6,32 +6,24 @@ import bisect
 import functools
 import json
 import re
-import uuid
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any
 
 import lance
 from lance import LanceDataset, Transaction
 from lance.fragment import FragmentMetadata
 
-from engine.damage import UNDECODABLE, version_of
-from engine.integrity.flaws import FOOTER, NEWER, CorruptError, File, bitmap, decoding, format_of
-from engine.integrity.place import Place, place
+from engine.damage.structure import CorruptError, File, decoding
+from engine.lancelib import disk
+from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
+from engine.lancelib.files import Store, open_store
+from engine.lancelib.manifest import HINT, NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, version_of
+from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
-from engine.safety import compatibility, disk, manifest
-from engine.table import Table
+from engine.safety import compatibility
 
-HINT = "_versions/latest_version_hint.json"
-NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
 CACHE = 64 << 20  # bytes of metadata, and of indexes
 KEPT = 8  # open versions
-# Fields of Lance's protobuf messages.
-FRAGMENTS, TRANSACTION_FILE, WRITER, TRANSACTION_SECTIONS = 2, 12, 13, (21, 23)  # of Manifest
-FIELDS, COVERAGE, DETAILS, BASE, FILES = 2, 5, 6, 9, 10  # of IndexMetadata
-REUSE_INDEX, EXTERNAL = b"FragmentReuseIndexDetails", 2  # a kind of details, and its field that names a file
-# What Lance says of a manifest that is a valid message, but makes no sense.
-SENSELESS = r"LanceError\(Schema\)|unknown cookie value"
 
 
 class Roots:
@@ -39,12 +31,12 @@ class Roots:
 
     def __init__(self, table: Table) -> None:
         self.table = table
-        self.own = place(table.uri, table.options)
+        self.own = table.files
         self._places = {table.uri: self.own}
 
-    def __getitem__(self, root: str) -> Place:
+    def __getitem__(self, root: str) -> Store:
         if root not in self._places:
-            self._places[root] = place(root, self.table.options)
+            self._places[root] = open_store(root, self.table.options)
         return self._places[root]
 
     def split(self, base: str) -> tuple[str, str]:
@@ -97,40 +89,30 @@ def small_session() -> lance.Session:
 
 
 class Version:
-    def __init__(self, line: Line, ds: LanceDataset, content: bytes) -> None:
-        self.line, self.ds, self.number = line, ds, ds.version
-        self.fragments = line.fragments_of(ds, content)
+    def __init__(self, history: History, ds: LanceDataset, stored: ManifestFile) -> None:
+        self.history = history
+        self.ds = ds
+        self.number = ds.version
+        self.manifest = stored
+        self.fragments = history.fragments_of(ds, stored)
         self.rows = sum(f.num_rows for f in self.fragments.values())
-        self._content, self._top = content, top(content)
         self._bases = {
-            number: (*line.roots.split(base.path), base.is_dataset_root) for number, base in ds.base_paths().items()
+            number: (*history.roots.split(base.path), base.is_dataset_root) for number, base in ds.base_paths().items()
         }
-        indexes = section(content, self._top.get(manifest.INDEX_SECTION))
-        self.segments = [self._segment(entry) for number, entry in manifest.fields(indexes) if number == 1]
+        self.segments = [self._segment(segment) for segment in stored.segments()]
         check_names(file.path for segment in self.segments for file in segment.listed)
-        check_names([self._top.get(TRANSACTION_FILE, b"").decode()])
+        check_names([stored.transaction_file])
 
     def _locate(self, base: int | None, folder: str, name: str) -> tuple[str, str]:
         if base is None:
-            return self.line.roots.own.uri, f"{self.line.prefix}{folder}{name}"
+            return self.history.roots.own.uri, f"{self.history.prefix}{folder}{name}"
         root, prefix, is_table = self._bases[base]
         return root, f"{prefix}{folder if is_table else ''}{name}"
 
-    def _segment(self, entry: bytes) -> Segment:
-        fields = list(manifest.fields(entry))
-        found = dict(fields)
-        uid = uuid.UUID(bytes=dict(manifest.fields(found[manifest.SEGMENT_ID]))[1])
-        root, folder = self._locate(found.get(BASE), "_indices/", str(uid))
-        entries = [dict(manifest.fields(value)) for number, value in fields if number == FILES]
-        sizes = {entry[1]: entry.get(2, 0) for entry in entries} or external_details(found.get(DETAILS, b""))
-        covered = bitmap(found[COVERAGE]) if found.get(COVERAGE) else []
-        return Segment(
-            found.get(manifest.SEGMENT_NAME, b"").decode(),
-            File(root, folder, "index"),
-            tuple(manifest.numbers(found.get(FIELDS, b""))),
-            frozenset(covered),
-            tuple(File(root, f"{folder}/{name.decode()}", "index", size) for name, size in sizes.items()),
-        )
+    def _segment(self, stored: StoredSegment) -> Segment:
+        root, folder = self._locate(stored.base, "_indices/", stored.id)
+        files = tuple(File(root, f"{folder}/{name}", "index", size) for name, size in stored.files.items())
+        return Segment(stored.name, File(root, folder, "index"), stored.fields, stored.fragments, files)
 
     def data_files(self, fragment: FragmentMetadata) -> list[File]:
         files = [*fragment.files, *(overlay.data_file for overlay in fragment.overlays)]
@@ -148,14 +130,11 @@ class Version:
         return [*self.data_files(fragment), *filter(None, [self.deletion_file(fragment)])]
 
     def transaction_file(self) -> File | None:
-        name = self._top.get(TRANSACTION_FILE)
+        name = self.manifest.transaction_file
         if not name:
             return None
-        size = len(self.inline_transaction()) or None
-        return File(*self._locate(None, "_transactions/", name.decode()), "transaction", size)
-
-    def inline_transaction(self) -> bytes:
-        return inline_transaction(self._content, self._top)
+        size = len(self.manifest.inline_transaction()) or None
+        return File(*self._locate(None, "_transactions/", name), "transaction", size)
 
     def transaction(self) -> Transaction | None:
         try:
@@ -171,11 +150,12 @@ class Version:
         return fragment in self.fragments and file in self.files_of(self.fragments[fragment])
 
 
-class Line:
-    """The main line of a table's versions, or a branch."""
+class History:
+    """The versions of the main branch, or of another."""
 
     def __init__(self, roots: Roots, branch: str = "") -> None:
-        self.roots, self.branch = roots, branch
+        self.roots = roots
+        self.branch = branch
         self.prefix = f"tree/{branch}/" if branch else ""
         self.table = roots.table.branch(branch) if branch else roots.table
         self.hint = self._read_hint()  # before the listing, since a commit writes it after its manifest
@@ -193,7 +173,8 @@ class Line:
             return 0  # Lance does without it, too
 
     def list(self) -> dict[int, File]:
-        own, found = self.roots.own, {}
+        own = self.roots.own
+        found = {}
         for path in own.under(f"{self.prefix}_versions"):
             if name := re.search(r"(?:^|/)(_versions/\d+\.manifest)$", path):
                 found[version_of(name[1])] = File(own.uri, self.prefix + name[1], "manifest")
@@ -207,7 +188,7 @@ class Line:
         """Open a version, or raise CorruptError."""
         table = self.spares.get(number, self.table)
         path = self.manifests[number].path.removeprefix(self.prefix)
-        content = place(table.uri, table.options).content(path) if number in self.spares else None
+        content = table.files.content(path) if number in self.spares else None
         content = content or self.roots.own.content(self.prefix + path)
         if content is None:
             raise CorruptError("it is missing")
@@ -218,23 +199,26 @@ class Line:
             with decoding():
                 if ds.version != number:
                     raise CorruptError(f"it holds version {ds.version}")
-                return Version(self, ds, content)
+                return Version(self, ds, ManifestFile(content))
         except (CorruptError, OSError, ValueError) as error:
             if re.search(NEWER, str(error)):
                 raise newer(self.manifests[number].path, "needs a newer Lance") from error
             check_writer(self.manifests[number].path, content)
             raise
 
-    def fragments_of(self, ds: LanceDataset, content: bytes) -> dict[int, FragmentMetadata]:
+    def fragments_of(self, ds: LanceDataset, stored: ManifestFile) -> dict[int, FragmentMetadata]:
         """Decode only the fragments that differ from the last version's. A history repeats most of them."""
         fragments = ds.get_fragments()
-        messages = [value for number, value in manifest.fields(message_of(content)) if number == FRAGMENTS]
+        messages = stored.fragments()
         if len(messages) != len(fragments):
             return {f.fragment_id: f.metadata for f in fragments}
         new = {m: f.metadata for m, f in zip(messages, fragments, strict=True) if m not in self._decoded}
         check_names(file.path for f in new.values() for file in f.files)
         self._decoded = {message: new.get(message) or self._decoded[message] for message in messages}
         return {f.id: f for f in self._decoded.values()}
+
+    def newest(self) -> Version:
+        return self.open(max(self.whole))
 
     def at(self, number: int) -> Version | None:
         """Open a version, unless it is damaged or gone."""
@@ -257,35 +241,6 @@ class Line:
         return self.whole[bisect.bisect_left(self.whole, True, hi=self.whole.index(last), key=needs)]
 
 
-def external_details(details: bytes) -> dict[bytes, int]:
-    """Return the file, with its size, in which a large fragment reuse index keeps its details."""
-    packed = dict(manifest.fields(details))  # a protobuf Any
-    content = dict(manifest.fields(packed.get(2, b""))) if packed.get(1, b"").endswith(REUSE_INDEX) else {}
-    file = dict(manifest.fields(content.get(EXTERNAL, b"")))  # its path, offset and size
-    return {file[1]: file.get(2, 0) + file.get(3, 0)} if file else {}
-
-
-def inline_transaction(content: bytes, fields: dict[int, Any]) -> bytes:
-    """Return the copy of the transaction file that newer writers put into the manifest."""
-    return next((section(content, fields[number]) for number in TRANSACTION_SECTIONS if number in fields), b"")
-
-
-def section(content: bytes, offset: int | None) -> bytes:
-    if offset is None:
-        return b""
-    start = offset + manifest.LENGTH
-    return content[start : start + int.from_bytes(content[offset:start], "little")]
-
-
-def top(content: bytes) -> dict[int, Any]:
-    """Return the fields of the message in a manifest file."""
-    return dict(manifest.fields(message_of(content)))
-
-
-def message_of(content: bytes) -> bytes:
-    return section(content, int.from_bytes(content[-FOOTER:-8], "little"))
-
-
 def check_names(paths: Iterable[str]) -> None:
     if re.search(r"[\x00-\x1f]", "".join(paths)):
         raise CorruptError("the name of a file in it is overwritten")
@@ -299,7 +254,7 @@ def check_format(path: str, content: bytes) -> None:
 def check_writer(path: str, content: bytes) -> None:
     """What a newer Lance wrote may be whole although this one cannot decode it."""
     try:
-        writer = dict(manifest.fields(top(content)[WRITER]))[2].decode()
+        writer = ManifestFile(content).writer
         is_newer = compatibility.version(writer) > compatibility.version(lance.__version__)
     except (AttributeError, LookupError, TypeError, ValueError):
         return

@@ -23,7 +23,7 @@ from pathlib import Path
 
 from lance import LanceDataset
 
-from engine.safety import disk
+from engine.lancelib import disk
 
 OPTION = "local_fsync"
 WRITEBACK = 600  # seconds that the kernel gets to write a file once that is due

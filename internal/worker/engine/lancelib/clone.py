@@ -1,0 +1,96 @@
+"""A private shallow clone of a table. It reads the table's files, and its commits change nothing there."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import uuid
+from collections.abc import Iterator
+from dataclasses import replace
+
+import lance
+from lance import LanceDataset, LanceOperation, Transaction
+from lance.fragment import DataFile, DeletionFile, FragmentMetadata
+
+from engine.lancelib.table import Table, new_session
+
+
+@contextlib.contextmanager
+def cloned(table: Table, ds: LanceDataset, cache: int, folder: str = "") -> Iterator[LanceDataset]:
+    """Clone into memory, or else into what looks like an uncommitted index, so that a cleanup removes leftovers.
+
+    A clone in a given folder may lack the indexes of old writers.
+    """
+    name = uuid.uuid4()
+    if table.address != table.uri:  # the clone would commit through the table's DynamoDB, too
+        ds = lance.dataset(table.uri, ds.version, storage_options=table.options)
+
+    def clone_to(uri: str, options: dict[str, str] | None) -> LanceDataset:
+        return ds.shallow_clone(uri, ds.version, options, session=new_session(cache))
+
+    with contextlib.ExitStack() as stack:
+        clone = clone_to(folder or f"memory://{name}", {})
+        if not folder and lacks_indexes(clone, ds):
+            stack.callback(table.files.discard, f"_indices/{name}")
+            clone = clone_to(f"{table.uri}/_indices/{name}", table.options)
+        if inherited := [key for key in clone.config() if key.startswith("lance.auto_cleanup.")]:
+            clone.delete_config_keys(inherited)  # its commits must not set off a cleanup
+        yield clone
+
+
+def lacks_indexes(clone: LanceDataset, ds: LanceDataset) -> bool:
+    """From another store, Lance cannot open the vector indexes of old writers."""
+    return len(clone.describe_indices()) < len(ds.describe_indices())
+
+
+@contextlib.contextmanager
+def previewed(
+    table: Table, ds: LanceDataset, operation: LanceOperation.BaseOperation, cache: int = 0
+) -> Iterator[LanceDataset]:
+    """Yield a clone that is as the table will be after an operation."""
+    if isinstance(operation, LanceOperation.Restore):
+        with cloned(table, ds.checkout_version(operation.version), cache) as clone:
+            yield clone
+        return
+    with cloned(table, ds, cache) as clone:
+        (source,) = clone.base_paths().keys() - ds.base_paths().keys()
+        yield LanceDataset.commit(clone, Transaction(clone.version, in_base(operation, source)))
+
+
+def in_base(operation: LanceOperation.BaseOperation, base: int) -> LanceOperation.BaseOperation:
+    """Return an operation whose files are in the source of a clone."""
+    if isinstance(operation, LanceOperation.CreateIndex):
+        new = [replace(index, base_id=base) if index.base_id is None else index for index in operation.new_indices]
+        return replace(operation, new_indices=new)
+    if isinstance(operation, LanceOperation.Update):
+        return replace(
+            operation,
+            updated_fragments=[fragment_in(f, base) for f in operation.updated_fragments],
+            new_fragments=[fragment_in(f, base) for f in operation.new_fragments],
+        )
+    raise NotImplementedError(f"{type(operation).__name__} has no preview")
+
+
+def fragment_in(fragment: FragmentMetadata, base: int) -> FragmentMetadata:
+    def moved(file: DataFile) -> DataFile:
+        file = copy.copy(file)
+        if file.base_id is None:
+            file.base_id = base
+        return file
+
+    deletions = fragment.deletion_file
+    if deletions and deletions.base_id is None and deletions.path(fragment.id):
+        deletions = DeletionFile(
+            deletions.read_version,
+            deletions.id,
+            deletions.file_type,
+            deletions.num_deleted_rows,
+            base_id=base,
+            path=deletions.stored_path,
+        )
+    return replace(
+        fragment,
+        files=[moved(file) for file in fragment.files],
+        overlays=[replace(overlay, data_file=moved(overlay.data_file)) for overlay in fragment.overlays],
+        deletion_file=deletions,
+    )

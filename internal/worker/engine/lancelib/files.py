@@ -1,0 +1,289 @@
+"""Reads and writes the files below a folder or URI. Only a file that is certainly absent counts as missing."""
+
+from __future__ import annotations
+
+import bisect
+import contextlib
+import errno
+import functools
+import os
+import re
+import shutil
+import stat
+import tempfile
+import uuid
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import TypeVar
+from urllib.parse import quote
+
+import pyarrow as pa
+from lance import LanceDataset
+from lance.file import LanceFileReader, LanceFileSession, LanceFileWriter
+
+from engine.lancelib import disk, durability, errors
+from engine.outcome import Failure, Outcome
+
+# Patterns for a listing.
+DATA = "data/*"
+BLOBS = "data/*/*"
+INDEXES = "_indices/*/*"
+
+LARGEST = 1 << 40  # bytes of a file
+THREADS = 32  # for an object store
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+@dataclass(frozen=True)
+class Entry:
+    path: str
+    size: int
+    modified: float
+
+
+def open_store(uri: str, options: dict[str, str] | None) -> Store:
+    folder = disk.local(uri)
+    return LocalStore(uri, options, folder) if folder else Store(uri, options)
+
+
+@functools.lru_cache(maxsize=8)
+def client(folder: str, options: tuple[tuple[str, str], ...]) -> LanceFileSession:
+    """Return a shared client, since a new one costs as much CPU as a small job."""
+    return LanceFileSession(folder, storage_options=dict(options))
+
+
+class Store:
+    """A prefix in an object store, where each write is atomic and durable."""
+
+    def __init__(self, uri: str, options: dict[str, str] | None) -> None:
+        self.uri = uri
+        self.options = options
+
+    def _at(self, path: str) -> tuple[LanceFileSession, str]:
+        """Return a client, and the path below it. Lance takes a URI as it is, but escapes a path again."""
+        if not re.fullmatch(r"[\w./-]*", path, re.ASCII):
+            return LanceFileSession(f"{self.uri}/{quote(path)}", storage_options=self.options), ""
+        parent, _, name = self.uri.rpartition("/")
+        options = tuple((self.options or {}).items())
+        if "://" in parent and re.fullmatch(r"[\w.-]+", name, re.ASCII):
+            return client(parent, options), f"{name}/{path}"
+        return client(self.uri, options), path
+
+    def each(self, items: list[T], work: Callable[[T], R]) -> Iterator[R]:
+        """Map with as many threads as pay for work that waits for this store."""
+        pool = ThreadPoolExecutor(THREADS)
+        try:
+            yield from pool.map(work, items)
+        finally:
+            pool.shutdown(cancel_futures=True)
+
+    def under(self, folder: str) -> list[str]:
+        session, inner = self._at(folder)
+        return [str(PurePosixPath(folder, path.removeprefix(inner).lstrip("/"))) for path in session.list(inner)]
+
+    def listing(self, ds: LanceDataset, *patterns: str) -> Iterator[Entry]:
+        """List files of the table, committed or not. Only a dataset tells their times."""
+        for batch in ds.all_files():
+            for row in batch.to_pylist():
+                if any(PurePosixPath(f"/{row['path']}").match(f"/{pattern}") for pattern in patterns):
+                    yield Entry(row["path"], row["size_bytes"], row["last_modified"].timestamp())
+
+    def contains(self, path: str) -> bool:
+        session, inner = self._at(path)
+        try:
+            return session.contains(inner)
+        except (OSError, RuntimeError) as error:
+            # To those who may list only some prefixes, S3 answers 403 for a missing key.
+            if errors.says(error, errors.FORBIDDEN) and path not in self.under(path.rpartition("/")[0]):
+                return False
+            raise
+
+    def size(self, path: str) -> int | None:
+        session, inner = self._at(path)
+        try:
+            if hasattr(session, "size"):
+                return session.size(inner)
+            # Before pylance 15, only a read tells where a file ends.
+            return bisect.bisect_left(range(LARGEST), True, key=lambda offset: self._ends_before(path, offset))
+        except (OSError, RuntimeError, ValueError):
+            if self.contains(path):
+                raise
+        return None
+
+    def _ends_before(self, path: str, offset: int) -> bool:
+        try:
+            return not self.read(path, offset, 1)
+        except OSError as error:
+            if errors.says(error, errors.DENIED, errors.UNREACHABLE, errors.NO_FILE):
+                raise
+            return True
+
+    def folder_size(self, folder: str) -> int:
+        return sum(self.size(path) or 0 for path in self.under(folder))
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        session, inner = self._at(path)
+        return session.read_range(inner, offset, length) if length else b""
+
+    def reader(self, path: str, columns: list[str] | None = None) -> LanceFileReader:
+        session, inner = self._at(path)
+        return session.open_reader(inner, columns)
+
+    def writer(self, path: str, schema: pa.Schema, version: str) -> LanceFileWriter:
+        session, inner = self._at(path)
+        return session.open_writer(inner, schema=schema, version=version)
+
+    def content(self, path: str) -> bytes | None:
+        size = self.size(path)
+        return None if size is None else self.read(path, 0, size)
+
+    @contextlib.contextmanager
+    def fetched(self, path: str) -> Iterator[Path]:
+        """Yield a local file with the same content."""
+        with tempfile.TemporaryDirectory() as folder:
+            file = Path(folder, "file")
+            file.touch()
+            if self.size(path):
+                session, inner = self._at(path)
+                session.download_file(inner, file)
+            yield file
+
+    def put(self, path: str, source: Path) -> None:
+        session, inner = self._at(path)
+        session.upload_file(source, inner)
+
+    def write(self, path: str, content: bytes) -> None:
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(content)
+            file.flush()
+            self.put(path, Path(file.name))
+
+    def duplicate(self, path: str, to: str) -> None:
+        with self.fetched(path) as file:
+            self.put(to, file)
+
+    def remove(self, path: str) -> None:
+        session, inner = self._at(path)
+        session.delete_file(inner)
+
+    def discard(self, folder: str) -> None:
+        """Remove a folder that no commit has named. What stays goes with a later cleanup."""
+        with contextlib.suppress(OSError, ValueError):
+            for path in self.under(folder):
+                self.remove(path)
+
+
+class LocalStore(Store):
+    """A local folder. Its writes are made atomic and durable here."""
+
+    def __init__(self, uri: str, options: dict[str, str] | None, folder: Path) -> None:
+        super().__init__(uri, options)
+        self.folder = folder
+
+    def _at(self, path: str) -> tuple[LanceFileSession, str]:
+        file = self.folder / path
+        return LanceFileSession(str(file.parent), storage_options=self.options), file.name
+
+    def each(self, items: list[T], work: Callable[[T], R]) -> Iterator[R]:
+        return map(work, items)
+
+    def under(self, folder: str) -> list[str]:
+        def unless_missing(error: OSError) -> None:
+            if not isinstance(error, FileNotFoundError | NotADirectoryError):
+                raise error
+
+        self._check_links(folder)
+        paths = []
+        for parent, _, names in os.walk(self.folder / folder, onerror=unless_missing, followlinks=True):
+            inner = Path(parent).relative_to(self.folder)
+            paths += [str(inner / name) for name in names]
+        return paths
+
+    def listing(self, ds: LanceDataset, *patterns: str) -> Iterator[Entry]:
+        """List the temporary files of older writers, too, which Lance would hide."""
+        for pattern in patterns:
+            for path in self.folder.glob(pattern):
+                found = durability.status(path)
+                if found and stat.S_ISREG(found.st_mode):
+                    yield Entry(path.relative_to(self.folder).as_posix(), found.st_size, found.st_mtime)
+
+    def contains(self, path: str) -> bool:
+        return self.size(path) is not None
+
+    def size(self, path: str) -> int | None:
+        try:
+            return (self.folder / path).stat().st_size
+        except (FileNotFoundError, NotADirectoryError):
+            self._check_links(path)
+        return None
+
+    def _check_links(self, path: str) -> None:
+        for part in (Path(path), *Path(path).parents):
+            link = self.folder / part
+            if link.is_symlink() and not link.exists():
+                why = f"{link} links to {link.readlink()}, which is not there; mount it, or remove the link"
+                raise Failure(Outcome.UNREACHABLE, why)
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        with (self.folder / path).open("rb") as file:
+            file.seek(offset)
+            return file.read(length)
+
+    def modified(self, path: str) -> float:
+        """Return when a file was last written, or 0 if it is missing."""
+        found = durability.status(self.folder / path)
+        return found.st_mtime if found else 0
+
+    @contextlib.contextmanager
+    def fetched(self, path: str) -> Iterator[Path]:
+        yield self.folder / path
+
+    def put(self, path: str, source: Path) -> None:
+        with self._replacing(path) as temporary:
+            disk.require(self.uri, source.stat().st_size)
+            shutil.copyfile(source, temporary)
+
+    def write(self, path: str, content: bytes) -> None:
+        with self._replacing(path) as temporary:
+            temporary.write_bytes(content)
+
+    def duplicate(self, path: str, to: str) -> None:
+        with self._replacing(to) as temporary:
+            try:
+                os.link(self.folder / path, temporary)
+            except OSError:  # not every file system has hard links
+                shutil.copyfile(self.folder / path, temporary)
+
+    def remove(self, path: str) -> None:
+        (self.folder / path).unlink(missing_ok=True)
+        sync((self.folder / path).parent)
+
+    def discard(self, folder: str) -> None:
+        shutil.rmtree(self.folder / folder, ignore_errors=True)
+
+    @contextlib.contextmanager
+    def _replacing(self, path: str) -> Iterator[Path]:
+        target = self.folder / path
+        target.parent.mkdir(parents=True, exist_ok=True)
+        temporary = target.with_name(f".tmp{uuid.uuid4().hex}")
+        try:
+            yield temporary
+            sync(temporary)
+            temporary.replace(target)
+        finally:
+            temporary.unlink(missing_ok=True)
+        for parent in Path(path).parents:
+            sync(self.folder / parent)
+
+
+def sync(path: Path) -> None:
+    try:
+        with durability.opened(path) as fd:
+            os.fsync(fd)
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, *durability.UNSUPPORTED):
+            raise

@@ -1,0 +1,244 @@
+"""Reads and edits what pylance does not show of a manifest, such as feature flags and ignored index segments."""
+
+from __future__ import annotations
+
+import struct
+import uuid
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from lance import LanceDataset
+
+from engine.lancelib.private import bitmap, serialized_manifest
+from engine.lancelib.protobuf import delimited, fields, mapped, numbers, numeric, padded, repeated, replaced
+from engine.lancelib.table import Table
+
+# Fields of the protobuf message Manifest.
+FRAGMENTS = 2
+VERSION = 3
+INDEX_SECTION = 6
+TIMESTAMP = 7
+READER_FLAGS = 9
+WRITER_FLAGS = 10
+LAST_FRAGMENT = 11  # the highest id that was ever used
+TRANSACTION_FILE = 12
+WRITER = 13
+CONFIG = 16
+BASES = 18
+BRANCH = 20
+TRANSACTION_SECTIONS = (21, 23)
+# Of DataFragment, DataFile and BasePath.
+FILES = 2
+FILE_PATH = 1
+FILE_SIZE = 6
+FILE_BASE = 7
+BASE_ID = 1
+BASE_PATH = 4
+# Of IndexMetadata.
+SEGMENT_ID = 1
+SEGMENT_FIELDS = 2
+SEGMENT_NAME = 3
+SEGMENT_COVERAGE = 5
+SEGMENT_DETAILS = 6
+SEGMENT_BASE = 9
+SEGMENT_FILES = 10
+
+LENGTH = 4  # bytes before each message of the file
+FOOTER = 16  # bytes
+MAGIC = b"LANC"
+NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
+LAST_VERSION = 2**64 - 1
+HINT = "_versions/latest_version_hint.json"
+
+
+@dataclass(frozen=True)
+class Flags:
+    """The features that a library must know to read a table, and to write it."""
+
+    reader: int = 0
+    writer: int = 0
+
+    def __or__(self, other: Flags) -> Flags:
+        return Flags(self.reader | other.reader, self.writer | other.writer)
+
+    def __sub__(self, other: Flags) -> Flags:
+        return Flags(self.reader & ~other.reader, self.writer & ~other.writer)
+
+
+BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
+# Each commit of pylance 15 derives this from the table's indexes, also from those that Lance 14 maintains without it.
+ROW_ADDRESS_INDEXES = Flags(writer=1 << 18)
+
+
+def flags(ds: LanceDataset) -> Flags:
+    found = top(ds)
+    return Flags(found.get(READER_FLAGS, 0), found.get(WRITER_FLAGS, 0))
+
+
+def segments(table: Table, ds: LanceDataset) -> dict[str, str]:
+    """Return the name of the index for the id of each segment."""
+    return {uid: entry.get(SEGMENT_NAME, b"").decode() for uid, entry in entries(table, ds).items()}
+
+
+def entries(table: Table, ds: LanceDataset) -> dict[str, dict[int, Any]]:
+    """Return the fields of the IndexMetadata for the id of each segment."""
+    offset = top(ds).get(INDEX_SECTION)
+    if offset is None:
+        return {}
+    path = f"_versions/{LAST_VERSION - ds.version:020}.manifest"
+    try:
+        length = table.files.read(path, offset, LENGTH)
+    except OSError as error:
+        older = f"_versions/{ds.version}.manifest"  # the first naming scheme
+        if not table.files.contains(older):
+            raise error from None
+        path = older
+        length = table.files.read(path, offset, LENGTH)
+    size = int.from_bytes(length, "little")
+    section = table.files.read(path, offset + LENGTH, size) if size else b""
+    found = [dict(fields(entry)) for number, entry in fields(section) if number == 1]
+    return {str(uuid.UUID(bytes=dict(fields(e[SEGMENT_ID]))[1])): e for e in found}
+
+
+def top(ds: LanceDataset) -> dict[int, Any]:
+    return dict(fields(serialized_manifest(ds)))
+
+
+def with_setting(ds: LanceDataset, key: str, value: str) -> bytes:
+    """Return the manifest with one more entry in its config."""
+    return serialized_manifest(ds) + delimited(CONFIG, delimited(1, key.encode()) + delimited(2, value.encode()))
+
+
+def with_files_in(ds: LanceDataset, folder: str, sizes: dict[str, int]) -> bytes:
+    """Return the manifest with some data files, given by their new sizes, in another base. The last value counts."""
+    base = max(ds.base_paths(), default=0) + 1
+
+    def moved(file: bytes) -> bytes:
+        size = sizes.get(dict(fields(file))[FILE_PATH].decode())
+        return file if size is None else file + numeric(FILE_SIZE, size) + numeric(FILE_BASE, base)
+
+    changed = mapped(serialized_manifest(ds), FRAGMENTS, lambda fragment: mapped(fragment, FILES, moved))
+    return changed + delimited(BASES, numeric(BASE_ID, base) + delimited(BASE_PATH, folder.encode()))
+
+
+def version_of(path: str) -> int:
+    number = int(path.removeprefix("_versions/").removesuffix(".manifest"))
+    return min(number, 2**64 - 1 - number)  # newer writers count down
+
+
+def format_of(footer: bytes) -> tuple[int, int] | None:
+    """Return the major and minor version at the end of a file of Lance."""
+    return struct.unpack("<HH", footer[-8:-4]) if len(footer) >= FOOTER and footer.endswith(MAGIC) else None
+
+
+def path_like(other: str, version: int) -> str:
+    """Return the path of a manifest, in the folder and the naming scheme of another."""
+    folder, _, name = other.rpartition("/")
+    counts_down = int(name.removesuffix(".manifest")) > LAST_VERSION // 2
+    return f"{folder}/{LAST_VERSION - version if counts_down else version}.manifest"
+
+
+@dataclass(frozen=True)
+class StoredSegment:
+    id: str
+    name: str
+    base: int | None
+    fields: tuple[int, ...]
+    fragments: frozenset[int]
+    files: dict[str, int]  # with their sizes; old writers list none
+
+    @classmethod
+    def parse(cls, entry: bytes) -> StoredSegment:
+        found = dict(fields(entry))
+        listed = [dict(fields(file)) for file in repeated(entry, SEGMENT_FILES)]
+        sizes = {file[1].decode(): file.get(2, 0) for file in listed}
+        return cls(
+            id=str(uuid.UUID(bytes=dict(fields(found[SEGMENT_ID]))[1])),
+            name=found.get(SEGMENT_NAME, b"").decode(),
+            base=found.get(SEGMENT_BASE),
+            fields=tuple(numbers(found.get(SEGMENT_FIELDS, b""))),
+            fragments=frozenset(bitmap(found[SEGMENT_COVERAGE]) if found.get(SEGMENT_COVERAGE) else []),
+            files=sizes or external_details(found.get(SEGMENT_DETAILS, b"")),
+        )
+
+
+def external_details(details: bytes) -> dict[str, int]:
+    """Return the file, with its size, in which a large fragment reuse index keeps its details."""
+    packed = dict(fields(details))  # a protobuf Any
+    if not packed.get(1, b"").endswith(b"FragmentReuseIndexDetails"):
+        return {}
+    content = dict(fields(packed.get(2, b"")))
+    file = dict(fields(content.get(2, b"")))  # its path, offset and size
+    return {file[1].decode(): file.get(2, 0) + file.get(3, 0)} if file else {}
+
+
+class ManifestFile:
+    """The bytes of a manifest: its sections, then the message that has their offsets, then the footer."""
+
+    def __init__(self, content: bytes) -> None:
+        self.content = content
+        self._start = int.from_bytes(content[-FOOTER:-8], "little")
+        self.message = self._section(self._start)
+        self.fields = dict(fields(self.message))
+
+    def _section(self, offset: int | None) -> bytes:
+        if offset is None:
+            return b""
+        start = offset + LENGTH
+        return self.content[start : start + int.from_bytes(self.content[offset:start], "little")]
+
+    @property
+    def version(self) -> int:
+        return int(self.fields.get(VERSION, 0))
+
+    @property
+    def flags(self) -> Flags:
+        return Flags(self.fields.get(READER_FLAGS, 0), self.fields.get(WRITER_FLAGS, 0))
+
+    @property
+    def committed(self) -> float:
+        """Return when it was committed, by the writer's clock."""
+        stamp = dict(fields(self.fields.get(TIMESTAMP, b"")))
+        return float(stamp.get(1, 0) + stamp.get(2, 0) / 1e9)
+
+    @property
+    def writer(self) -> str:
+        """Return the version of Lance that wrote it. The oldest ones note none."""
+        return str(dict(fields(self.fields.get(WRITER, b""))).get(2, b"").decode())
+
+    @property
+    def transaction_file(self) -> str:
+        return str(self.fields.get(TRANSACTION_FILE, b"").decode())
+
+    def inline_transaction(self) -> bytes:
+        """Return the copy of the transaction file that newer writers include."""
+        return next((self._section(self.fields[n]) for n in TRANSACTION_SECTIONS if n in self.fields), b"")
+
+    def fragments(self) -> list[bytes]:
+        return repeated(self.message, FRAGMENTS)
+
+    def segments(self) -> list[StoredSegment]:
+        return [StoredSegment.parse(entry) for entry in repeated(self._section(self.fields.get(INDEX_SECTION)), 1)]
+
+    def with_message(self, message: bytes) -> ManifestFile:
+        length = len(message).to_bytes(LENGTH, "little")
+        return ManifestFile(self.content[: self._start] + length + message + self.content[-FOOTER:])
+
+    def with_fields(self, values: Mapping[int, int | bytes | None]) -> ManifestFile:
+        return self.with_message(replaced(self.message, values))
+
+    def without_flags(self, unwanted: Flags) -> ManifestFile:
+        """Clear writer flags. The file keeps its size, which readers may have seen."""
+        others = replaced(self.message, {WRITER_FLAGS: None})
+        field = numeric(WRITER_FLAGS, (self.flags - unwanted).writer)
+        return self.with_message(others + padded(field, len(self.message) - len(others)))
+
+
+def stored(table: Table, version: int) -> tuple[str, ManifestFile]:
+    """Read the manifest of a version, and return its path too."""
+    for name in (LAST_VERSION - version, version):
+        path = f"_versions/{name}.manifest"
+        if content := table.files.content(path):
+            return path, ManifestFile(content)
+    raise FileNotFoundError(f"the manifest of version {version} is gone")

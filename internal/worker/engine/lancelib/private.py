@@ -1,0 +1,31 @@
+"""The private parts of pylance that the engine uses. Any release may change them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any
+
+import lance
+import pyarrow as pa
+from lance import LanceDataset
+
+
+def serialized_manifest(ds: LanceDataset) -> bytes:
+    return ds._ds.serialized_manifest()
+
+
+def take_rows(ds: LanceDataset, ids: list[int], columns: Any) -> pa.Table:
+    return ds._take_rows(ids, columns)
+
+
+def allow_uncommitted_json() -> None:
+    """Add JSON to pylance's list of types that Lance builds uncommitted. The self-test shows if this works."""
+    listed = LanceDataset._is_segment_native_scalar_index_type
+    LanceDataset._is_segment_native_scalar_index_type = staticmethod(  # type: ignore[method-assign]
+        lambda index_type: listed(index_type) or getattr(index_type, "index_type", "") == "json"
+    )
+
+
+def bitmap(content: bytes) -> Collection[int]:
+    """Decode a Roaring bitmap. The module is new in pylance 15, and older ones must be able to import this one."""
+    return lance.bitmap.Bitmap._from_bytes(content)  # type: ignore[attr-defined, no-any-return]

@@ -1,0 +1,55 @@
+"""Reads transactions, and names their parts."""
+
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+from lance import Index, LanceDataset, LanceOperation, Transaction
+
+from engine.lancelib import protobuf
+
+# Fields of the protobuf message Transaction. Each operation has one.
+READ_VERSION = 1
+ID = 2
+FIRST_OPERATION = 100
+RESTORE = 106
+RESERVE_FRAGMENTS = 107
+CLONE = 113
+CLONE_PARENT = 2
+
+
+def read(ds: LanceDataset, version: int) -> Transaction | None:
+    """Read the transaction that made a version. Some have none that can be read, and those are never a job's."""
+    try:
+        return ds.read_transaction(version)
+    except TypeError:  # pylance before 15 cannot show the compaction of an indexed table
+        return None
+
+
+def derive(job: str, word: str) -> str:
+    return str(uuid.uuid5(uuid.UUID(job), word))
+
+
+def stub(uid: str, name: str) -> Index:
+    """Name an index that a commit removes; the rest does not matter."""
+    none: Any = set()  # pylance 15 declares a Bitmap, which older ones lack
+    return Index(uuid=uid, name=name, fields=[], dataset_version=0, fragment_ids=none, index_version=0)
+
+
+def added(tx: Transaction) -> list[Index]:
+    return getattr(tx.operation, "new_indices", [])
+
+
+def removed(tx: Transaction) -> list[Index]:
+    return getattr(tx.operation, "removed_indices", [])
+
+
+def parent_branch(content: bytes) -> str | None:
+    """Read from a branch's first transaction where it began. None is the main branch."""
+    clone = dict(protobuf.fields(content))[CLONE]
+    return dict(protobuf.fields(clone)).get(CLONE_PARENT, b"").decode() or None
+
+
+def no_change() -> LanceOperation.CreateIndex:
+    return LanceOperation.CreateIndex([], [stub(str(uuid.uuid4()), "__lancemaster_nothing")])
