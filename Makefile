@@ -201,13 +201,15 @@ fuzz: ## Run every fuzz target; FOR=10s
 
 ##@ Integration tests
 
-# Both build only scalar and text indexes, so nothing in them depends on training.
-.PHONY: smoke smoke-run smoke-twin
-smoke: smoke-run smoke-twin ## One real `lancemaster run` and one twin history, as the gate runs them
+# They build only scalar and text indexes, so nothing in them depends on training.
+.PHONY: smoke smoke-run smoke-twin smoke-histories
+smoke: smoke-run smoke-twin smoke-histories ## One real `lancemaster run`, one twin history and some repairs, as the gate runs them
 smoke-run: build pylance
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 10m -run '^TestRun$$/^files$$' ./internal/test/real/
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --seed 3 --only '^narrow-'
+smoke-histories: hypothesis $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
+	$(HISTORIES) '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --file internal/test/histories/smoke.txt --keep-going
 
 .PHONY: e2e
 e2e: build ## One master with scripted backends
@@ -251,8 +253,8 @@ compatibility: pylance $(MEASURED:=/done) ## Measure what harms each LanceDB rel
 
 # Some old releases hang at random, so only a sample must give the shipped findings every time.
 .PHONY: compatibility-sample
-compatibility-sample: ## Check that one release still gives the findings of that table
-	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1' ONLY='0.37.1 (BTREE|IVF_SQ)'
+compatibility-sample: ## Check that one release still gives the findings of that table, and that repair and undo do it no harm
+	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1' ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo)'
 	git diff --exit-code -- '*/compatibility.json'
 
 $(BIN)/twins/lancedb-%/done:
@@ -503,7 +505,7 @@ ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 
 # All that the gate downloads and builds, so that it can do so at once.
 .PHONY: gate-tools
-gate-tools: build python-linters $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
+gate-tools: build python-linters hypothesis $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 
 .PHONY: nightly
 nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 12)

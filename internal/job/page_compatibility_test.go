@@ -130,6 +130,11 @@ To save time, several features are first tried on one table, and one by one only
 column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
 plain build. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
 
+Repair and undo are tried with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
+table has the application's BTREE, BITMAP, full-text and vector indexes, with and without stable row ids. The cases drop a fragment,
+roll back an upsert, recover a compaction, replace a manifest with and without its transaction, rebuild the indexes, and undo a drop,
+a build and a repair. ` + "`ONLY='repair|undo'`" + ` runs only these.
+
 Not measured:
 
 - clients in other languages, and Lance versions that no LanceDB release contains;

@@ -12,7 +12,7 @@ from typing import Any
 import lancedb.index
 
 import rows
-from cases import STABLE, VECTORS, Case
+from cases import COMMON, STABLE, VECTORS, Case
 from probes import Probes
 
 FRAGMENT = 170  # rows
@@ -54,6 +54,35 @@ def index(path: Path, case: Case) -> None:
             table.create_scalar_index(column, index_type=case.type)
 
 
+def common_index(path: Path, case: Case) -> None:
+    """Build one of the indexes that share a table of texts, with LanceDB's defaults."""
+    table = opened(path)
+    column = COMMON[case.type]
+    if case.type in VECTORS:
+        # The oldest releases lack the type, and build an IVF_PQ.
+        kind = {"index_type": case.type} if hasattr(lancedb.index, "IvfFlat") else {"num_sub_vectors": 4}
+        table.create_index(vector_column_name=column, num_partitions=1, **kind)
+    elif case.type == "INVERTED":
+        table.create_fts_index(column, use_tantivy=False)
+    else:
+        table.create_scalar_index(column, index_type=case.type)
+
+
+def upsert(path: Path, case: Case) -> None:
+    new = [rows.row(case, key, key + 7001) for key in range(100, 130)]
+    merge = opened(path).merge_insert("id").when_matched_update_all().when_not_matched_insert_all()
+    merge.execute(rows.arrow(case, new))
+
+
+def delete_second_fragment(path: Path, _: Case) -> None:
+    opened(path).delete(f"id >= {FRAGMENT} AND id < {2 * FRAGMENT}")
+
+
+def optimize(path: Path, _: Case) -> None:
+    table = opened(path)
+    (getattr(table, "optimize", None) or table.compact_files)()
+
+
 def grow(path: Path, case: Case) -> None:
     Probes(case, opened(path)).grow()
 
@@ -72,7 +101,8 @@ def append(path: Path, case: Case) -> None:
 
 def main() -> None:
     warnings.simplefilter("ignore")
-    functions = {function.__name__: function for function in (fill, create, index, grow, probe, read, append)}
+    offered = (fill, create, index, common_index, upsert, delete_second_fragment, optimize, grow, probe, read, append)
+    functions = {function.__name__: function for function in offered}
     for line in sys.stdin:
         name, path, case = json.loads(line)
         try:

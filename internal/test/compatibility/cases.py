@@ -20,6 +20,8 @@ REWRITTEN_APART = (*VECTORS, "BITMAP")
 # The column that each other type is for.
 COLUMNS = {"LABEL_LIST": "labels", "NGRAM": "text", "FM": "text", "INVERTED": "text", "MINHASHLSH": "text"}
 COLUMNS |= {"JSON": "json", "RTREE": "geometry"}
+# The types that repair and undo are tried with, and their columns.
+COMMON = {"BTREE": "id", "BITMAP": "kind", "INVERTED": "value", "IVF_FLAT": "vector"}
 TEXT_FEATURES = (
     "column=json",
     "column=list",

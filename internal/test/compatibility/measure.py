@@ -18,6 +18,7 @@ sys.path.insert(0, str(Path(__file__).parents[2] / "worker"))
 import lance
 
 import findings
+import repairs
 from cases import CASES, Case
 from client import Client
 from engine.lancelib import manifest
@@ -85,12 +86,19 @@ def main() -> None:
     args = parser.parse_args()
     newest_first = sorted(args.environments, key=lambda e: findings.order(findings.version(e.name)), reverse=True)
     work = {e: [case for case in CASES if re.search(args.only, f"{e.name} {case}")] for e in newest_first}
-    if work and not any(work.values()):
+    scenarios = {(e, case): repairs.selected(e, case, args.only) for e in newest_first for case in repairs.TABLES}
+    if work and not any(work.values()) and not any(scenarios.values()):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
             measure(environment, cases, args.verbose)
     findings.write(findings.TABLE, findings.table())
+    harmful = 0
+    for (environment, case), names in scenarios.items():
+        if names:
+            harmful += repairs.check(environment, case, names)
+    if harmful:
+        sys.exit(f"{harmful} repairs or undos have failed or done harm")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import importlib
 import json
+import pkgutil
 import subprocess
 import sys
 import uuid
@@ -18,7 +19,7 @@ NEW_TEXT_FORMAT = 4  # the first Lance that reads it
 # Wait for no writer, start no process to decode, and time few queries.
 SETTINGS = {
     "integrity.survey.QUIET": 0,
-    "integrity.sandbox.used": contextlib.nullcontext,
+    "integrity.repair.sandbox.used": contextlib.nullcontext,
     "safety.writers.PATIENCE": 0,
     "safety.writers.POLL": 0,
     "quality.truth.QUERIES": 10,
@@ -41,7 +42,7 @@ def load(revision: str, folder: Path) -> None:
     importlib.import_module("engine.operations")
     for setting, value in SETTINGS.items():
         path, _, name = setting.rpartition(".")
-        module = importlib.import_module(f"engine.{path}")
+        module = pkgutil.resolve_name(f"engine.{path}")
         assert hasattr(module, name), f"the engine has no {setting}"
         setattr(module, name, value)
 

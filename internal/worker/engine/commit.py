@@ -61,13 +61,18 @@ def check(job: Job, ds: LanceDataset, change: Change, *, exempt: Collection[Guar
         Guard.FOREIGN_INDEXES: lambda: readers.check_foreign_indexes(job, change.foreign_harm),
         Guard.BRANCHES: lambda: autocleanup.check_branches(ds, change.commits),
         Guard.AUTO_CLEANUP: lambda: autocleanup.check(job, ds, change.commits, change.operation),
-        Guard.DISK: lambda: disk.require(job.table.uri, change.size) if change.size else None,
+        Guard.DISK: lambda: check_space(job, change.size),
         Guard.MEMWAL: lambda: memwal.check(job, ds, change.read, change.operation),
         Guard.FEATURE_FLAGS: lambda: flags.check(job, change.added_flags),
     }
     for guard in Guard:
         if guard not in exempt:
             guards[guard]()
+
+
+def check_space(job: Job, size: int) -> None:
+    if size:  # a manifest alone may use the reserve, or a full disk would stop drops and repairs
+        disk.require(job.table.uri, size)
 
 
 def prepare(
@@ -84,7 +89,7 @@ def prepare(
     """
     table = job.table
     newest = table.open()
-    needless = flags.needless(job, indexes_of) if indexes_of is not None else Flags()
+    needless = flags.needless(job, manifest.flags(indexes_of)) if indexes_of is not None else Flags()
     change = Change(
         foreign_harm="" if isinstance(tx.operation, LanceOperation.CreateIndex) else MOVES_ROWS,
         added_flags=lambda: flags.of_operation(job, ds, newest, tx.operation) - needless,

@@ -3,7 +3,8 @@
 Standard input carries a request, later perhaps a line that allows its commit, and after the result the next request.
 When it closes, the worker is gone, and this process ends at once. Each line of standard output has an event: "memory"
 (the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
-committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), and at last "result".
+committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
+for a download, and gets a line in answer), and at last "result".
 """
 
 from __future__ import annotations
@@ -127,6 +128,11 @@ class Result(TypedDict, total=False):
     does: list[str]
 
 
+class Download(TypedDict, total=False):
+    found: bool
+    error: str
+
+
 class Supervisor:
     """Hears how a job goes. This one ignores it, and allows every commit."""
 
@@ -136,6 +142,10 @@ class Supervisor:
     def checkpoint(self) -> None: ...
     def ready(self) -> None: ...
     def again(self) -> None: ...
+
+    def object_version(self, uri: str, skip: int, to: str) -> Download:
+        """Download an earlier version of an object, after skipping so many newer ones. pylance cannot."""
+        return {"found": False}
 
 
 class Pipes(Supervisor):
@@ -186,3 +196,7 @@ class Pipes(Supervisor):
 
     def again(self) -> None:
         self._tell("again")
+
+    def object_version(self, uri: str, skip: int, to: str) -> Download:
+        self._tell("object_version", uri=uri, skip=skip, to=to)
+        return cast(Download, json.loads(self._lines.get()))

@@ -45,7 +45,7 @@ def find(table: Table, index: str | None, error: BaseException) -> str | None:
             return None
         suspects = files_read(head, index)
         found = in_structure(roots, list(suspects), error) or by_decoding(head, list(suspects), error)
-        if found and found[0] in files_read(History(roots).newest(), index):
+        if found and found[1].proven and found[0] in files_read(History(roots).newest(), index):
             return described(*found, suspects[found[0]])
     return None
 
@@ -87,7 +87,7 @@ def by_decoding(head: Version, suspects: list[File], error: BaseException) -> Fo
     named = [file for file in suspects if file.path in str(error) and errors.says(error, errors.UNDECODABLE)]
     named += [file for file in indexes if file.path.split("/")[1] in str(error)]
     if named:
-        return named[0], Damage("corrupt", brief(error), decoded=True)
+        return named[0], Damage("corrupt", brief(error), decoded=True, proven=errors.proves_damage(error))
     for fragment in reversed(head.fragments.values()):
         if time.monotonic() < deadline and (found := Reader(head).check([fragment])):
             return found.popitem()

@@ -9,7 +9,7 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.diagnosis import described
 from engine.damage.reading import Reader
-from engine.damage.structure import CorruptError, Damage, File, inspect
+from engine.damage.structure import CorruptError, Damage, File, inspect, unchecked
 from engine.damage.versions import History, Roots, Version
 from engine.job import Job
 from engine.outcome import Failure, Outcome
@@ -70,4 +70,6 @@ def refuse(version: Version, damages: dict[File, Damage], before: str) -> None:
     needed = {file for fragment in head.fragments.values() for file in head.files_of(fragment)}
     for file, damage in damages.items():
         if file in needed:
+            if not damage.proven:
+                raise unchecked(before + file.path, damage.detail)
             raise Failure(Outcome.DAMAGED, before + described(file, damage))

@@ -37,12 +37,15 @@ def read_all(store: Store) -> list[Ref]:
 
 
 def read(store: Store, path: str) -> Ref | None:
+    return parse(store.uri, path, store.content(path))
+
+
+def parse(root: str, path: str, content: bytes | None) -> Ref | None:
     named = re.fullmatch(r"_refs/(tags|branches)/(.+)\.json", path)
-    content = store.content(path) if named else None
     if not named or content is None:
         return None
     kind, key = KINDS[named[1]]
-    file, name = File(store.uri, path, kind), unquote(named[2])
+    file, name = File(root, path, kind), unquote(named[2])
     try:
         found = json.loads(content)
         if isinstance(found, dict) and isinstance(found.get(key), int):

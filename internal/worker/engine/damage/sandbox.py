@@ -56,7 +56,7 @@ class Sandbox:
                 raise CorruptError("Lance crashes when it decodes this") from None
             raise Failure(Outcome.FAILED, f"the process that decodes ended with status {status}", retry=True) from None
         if how != RETURNED:
-            raise CorruptError(value) if how == CORRUPT else RuntimeError(value)
+            raise CorruptError(*value) if how == CORRUPT else RuntimeError(value)
         return value
 
 
@@ -88,8 +88,10 @@ def serve() -> None:
         function, args, kwargs = pickle.load(sys.stdin.buffer)
         try:
             answer = RETURNED, function(*args, **kwargs)
+        except CorruptError as error:
+            answer = CORRUPT, (str(error), error.proven)
         except BaseException as error:  # a panic in Lance is no Exception
-            answer = CORRUPT if isinstance(error, CorruptError) else FAILED, str(error)
+            answer = FAILED, str(error)
         pickle.dump(answer, answers)
         answers.flush()
 

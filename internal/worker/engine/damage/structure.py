@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 import pyarrow as pa
 
 from engine.lancelib import protobuf, transactions
-from engine.lancelib.errors import NO_DAMAGE, brief
+from engine.lancelib.errors import NO_DAMAGE, brief, proves_damage
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, MAGIC, format_of
 from engine.lancelib.private import bitmap
-from engine.outcome import Failure
+from engine.outcome import Failure, Outcome
 
 WITH_FOOTER = (".lance", ".idx", ".manifest")
 SECOND_FORMAT = (0, 3)  # the first version in its footer
@@ -38,13 +38,26 @@ class Damage:
     detail: str
     decoded: bool = False  # the file's structure is whole
     offsets: frozenset[int] | None = None  # of the rows in their fragment, if it is known that only they are affected
+    proven: bool = True  # or else the file could not be checked
 
 
 class CorruptError(Exception):
     """The bytes of a file cannot be decoded."""
 
+    def __init__(self, detail: str, proven: bool = True) -> None:
+        super().__init__(detail)
+        self.proven = proven
+
     def damage(self) -> Damage:
-        return Damage("corrupt", str(self), decoded=True)
+        return Damage("corrupt", str(self), decoded=True, proven=self.proven)
+
+
+def unchecked(name: str, why: str) -> Failure:
+    return Failure(
+        Outcome.REFUSED,
+        f"{name} could not be checked: {why}; if the application can read it, upgrade lancemaster and its pylance; "
+        "if not, repair with --from COPY, or move the file away and repair",
+    )
 
 
 @contextmanager
@@ -59,7 +72,7 @@ def decoding(only: str = "") -> Iterator[None]:
             raise
         if isinstance(error, Exception) and not re.search(only, str(error)):
             raise
-        raise CorruptError(brief(error)) from error
+        raise CorruptError(brief(error), proves_damage(error)) from error
 
 
 def inspect(store: Store, file: File) -> Damage | None:

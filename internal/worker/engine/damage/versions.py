@@ -6,18 +6,19 @@ import bisect
 import functools
 import json
 import re
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 import lance
 from lance import LanceDataset, Transaction
-from lance.fragment import FragmentMetadata
+from lance.fragment import DeletionFile, FragmentMetadata, LanceFragment
 
-from engine.damage.structure import CorruptError, File, decoding
+from engine.damage.structure import CorruptError, File, decoding, unchecked
 from engine.lancelib import disk
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import HINT, NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, version_of
+from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.safety import compatibility
@@ -91,7 +92,8 @@ def small_session() -> lance.Session:
 class Version:
     def __init__(self, history: History, ds: LanceDataset, stored: ManifestFile) -> None:
         self.history = history
-        self.ds = ds
+        self.ds = ds  # reads the rows
+        self._metadata = ds
         self.number = ds.version
         self.manifest = stored
         self.fragments = history.fragments_of(ds, stored)
@@ -139,7 +141,7 @@ class Version:
     def transaction(self) -> Transaction | None:
         try:
             with decoding():
-                return self.ds.read_transaction(self.number)
+                return self._metadata.read_transaction(self.number)
         except CorruptError:
             return None
 
@@ -161,7 +163,8 @@ class History:
         self.hint = self._read_hint()  # before the listing, since a commit writes it after its manifest
         self.manifests = self.list()
         self.whole = sorted(self.manifests)  # the survey takes out those that are damaged
-        self.spares: dict[int, Table] = {}  # where to open a version whose manifest is whole only in a copy
+        self.staged: dict[int, Staged] = {}  # stand in for damaged manifests
+        self.uncounted: set[int] = set()  # fragments whose rows neither the manifest nor their files tell
         self._session = small_session()
         self._decoded: dict[bytes, FragmentMetadata] = {}  # the fragments of the last version that was opened
         self.open = functools.lru_cache(KEPT)(self._open)
@@ -181,15 +184,22 @@ class History:
         return found
 
     def locate(self, number: int) -> Location:
-        table = self.spares.get(number, self.table)
-        return Location(table.address, number, table.options)
+        return Location(
+            self.staged[number].address if number in self.staged else self.table.address, number, self.table.options
+        )
+
+    def stand_in(self, staged: Staged) -> None:
+        self.staged[staged.manifest.version] = staged
+        self.whole = sorted({*self.whole, staged.manifest.version})
+        self.open.cache_clear()
 
     def _open(self, number: int) -> Version:
         """Open a version, or raise CorruptError."""
-        table = self.spares.get(number, self.table)
-        path = self.manifests[number].path.removeprefix(self.prefix)
-        content = table.files.content(path) if number in self.spares else None
-        content = content or self.roots.own.content(self.prefix + path)
+        if staged := self.staged.get(number):
+            version = Version(self, staged.ds, staged.manifest)
+            version.ds = self.locate(number).open()
+            return version
+        content = self.roots.own.content(self.manifests[number].path)
         if content is None:
             raise CorruptError("it is missing")
         check_format(self.manifests[number].path, content)
@@ -204,6 +214,8 @@ class History:
             if re.search(NEWER, str(error)):
                 raise newer(self.manifests[number].path, "needs a newer Lance") from error
             check_writer(self.manifests[number].path, content)
+            if isinstance(error, CorruptError) and not error.proven:
+                raise unchecked(self.manifests[number].path, str(error)) from error
             raise
 
     def fragments_of(self, ds: LanceDataset, stored: ManifestFile) -> dict[int, FragmentMetadata]:
@@ -212,10 +224,46 @@ class History:
         messages = stored.fragments()
         if len(messages) != len(fragments):
             return {f.fragment_id: f.metadata for f in fragments}
-        new = {m: f.metadata for m, f in zip(messages, fragments, strict=True) if m not in self._decoded}
+        new = {m: self._counted(f, stored) for m, f in zip(messages, fragments, strict=True) if m not in self._decoded}
         check_names(file.path for f in new.values() for file in f.files)
         self._decoded = {message: new.get(message) or self._decoded[message] for message in messages}
         return {f.id: f for f in self._decoded.values()}
+
+    def _counted(self, fragment: LanceFragment, stored: ManifestFile) -> FragmentMetadata:
+        """Take the row counts from the files where an early writer noted none, or wrong ones."""
+        found = fragment.metadata
+        deletions = found.deletion_file
+        if (
+            stored.writer
+            and found.physical_rows is not None
+            and (not deletions or deletions.num_deleted_rows is not None)
+        ):
+            return found
+        rows = deleted = 0
+        try:
+            with decoding():
+                rows, deleted = fragment.physical_rows, fragment.num_deletions
+        except CorruptError:
+            self.uncounted.add(found.id)
+        if deletions:
+            deletions = DeletionFile(
+                deletions.read_version, deletions.id, deletions.file_type, deleted, deletions.base_id
+            )
+        return replace(found, physical_rows=rows, deletion_file=deletions)
+
+    def since(self, first: int, last: int) -> Sequence[Version] | None:
+        """Return the versions after one and up to another, unless one of them is lost."""
+        found = []
+        for number in range(first + 1, last + 1):
+            version = self.at(number)
+            if not version:
+                return None
+            found.append(version)
+        return found
+
+    def last_stored(self) -> Version | None:
+        """Return the newest version whose own manifest is whole."""
+        return self.at(max(set(self.whole) - self.staged.keys(), default=0))
 
     def newest(self) -> Version:
         return self.open(max(self.whole))
@@ -255,15 +303,20 @@ def check_writer(path: str, content: bytes) -> None:
     """What a newer Lance wrote may be whole although this one cannot decode it."""
     try:
         writer = ManifestFile(content).writer
-        is_newer = compatibility.version(writer) > compatibility.version(lance.__version__)
     except (AttributeError, LookupError, TypeError, ValueError):
         return
-    if is_newer:
+    if is_newer(writer):
         raise newer(path, f"was written by Lance {writer}")
+
+
+def is_newer(writer: str) -> bool:
+    release = re.match(r"\d+\.\d+", writer)
+    return release is not None and compatibility.version(release[0]) > compatibility.version(lance.__version__)
 
 
 def newer(path: str, what: str) -> Failure:
     return Failure(
         Outcome.REFUSED,
-        f"{path} {what}, which pylance {lance.__version__} cannot judge; upgrade lancemaster and its pylance",
+        f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}; "
+        "upgrade lancemaster and its pylance",
     )

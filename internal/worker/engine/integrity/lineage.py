@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Collection
+
 from lance import LanceOperation
 from lance.fragment import FragmentMetadata
 
@@ -27,6 +30,7 @@ class Marks:
 
     def __init__(self, old: Version) -> None:
         self._old = {file.path: f for f in old.fragments.values() for file in f.files}
+        self._version = old
         self._moved: dict[str, bytes] = {}
 
     def rewrite(self, version: Version, old: list[FragmentMetadata], new: list[FragmentMetadata]) -> None:
@@ -37,24 +41,41 @@ class Marks:
 
     def count(self, version: Version, fragment: FragmentMetadata) -> int:
         if same := next((self._old[f.path] for f in fragment.files if f.path in self._old), None):
-            return min(same.num_rows, fragment.num_rows)
+            return min(same.num_rows, fragment.num_rows - len(self._undeleted(same, version, fragment)))
         return self._live(version, fragment).count(SHARED) if self._marks(fragment) else 0
+
+    def _undeleted(self, same: FragmentMetadata, version: Version, fragment: FragmentMetadata) -> set[int]:
+        """Return the rows that the old version has deleted, and that a restore has brought back."""
+        if not same.deletion_file or self._version.deletion_file(same) == version.deletion_file(fragment):
+            return set()
+        try:
+            return set(deletions(self._version, same)).difference(deletions(version, fragment))
+        except CorruptError:
+            return set()
 
     def _marks(self, fragment: FragmentMetadata) -> bytes:
         return next((self._moved[f.path] for f in fragment.files if f.path in self._moved), b"")
 
     def _live(self, version: Version, fragment: FragmentMetadata) -> bytes:
-        if any(file.path in self._old for file in fragment.files):
-            return SHARED * fragment.num_rows
         marks = self._marks(fragment) or NEW * fragment.physical_rows
+        if same := next((self._old[f.path] for f in fragment.files if f.path in self._old), None):
+            undeleted = self._undeleted(same, version, fragment)
+            if not undeleted:
+                return SHARED * fragment.num_rows
+            marks = b"".join(NEW if offset in undeleted else SHARED for offset in range(fragment.physical_rows))
         if not fragment.num_deletions or SHARED not in marks or NEW not in marks:
             return marks[: fragment.num_rows]
-        file = version.deletion_file(fragment)
-        try:
-            if file:
-                deleted = deleted_rows(file.path, version.history.roots[file.root].content(file.path) or b"")
-                return bytes(mark for offset, mark in enumerate(marks) if offset not in deleted)
-        except CorruptError:
-            pass
+        with contextlib.suppress(CorruptError):
+            deleted = deletions(version, fragment)
+            return bytes(mark for offset, mark in enumerate(marks) if offset not in deleted)
         sure = max(marks.count(SHARED) - fragment.num_deletions, 0)
         return SHARED * sure + NEW * (fragment.num_rows - sure)
+
+
+def deletions(version: Version, fragment: FragmentMetadata) -> Collection[int]:
+    file = version.deletion_file(fragment)
+    if file:
+        return deleted_rows(file.path, version.history.roots[file.root].content(file.path) or b"")
+    if fragment.deletion_file:
+        raise CorruptError("the deletions are in the manifest", proven=False)
+    return ()

@@ -6,15 +6,17 @@ import hashlib
 from collections import defaultdict
 from dataclasses import dataclass, replace
 
-from engine.damage.structure import File, inspect
+from engine.damage.structure import File, inspect, unchecked
 from engine.damage.versions import History, Version
-from engine.integrity import rebuild, spares, tail
-from engine.integrity.record import Past
+from engine.integrity import crash, rebuild, replacements
+from engine.integrity.manifests import SLACK, Manifests
 from engine.integrity.rows import Rows, Way
 from engine.integrity.survey import Survey, of
 from engine.lancelib.descriptions import is_filter
+from engine.lancelib.files import DATA, LocalStore
 from engine.lancelib.manifest import HINT
 from engine.report import MOST, Loss, counted, some
+from engine.safety.readers import foreign_indexes
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
 
@@ -38,29 +40,35 @@ class Plan:
         self.others: list[Way] = []
         self.leftovers: list[str] = []
         self.obstacles: list[str] = []
-        self.spares = spares.find(survey)
+        self.replacements = replacements.find(survey)
         self.aside: list[str] = []  # paths, in the order in which they go
         self.ways: list[tuple[Version, Way]] = []
         self.indexes: list[rebuild.Damaged] = []
-        self.lost: list[str] = []  # this and the next three are for the record
+        self.lost: list[str] = []  # this and the next four are for the record
         self.dropped: list[str] = []
         self.crashed: list[str] = []
         self.abandoned: list[str] = []
-        self._past = Past.of(survey.roots.own) if survey.damages else Past()
+        self.tags: dict[str, int] = {}
+        self.moves_folder = False
+        self.filled: list[Manifests] = []  # whose placeholders are written
+        self._past = survey.past
 
+        self._require_evidence()
         self._restore()
         for history in survey.histories:
             self._set_aside(history)
         for head in survey.heads.values():
-            if self._mend_rows(head):
-                self._mend_indexes(head)
+            if indexed := self._mend_rows(head):
+                self._mend_indexes(indexed)
         if not self.obstacles:
             self._record()
 
     def scope(self, file: File) -> str:
         if self.survey.uses[file].current:
             return CURRENT
-        return RECORDED if self.survey.roots.name(file) in self._past.lost and file not in self.spares else HISTORY
+        return (
+            RECORDED if self.survey.roots.name(file) in self._past.lost and file not in self.replacements else HISTORY
+        )
 
     @property
     def needed(self) -> bool:
@@ -80,20 +88,28 @@ class Plan:
         return bool(self.steps) and all(step.automatic for step in self.steps)
 
     def _unmended(self, history: History, *kinds: str) -> list[File]:
-        found = [file for file in self.survey.damages if file.kind in kinds and file not in self.spares]
+        found = [file for file in self.survey.damages if file.kind in kinds and file not in self.replacements]
         return [file for file in found if self.survey.uses[file].history is history]
+
+    def _require_evidence(self) -> None:
+        """Give up at a file that may be whole although it does not decode here. A backup that differs settles it."""
+        for file, damage in self.survey.damages.items():
+            newer = damage.decoded and self.survey.newer_writer and file.kind != "manifest"
+            if (newer or not damage.proven) and file not in self.replacements:
+                raise unchecked(self.survey.roots.name(file), damage.detail)
 
     def _restore(self) -> None:
         by_origin = defaultdict(list)
-        for file, spare in self.spares.items():
-            by_origin[spare.origin].append(file.path)
-        for origin, paths in by_origin.items():
+        for file, replacement in self.replacements.items():
+            by_origin[replacement.origin, replacement.doubt].append(file.path)
+        for (origin, doubt), paths in by_origin.items():
             text = f"restore {some(paths, 2)} from {origin}"
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
-            self.steps.append(Step("restore_file", text))
-        if self.survey.copy and self.survey.damages and self.survey.copy.uri not in by_origin:
-            self.survey.notes.append(f"{self.survey.copy.uri} has none of the damaged files in a whole state")
+            self.steps.append(Step("restore_file", f"{text}; {doubt}" if doubt else text, automatic=not doubt))
+        copy = self.survey.backups.copy
+        if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
+            self.survey.notes.append(f"{copy.uri} has none of the damaged files in a whole state")
 
     def _set_aside(self, history: History) -> None:
         survey, head = self.survey, self.survey.heads.get(history)
@@ -102,7 +118,7 @@ class Plan:
         if manifests and survey.job.table.address != survey.job.table.uri:
             self.obstacles.append("DynamoDB names the damaged manifests too; restore them with --from COPY")
             return
-        if history.branch in survey.closed and not branch:  # its file has a spare
+        if history.branch in survey.closed and not branch:  # its file has a replacement
             return
         if branch and self._has_rows(history):
             self.obstacles.append(f"nothing says where the branch {history.branch} began; restore it with --from COPY")
@@ -113,82 +129,121 @@ class Plan:
                 "restore one with --from COPY, or read the files in data/ with pylance's LanceFileReader"
             )
             return
-        if tags := [file.path for file in self._unmended(history, "tag")]:
-            self.aside += tags
-            self.steps.append(Step("set_aside", f"set aside {some(tags)}; create such a tag again if you need it"))
-        numbers = [survey.uses[file].version for file in manifests]
-        if history.hint in numbers and history.hint > (head.number if head else 0):
-            self.aside.append(history.prefix + HINT)
-        self.aside += [file.path for file in (manifests if head else history.manifests.values())]
         if not head:
+            self._give_up_branch(history, manifests)
+            return
+        self._set_tags_aside(head)
+        new = survey.manifests[history]
+        if new.placeholders:
+            self.filled.append(new)
+            self.abandoned += [orphan.file.path for orphan in new.orphans]
+        # Nothing is older than these, so they go as in a cleanup.
+        self.aside += [file.path for file in manifests if survey.uses[file].version not in new.rewritten]
+        numbers = [survey.uses[file].version for file in manifests]
+        newest = [number for number in new.lost if number > new.last_whole and number in new.rewritten]
+        if others := [number for number in numbers if number not in newest]:
+            text = f"set aside {versions(others)}{of(history)}; such a version then repeats the one before it, if any"
+            self.steps.append(Step("set_aside", text))
+        if newest:
+            self._give_up_commits(new, newest)
+
+    def _set_tags_aside(self, head: Version) -> None:
+        history = head.history
+        for file in self._unmended(history, "tag"):
+            named = self.survey.uses[file].version
+            cause = history.manifests.get(named) if named else file
+            text = f"set aside {file.path}; create the tag again if you need it"
+            if not named:
+                self.tags[file.path] = head.number
+                text += "; until then, our cleanups keep each version that it can have named"
+            self.aside.append(file.path)
+            crashed = cause is not None and crash.explains(self.survey, history, [cause])
+            self.steps.append(Step("set_aside", text, automatic=crashed))
+
+    def _give_up_branch(self, history: History, damaged: list[File]) -> None:
+        """Remove a table or a branch of which no row has reached the disk."""
+        survey = self.survey
+        what = f"the branch {history.branch}" if history.branch else "the table"
+        text = f"set aside all manifests{of(history)}: no row of it has reached the disk, so create {what} again"
+        if not history.branch and isinstance(survey.roots.own, LocalStore):
+            self.moves_folder = True
+            text = "set the folder aside under a hidden name: it has no rows, and the application can create it again"
+        else:
+            self.aside += [file.path for file in self._unmended(history, "tag")]
+            self.aside += [history.prefix + HINT, *(file.path for file in history.manifests.values())]
             self.aside += [
                 ref.file.path for ref in survey.refs if (ref.file.kind, ref.name) == ("branch", history.branch)
             ]
-            what = f"the branch {history.branch}" if history.branch else "the table"
-            text = f"set aside all manifests{of(history)}: no row of it has reached the disk, so create {what} again"
-            self.steps.append(Step("set_aside", text, risk=True))
-            return
-        if older := [number for number in numbers if number < head.number]:
-            self.steps.append(Step("set_aside", f"set aside {versions(older)}{of(history)}; later versions stay whole"))
-        if newer := [number for number in numbers if number > head.number]:
-            self._set_aside_newest(head, newer)
+        self.steps.append(Step("set_aside", text, risk=True, automatic=crash.explains(survey, history, damaged)))
 
     def _has_rows(self, history: History) -> bool:
         own = self.survey.roots.own
         paths = [path for path in own.under(f"{history.prefix}data") if path.endswith(".lance")]
-        just_made = len(history.manifests) <= 1 if history.branch else min(history.manifests) == 1
+        just_made = len(history.manifests) <= 1 if history.branch else min(history.manifests, default=1) == 1
         return not just_made or any(not inspect(own, File(own.uri, path, "data")) for path in paths)
 
-    def _set_aside_newest(self, head: Version, numbers: list[int]) -> None:
-        commits = max(numbers) - head.number
-        found = tail.after(self.survey, head, commits, self._past.abandoned)
-        text = f"set aside {versions(numbers)}{of(head.history)}, so that version {head.number} counts"
-        unknown = found.loss.unknown_commits
-        if not unknown or found.loss.rows_lost or found.loss.rows_returned:
-            text += f", which {'at least ' if unknown and found.loss.rows_lost else ''}{found.loss}"
-        if unknown:
-            text += (
-                f"; what {counted(unknown, 'commit')} changed cannot be counted: "
-                "rows and columns that were written then are lost, and those that were deleted then come back"
-            )
-        # A cleanup may have left only a far older version. And Lance may still read a manifest that has its footer.
-        footer = any(self.survey.damages[head.history.manifests[number]].decoded for number in numbers)
-        automatic = commits == len(numbers) and not footer
-        text += "; applications must open the table again"
-        goal = f"let version {head.number}{of(head.history)} count"
+    def _give_up_commits(self, new: Manifests, numbers: list[int]) -> None:
+        survey = self.survey
+        history = new.history
+        base = next(history.before(numbers[0]))
+        cleaned_up = sum(number not in history.manifests for number in range(base.number, numbers[-1]))
+        commits = len(numbers) + cleaned_up
+        text = (
+            f"set aside {versions(numbers)}{of(history)}, and go on from version {base.number}; what "
+            f"{counted(commits, 'commit')} changed cannot be counted: rows and columns that were written then are "
+            "lost, and those that were deleted then come back; applications must open the table again"
+        )
+        files = [history.manifests[number] for number in numbers] + [orphan.file for orphan in new.orphans]
+        destroyed = not cleaned_up and not any(orphan.content for orphan in new.orphans)
+        automatic = destroyed and crash.explains(survey, history, files)
+        goal = f"let version {base.number}{of(history)} count"
         self.steps.append(Step("set_aside", text, risk=True, automatic=automatic, goal=goal))
-        self.abandoned += found.transactions + found.leftovers
-        self.loss += found.loss
-        self.leftovers += found.leftovers
+        self.loss += Loss(unknown_commits=commits)
+        whole = history.at(new.last_whole) or base
+        for entry in history.table.files.listing(whole.ds, DATA):
+            file = File(survey.roots.own.uri, history.prefix + entry.path, "data")
+            unknown = file not in survey.uses and file.path not in self._past.abandoned
+            if unknown and entry.path.endswith(".lance") and entry.modified >= whole.manifest.committed - SLACK:
+                self.leftovers.append(file.path)
+        self.leftovers.sort()
 
-    def _mend_rows(self, head: Version) -> bool:
-        """Plan the commit that makes a version readable. Say whether it will be."""
-        rows, wanted = Rows(self.survey, head, set(self.spares), self._past), self.survey.options.get("strategy")
+    def _mend_rows(self, head: Version) -> Version | None:
+        """Plan the commit that makes a version readable. Return the version whose indexes it then has."""
+        rows = Rows(self.survey, head, set(self.replacements))
+        wanted = self.survey.options.get("strategy")
         if not rows.damage:
-            return True
+            return head
+        if head.history.uncounted & rows.damage.keys():
+            self.obstacles.append("this early Lance noted no row counts, so the loss is unknown; use --from COPY")
+            return None
         if foreign := {file.root for files in rows.damage.values() for file in files} - {self.survey.roots.own.uri}:
             self.survey.notes.append(f"some damaged files are in {min(foreign)}; restore them there to lose nothing")
         ways = rows.ways()
         way = next((way for way in ways if not wanted or way.strategy in ("", wanted)), None)
         self.others += [other for other in ways if other is not way]
         if not way:
-            why = "no older version is whole" if wanted == "rollback" else "none of its data files is there"
+            why = "no older version is whole" if ways and wanted == "rollback" else "none of its data files is there"
             self.obstacles.append(
                 f"version {head.number}{of(head.history)} stays damaged: {why}; restore the files with --from COPY"
             )
-            return False
-        harmless = not (way.loss.readable_rows_lost or way.settled_rows or way.changes_values)
-        automatic = not way.strategy or (harmless and rows.crashed)
+            return None
+        harmless = not (way.loss.readable_rows_lost or way.settled_rows)
+        automatic = not way.needs_consent and (not way.strategy or (harmless and rows.crashed))
+        if way.strategy and (outside := foreign_indexes(head.history.table)):
+            self.survey.notes.append(
+                f"the repair moves rows, so build {some(outside)} again, which Lance does not know"
+            )
+            automatic = False
         self.dropped += [file.path for file in rows.lost_files]
         self.crashed += [file.path for file in rows.lost_files if rows.crashed]
         self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
         self.ways.append((head, way))
         self.loss += way.loss
-        return True
+        return way.restores or head
 
     def _mend_indexes(self, head: Version) -> None:
         survey = self.survey
-        damaged = [s for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.spares.keys()]
+        damaged = [s for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.replacements.keys()]
         if system := [s.name for s in damaged if s.is_system]:  # the others cannot be read without it
             self.obstacles.append(f"only Lance can write {system[0]}; restore its files with --from COPY")
             return
@@ -206,7 +261,7 @@ class Plan:
             self.steps.append(Step("drop_index", text, risk=True, automatic=is_filter(index.type), goal=f"drop {what}"))
 
     def _record(self) -> None:
-        files = [file for file in self.survey.damages if file not in self.spares and self.scope(file) == HISTORY]
+        files = [file for file in self.survey.damages if file not in self.replacements and self.scope(file) == HISTORY]
         self.lost = [self.survey.roots.name(file) for file in files]
         if self.lost:
             text = f"record that older versions lack {some(self.lost, 2)}; a cleanup removes those versions in time"

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 SAMPLE, QUERIES = 64, 3
+HITS = 100
 
 
 def probe(version: Version, name: str) -> Damage | None:
@@ -26,12 +27,16 @@ def probe(version: Version, name: str) -> Damage | None:
     try:
         sandbox.call(query, version.history.locate(version.number), name)
     except CorruptError as error:
-        return Damage("corrupt", f"a query fails: {error}", decoded=True)
+        return Damage("corrupt", f"a query fails: {error}", decoded=True, proven=error.proven)
     return None
 
 
 def query(location: Location, name: str) -> None:
-    ds = location.open()
+    check(location.open(), name)
+
+
+def check(ds: LanceDataset, name: str) -> None:
+    """Raise CorruptError if a query fails or finds wrong rows."""
     with decoding():
         index = next((d for d in ds.describe_indices() if d.name == name and d.fields), None)
     if index and any(fragment.count_rows() for fragment in columns.covered(ds, index)):
@@ -54,19 +59,23 @@ def ask(ds: LanceDataset, index: IndexDescription) -> None:
             compare(ds, index, predicates.FILTERS[kind](operands[0], values.combine_chunks()))
         elif vectors.is_vector(index):
             for vector in values[:QUERIES].to_pylist():
-                search(ds, nearest={"column": index.field_names[0], "q": vector, "k": 1})
+                search(ds, nearest={"column": index.field_names[0], "q": vector, "k": HITS})
         elif kind == "INVERTED" and pa.types.is_string(values.type) and not text.by_element(index):
             for words in values[:QUERIES].to_pylist():
-                search(ds, full_text_query=MatchQuery(words[: text.SHOWN], index.field_names[0]), limit=1)
+                search(ds, full_text_query=MatchQuery(words[: text.SHOWN], index.field_names[0]), limit=HITS)
 
 
 def search(ds: LanceDataset, **asked: Any) -> None:
-    """An index may refuse a query for what it is, or lack its dictionary here. Only unreadable bytes count."""
+    """An index may refuse a query for what it is, or lack its dictionary here. That does not count."""
     try:
-        ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
+        hits = ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
     except (TypeError, ValueError, OSError) as error:
         if not isinstance(error, TypeError) and not errors.says(error, errors.BAD_QUERY):
             raise
+        return
+    distinct = len(hits["_rowid"].unique())
+    if distinct < len(hits):
+        raise CorruptError(f"a search finds {distinct} distinct rows among {len(hits)} hits")
 
 
 def compare(ds: LanceDataset, index: IndexDescription, candidates: list[str]) -> None:

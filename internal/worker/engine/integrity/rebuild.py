@@ -17,7 +17,7 @@ from engine.damage.versions import Version
 from engine.indexes import definition
 from engine.indexes.build import requested
 from engine.indexes.create import create
-from engine.integrity import swap
+from engine.integrity import tested
 from engine.integrity.record import Record
 from engine.job import Job
 from engine.lancelib import descriptions, disk
@@ -137,4 +137,5 @@ def rebuild(job: Job, index: Damaged, record: Record) -> None:
 def drop(job: Job, index: Damaged, record: Record) -> None:
     head = index.head
     operation = LanceOperation.CreateIndex([], [stub(uid, index.name) for uid in index.segments])
-    swap.commit(job, head, operation, record.commit(head.history.branch, head.number, index=index.name))
+    uid = record.commit(head.history.branch, head.number, index=index.name)
+    tested.prepare(job, tested.Planned(head, operation, head.rows, head), uid)()

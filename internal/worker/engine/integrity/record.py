@@ -26,12 +26,15 @@ class Record:
     set_aside    for each file that was removed or replaced, its name in this folder
     restored     files that were written under the names of damaged ones
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
+    closed       the branch and the version that follows the placeholders of its newest manifests
 
     Later plans read the rest, since the table no longer shows it:
     lost         damaged files that only older versions need
     dropped      damaged files whose rows were taken out of the table, with the number of the job
     crashed      damaged files that were taken for those of a crash
-    abandoned    transaction and data files of the commits whose manifests were set aside
+    abandoned    transaction and data files of the commits whose manifests were lost
+    wrong        index segments that failed in the preview of a commit
+    tags         damaged tags that were set aside, each with the newest version that it can have named
     unbuildable  index segments whose rebuild has failed for good, with the reason
     """
 
@@ -84,6 +87,8 @@ class Past:
     dropped: dict[str, int] = field(default_factory=dict)
     crashed: frozenset[str] = frozenset()
     abandoned: frozenset[str] = frozenset()
+    wrong: frozenset[str] = frozenset()
+    tags: dict[str, int] = field(default_factory=dict)
     unbuildable: dict[str, str] = field(default_factory=dict)
 
     @classmethod
@@ -98,5 +103,11 @@ class Past:
             dropped=dict(noted("dropped")),
             crashed=frozenset(noted("crashed")),
             abandoned=frozenset(noted("abandoned")),
+            wrong=frozenset(noted("wrong")),
+            tags=dict(sorted(noted("tags"))),
             unbuildable=dict(noted("unbuildable")),
         )
+
+    def lost_tags(self, table: Store) -> dict[str, int]:
+        """Return the tags that were not created again."""
+        return {path: version for path, version in self.tags.items() if not table.contains(path)}

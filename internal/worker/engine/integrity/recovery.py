@@ -1,4 +1,4 @@
-"""Makes a damaged data or deletion file again from an older version, where its content is provably the same."""
+"""Makes a damaged data or deletion file again from an older version."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from engine.damage import reading
 from engine.damage.structure import CorruptError, File, decoding
 from engine.damage.versions import History, Version
 from engine.integrity.survey import Survey
-from engine.lancelib import disk
+from engine.lancelib import disk, transactions
 from engine.lancelib.fields import leaves
 from engine.outcome import Failure, Outcome
 
@@ -24,6 +24,10 @@ VOLATILE = r"(?i)\b(now|today|random|uuid|current_\w+)\b"  # in a predicate that
 class Recovery(Protocol):
     @property
     def source(self) -> Version: ...
+
+    @property
+    def doubt(self) -> str:
+        """Say why the rows may differ from the lost ones."""
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
         """Write the file, and return the fragment with it."""
@@ -59,6 +63,7 @@ class Compacted:
     fragments: list[FragmentMetadata]
     offset: int
     file: DataFile  # as the compaction wrote it
+    doubt: str
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
         table, ds = self.target.table, self.source.ds
@@ -96,6 +101,14 @@ def layout(file: DataFile) -> tuple[object, ...]:
     return file.file_major_version, file.file_minor_version, list(columns)
 
 
+def doubt_of(rewrite: Version, read: int) -> str:
+    """Check that Lance's own compaction made a rewrite. That reserves its fragment ids in a commit before."""
+    between = rewrite.history.since(read - 1, rewrite.number - 1) or []
+    if any(transactions.kind(version.transaction()) == "BaseOperation" for version in between):
+        return ""
+    return f"the rewrite in version {rewrite.number} may have sorted or changed them, and later deletes then hit others"
+
+
 def compacted_rows(
     survey: Survey, head: Version, fragment: FragmentMetadata, file: File, mended: set[File]
 ) -> Compacted | None:
@@ -116,7 +129,14 @@ def compacted_rows(
         for source in filter(None, map(made.history.at, (tx.read_version, made.number - 1))):
             same = source.ds.lance_schema == made.ds.lance_schema and all(source.fragments.get(f.id) == f for f in old)
             if same and survey.is_sound(source, old, mended):
-                return Compacted(source, head.history, old, sum(f.physical_rows for f in new[:position]), written)
+                return Compacted(
+                    source,
+                    head.history,
+                    old,
+                    sum(f.physical_rows for f in new[:position]),
+                    written,
+                    doubt_of(made, tx.read_version),
+                )
     return None
 
 
@@ -127,6 +147,7 @@ class Deleted:
     source: Version
     target: History
     predicate: str
+    doubt: str = ""
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
         old = self.source.ds.get_fragment(fragment.id)
@@ -145,8 +166,12 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
     while (file := version.deletion_file(then)) and file in survey.damages and file not in mended:
         made = origin(survey, version, file, fragment.id)
         tx, source = (made.transaction(), made.history.at(made.number - 1)) if made else (None, None)
-        if not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
+        if not made or not tx or not source or not isinstance(tx.operation, LanceOperation.Delete):
             return None
+        if not any(
+            version.deletion_file(f) == file or made.deletion_file(f) == file for f in tx.operation.updated_fragments
+        ):
+            return None  # the commit that wrote the file is gone
         older = source.fragments.get(fragment.id)
         # All predicates are applied to the oldest version, so the values must not have changed between them.
         if not older or (predicates and source.data_files(older) != version.data_files(then)):

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import functools
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
+from engine import commit
 from engine.damage import sandbox
 from engine.damage.structure import inspect
-from engine.integrity import rebuild, swap
+from engine.damage.versions import Version
+from engine.integrity import rebuild, tested
 from engine.integrity.plan import Plan
 from engine.integrity.record import Record
+from engine.integrity.rows import Way
 from engine.integrity.survey import Survey, being_written
 from engine.integrity.verify import examine, options_of, report, summary, unrecorded
 from engine.job import ROUNDS, Job
 from engine.lancelib import durability
-from engine.lancelib.files import LocalStore, Store
+from engine.lancelib.files import LocalStore, Store, sync
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.report import Options, Report, counted, some
@@ -36,20 +41,34 @@ def repair(job: Job) -> Result:
         if not record.content:
             if objection := objection_to(plan, options):
                 return {"outcome": objection.outcome, "message": str(objection), "integrity": found}
-            if store.needs_probe(job.table.address) and not job.request.get("probed"):
-                store.probe(job.table.uri, job.table.options)
+            store.check(job)  # before the record is written
             record.add(
                 findings=found["findings"],
                 steps=[step.text for step in plan.steps],
                 accepted=plan.risks,
                 crashed=plan.crashed,
             )
+        if plan.moves_folder and isinstance(table, LocalStore):
+            return move_folder(job, table, record, found)
         return finish(job, plan, record, found | {"repaired": True, "record": record.folder})
+
+
+def move_folder(job: Job, table: LocalStore, record: Record, found: Report) -> Result:
+    target = hidden(table.folder, job.request["job_uuid"])
+    with commit.replacing_files(job):
+        table.folder.rename(target)
+        sync(target.parent)
+    done = Report(repaired=True, record=str(target))
+    return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found | done}
+
+
+def hidden(folder: Path, repair: str) -> Path:
+    return folder.with_name(f".{folder.name}.{repair}.aside")
 
 
 @contextlib.contextmanager
 def locked(table: Store) -> Iterator[None]:
-    """Keep two masters from setting aside the same manifest, of which the second would be a new one."""
+    """Keep two masters from repairing a table at once."""
     if not isinstance(table, LocalStore) or not table.folder.is_dir():
         yield
         return
@@ -100,7 +119,7 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
             if failure.outcome not in (Outcome.CONFLICT, Outcome.STALE):
                 raise
         suspects |= {plan.survey.roots.name(file) for file, damage in plan.survey.damages.items() if damage.decoded}
-        if not plan.survey.heads and not plan.spares:  # there is no table any more
+        if not plan.survey.heads and not plan.replacements:  # there is no table any more
             return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
         again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
         plan = Plan(Survey(job, options | again).run(known=plan.survey.damages))
@@ -115,14 +134,20 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
 
 
 def next_stage(job: Job, plan: Plan, record: Record) -> None:
-    job.damaged = {uid for index in plan.indexes for uid in index.segments}
-    if plan.spares or plan.aside:
-        mend_files(job, plan, record)
+    names = {index.name for index in plan.indexes}
+    job.damaged = {
+        s.id
+        for head in plan.survey.heads.values()
+        for s in head.segments
+        if s.name in names or plan.survey.damaged(plan.survey.files_in(s))
+    }
+    if plan.replacements or plan.aside or plan.filled:
+        with commit.replacing_files(job):
+            mend_files(job, plan, record)
     elif plan.ways:
         record.add(dropped=[[path, job.request.get("job_id", 0)] for path in plan.dropped])
         for head, way in plan.ways:
-            swap.commit(job, head, way.operation(), record.commit(head.history.branch, head.number))
-            job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
+            mend_rows(job, plan, record, head, way)
     elif plan.indexes:
         for index in plan.indexes:
             mend = rebuild.drop if index.obstacle else rebuild.rebuild
@@ -131,25 +156,53 @@ def next_stage(job: Job, plan: Plan, record: Record) -> None:
         record.add(lost=plan.lost)
 
 
+def mend_rows(job: Job, plan: Plan, record: Record, head: Version, way: Way) -> None:
+    indexed = way.restores or head
+    whole = {s.name for s in indexed.segments if not s.is_system} - {index.name for index in plan.indexes}
+    rows = head.rows - way.loss.rows_lost + way.loss.rows_returned
+    tested.prepare(
+        job,
+        tested.Planned(head, way.operation(), rows, indexed, sorted(whole), readable=not plan.obstacles),
+        record.commit(head.history.branch, head.number),
+        exempt=[commit.Guard.FOREIGN_INDEXES],  # the plan has named them, and a person has confirmed it
+        rebuild=lambda name: record.add(wrong=[s.id for s in indexed.segments if s.name == name]),
+    )()
+    job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
+
+
 def mend_files(job: Job, plan: Plan, record: Record) -> None:
-    """Restore files before any manifest goes, and manifests last: until then writers fail at a damaged newest one."""
-    survey, own = plan.survey, plan.survey.roots.own
-    restored = [path for spare in plan.spares.values() for path in spare.paths]
+    """Replace manifests last, and the oldest first: until then writers fail at a damaged newest one."""
+    survey = plan.survey
+    own = survey.roots.own
+    placeholders = {
+        new.history.manifests[one.manifest.version]: functools.partial(new.write, one)
+        for new in plan.filled
+        for one in new.placeholders
+    }
+    restored = [path for replacement in plan.replacements.values() for path in replacement.paths] + [
+        file.path for file in placeholders
+    ]
     record.keep(restored + plan.aside)
-    record.add(restored=restored)
-    for file in sorted(plan.spares, key=lambda file: (file.kind == "manifest", survey.uses[file].version)):
-        plan.spares[file].put()
+    record.add(restored=restored, tags=map(list, plan.tags.items()))
+    for path in plan.leftovers:  # any cleanup would delete them
+        own.duplicate(path, record.kept_as(path, ".leftover"))
     manifests = {
         file.path: file for file, damage in survey.damages.items() if file.kind == "manifest" and not damage.decoded
     }
     for path in plan.aside:
         if path in manifests and not inspect(own, manifests[path]):
             raise being_written(path)
-        if own.size(path) is not None:
+        if own.contains(path):
             own.remove(path)
-    record.add(abandoned=plan.abandoned)
-    unreadable = plan.loss.rows_lost - sum(way.loss.rows_lost for _, way in plan.ways)
-    undeleted = plan.loss.rows_returned - sum(way.loss.rows_returned for _, way in plan.ways)
-    job.count(
-        files_restored=len(plan.spares), files_set_aside=len(plan.aside), rows_lost=unreadable, rows_returned=undeleted
-    )
+    writes = {file: replacement.put for file, replacement in plan.replacements.items()} | placeholders
+    for file in [file for file in writes if file.kind != "manifest"]:
+        writes.pop(file)()
+    for new in plan.filled:
+        if closing := new.closing():  # first, since this is the commit that another writer can win
+            record.add(closed=[[new.history.branch, closing.manifest.version]])
+            new.write(closing)
+    record.add(abandoned=plan.abandoned + plan.leftovers)
+    for file in sorted(writes, key=lambda file: survey.uses[file].version):
+        writes[file]()
+    aside = len(plan.aside) + len(placeholders)
+    job.count(files_restored=len(plan.replacements), files_set_aside=aside, rows_lost=0, rows_returned=0)

@@ -11,17 +11,17 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import File
 from engine.damage.versions import Version
-from engine.integrity import recovery
+from engine.integrity import crash, recovery
 from engine.integrity.lineage import shared_rows
-from engine.integrity.record import Past
 from engine.integrity.recovery import Recovery
 from engine.integrity.survey import Survey, of
 from engine.integrity.swap import Swap, towards
-from engine.lancelib.files import LocalStore
+from engine.lancelib import transactions
+from engine.lancelib.history import SAME_ROWS
+from engine.lancelib.staging import is_placeholder
 from engine.report import Loss, counted, some
 
 ROLLBACK, DROP = "rollback", "drop-fragments"
-UNSYNCED = 60  # seconds before a crash in which written files may not have reached the disk
 TRIES = 64  # older versions, each without the damage that is known so far
 
 
@@ -34,11 +34,12 @@ class Way:
     steps: list[tuple[str, str]]  # action and text
     loss: Loss = field(default_factory=Loss)
     settled_rows: int = 0  # lost rows that were in the table, maybe with other values, before the damaged commits
-    changes_values: bool = False  # that can be read
+    needs_consent: bool = False  # even after a crash: it is not proven, or gives up more than the damaged commits
+    restores: Version | None = None  # with its indexes
 
 
 class Rows:
-    def __init__(self, survey: Survey, head: Version, mended: set[File], past: Past) -> None:
+    def __init__(self, survey: Survey, head: Version, mended: set[File]) -> None:
         self.survey, self.head, self.mended = survey, head, mended
         found = {f.id: self._damaged(f) for f in head.fragments.values()}
         self.damage = {number: files for number, files in found.items() if files}
@@ -49,8 +50,7 @@ class Rows:
                 self.recoveries[number] = list(filter(None, ways))
         self.lost = [head.fragments[number] for number in self.damage if number not in self.recoveries]
         self.lost_files = [file for f in self.lost for file in self.damage[f.id]]
-        # A repair removes the signs of a crash before it comes to the rows.
-        self.crashed = all(file.path in past.crashed for file in self.lost_files) or self._looks_crashed()
+        self.crashed = all(file.path in survey.past.crashed for file in self.lost_files) or self._looks_crashed()
 
     def _damaged(self, fragment: FragmentMetadata) -> list[File]:
         return [f for f in self.survey.damaged(self.survey.files_of(self.head, fragment)) if f not in self.mended]
@@ -60,6 +60,8 @@ class Rows:
         if not self.lost:
             return [self._drop(None)]
         base = self._whole_version()
+        if self._all_gone() and not (base and base.rows):
+            return []
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
         # After a crash an application expects to lose its last writes, but no older rows.
@@ -75,7 +77,8 @@ class Rows:
         return sorted(found, key=cost)
 
     def _has_gap(self, base: Version) -> bool:
-        return not set(range(base.number, self.head.number)).issubset(self.head.history.whole)
+        later = self.head.history.since(base.number, self.head.number)
+        return later is None or any(is_placeholder(version.manifest) for version in later)
 
     def _all_gone(self) -> bool:
         """Without any data file, a disk is more likely to be missing than the rows."""
@@ -83,15 +86,19 @@ class Rows:
         return all(file in self.survey.damages and self.survey.damages[file].problem == "missing" for file in files)
 
     def _unsynced(self) -> bool:
-        """Say whether the lost files lack their bytes, and were written just before the table's last write."""
-        survey, files = self.survey, self.lost_files
-        own, history = survey.roots.own, self.head.history
-        if not isinstance(own, LocalStore) or any(file.root != own.uri for file in files):
+        return crash.explains(self.survey, self.head.history, self.lost_files)
+
+    def _all_destroyed(self, base: Version) -> bool:
+        """Say whether each commit since a version has either changed no rows, or has a damaged file."""
+        later = self.head.history.since(base.number, self.head.number)
+        if later is None:
             return False
-        if any(survey.damages[file].problem == "missing" or survey.damages[file].decoded for file in files):
-            return False
-        newest = history.manifests[max(history.manifests)]
-        return all(own.modified(file.path) >= own.modified(newest.path) - UNSYNCED for file in files)
+        for before, version in itertools.pairwise([base, *later]):
+            if is_placeholder(version.manifest) or transactions.kind(version.transaction()) in SAME_ROWS:
+                continue
+            if not self.survey.damaged(row_files(version) - row_files(before)):
+                return False
+        return True
 
     def _looks_crashed(self) -> bool:
         """Say whether the damage is what a power cut leaves: unsynced files, up to the very last write."""
@@ -141,6 +148,10 @@ class Rows:
             text = (
                 f"write the damaged files of {what} again, from the same rows in version {some([*map(str, sources)])}"
             )
+            doubt = max(found.doubt for ways in self.recoveries.values() for found in ways)
+            if doubt:
+                text += f"; that is not proven: {doubt}"
+                way.needs_consent = True
             way.steps.append(("recover_rows", text))
         for fragment in self.lost:
             only = self._only_rows(fragment)
@@ -186,16 +197,28 @@ class Rows:
             text += "; these may be the same rows, since a version in between is gone"
         if written or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
-        changes_values = any(file not in self.survey.damages for file in written)
-        if same_schema and {s.name for s in base.segments} <= {s.name for s in head.segments}:
+        way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss)
+        way.needs_consent = any(file not in self.survey.damages for file in written) or not self._all_destroyed(base)
+        then, now = ({s.name for s in version.segments} for version in (base, head))
+        # With stable row ids, an index would find the rows of a renumbered fragment a second time.
+        if same_schema and then <= now and not (head.ds.has_stable_row_ids and now):
             swap = towards(base, head, indexed_alike=base.segments == head.segments)
+            way.operation = lambda: swap.operation(head)
             if swap.added and head.segments:
-                text += (
-                    f"; {counted(sum(f.num_rows for _, f in swap.added), 'row')} will be unindexed until an optimize"
-                )
-            return Way(ROLLBACK, lambda: swap.operation(head), [(ROLLBACK, text)], loss, 0, changes_values)
-        text += "; so are the indexes, and applications must open the table again"
-        return Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [(ROLLBACK, text)], loss, 0, changes_values)
+                unindexed = sum(f.num_rows for _, f in swap.added)
+                text += f"; {counted(unindexed, 'row')} will be unindexed until an optimize"
+        else:
+            way.restores = base
+            text += "; the indexes are as they were then, and applications must open the table again"
+            if now - then:
+                text += f"; create {some(sorted(now - then))} again"
+                way.needs_consent = True
+        way.steps.append((ROLLBACK, text))
+        return way
+
+
+def row_files(version: Version) -> set[File]:
+    return {file for fragment in version.fragments.values() for file in version.files_of(fragment)}
 
 
 def fragments(numbers: list[int]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections.abc import Container, Iterable
 from dataclasses import dataclass, replace
@@ -12,14 +11,18 @@ from lance.fragment import FragmentMetadata
 from engine.damage import refs
 from engine.damage.reading import Reader, check_file
 from engine.damage.structure import CorruptError, Damage, File, inspect, unlisted_files
-from engine.damage.versions import History, Roots, Segment, Version
+from engine.damage.versions import History, Roots, Segment, Version, is_newer
+from engine.integrity import lockout
+from engine.integrity.backups import Backups
+from engine.integrity.manifests import Manifests
 from engine.integrity.probes import probe
+from engine.integrity.record import Past
 from engine.integrity.window import Window
 from engine.job import Job
 from engine.lancelib import disk, manifest
 from engine.lancelib.fields import holds_blobs
 from engine.lancelib.files import LocalStore
-from engine.lancelib.table import Table
+from engine.lancelib.staging import is_placeholder
 from engine.outcome import Failure, Outcome
 from engine.report import Options, reads_data
 from engine.safety.writers import open_elsewhere
@@ -27,6 +30,7 @@ from engine.safety.writers import open_elsewhere
 # Each manifest lists all fragments, so the history grows with the square of the commits. It is followed until so many
 # fragments were seen, where each version counts for some more.
 HISTORY, PER_VERSION = 150_000, 100
+HINTED = 1000  # missing manifests that a version hint can stand for
 QUIET = 2.0  # seconds that a damaged file must have been left alone
 
 
@@ -45,7 +49,6 @@ class Survey:
     def __init__(self, job: Job, options: Options) -> None:
         self.job, self.options = job, options
         self.roots = Roots(job.table)
-        self.copy = Table(options["copy"], job.table.options) if options.get("copy") else None
         self.refs = job.table.bounded(lambda: refs.read_all(self.roots.own))  # before the versions that they name
         branches = [ref for ref in self.refs if ref.file.kind == "branch"]
         self.histories = [History(self.roots), *(History(self.roots, ref.name) for ref in branches)]
@@ -55,6 +58,10 @@ class Survey:
         self.damages: dict[File, Damage] = {}
         self.blobs: dict[tuple[History, int], list[File]] = {}  # by fragment of the newest version
         self.notes: list[str] = []
+        self.backups = Backups(job, options.get("copy", ""), self.notes)
+        self.past = Past.of(self.roots.own)
+        self.manifests: dict[History, Manifests] = {}
+        self.newer_writer = False  # it may have used encodings that this pylance lacks
         self.bytes_read = self.bytes_in_all = self.read_next = self._wanted = 0
         self._inspected: set[File] = set()
         self._listings: dict[File, list[File]] = {}
@@ -63,23 +70,44 @@ class Survey:
     def run(self, known: Container[File] = ()) -> Survey:
         """The known files were damaged a moment ago, so there is no writer to wait for."""
         if not self.histories[0].manifests and not self.histories[0].hint:
-            self.job.table.open()  # says why
+            return self._without_manifests()
         for history in self.histories:
             if history.branch in self.closed:
                 self.notes.append(f"the versions{of(history)} can be checked once its own file is repaired")
                 continue
             self._check_manifests(history)
             self._follow_history(history)
+            self._rewrite_manifests(history)
         self._check_refs()
         self._check(self.uses, "checking files")
         for head in self.heads.values():
             self._check_blobs(head)
-            self._open_unlisted(head)
+            self._query_doubtful(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self.notes.append(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
         self._read()
         self._settle(QUIET if any(file not in known for file in self.damages) else 0)
         return self
+
+    def _without_manifests(self) -> Survey:
+        """Report a folder that applications take for a table, and fail to open."""
+        folder = disk.local(self.roots.own.uri)
+        if not folder or folder.suffix != ".lance" or not folder.is_dir():
+            self.job.table.open()  # says why
+            raise being_written("_versions")
+        file = File(self.roots.own.uri, "_versions", "manifest")
+        self.uses[file] = Use(self.histories[0])
+        self.damages[file] = Damage("missing", "the folder has no manifest, so it does not open as a table")
+        return self
+
+    def has_version(self, branch: str, number: int) -> bool:
+        """Say whether a version will be there as it was."""
+        for history in self.histories:
+            if history.branch == branch and number in history.whole:
+                lost = self.manifests[history].lost if history in self.manifests else []
+                since = max((n for n in history.whole if n <= number and n not in history.staged), default=0)
+                return not any(since < n <= number for n in lost)
+        return False
 
     def damaged(self, files: Iterable[File]) -> list[File]:
         return [file for file in files if file in self.damages]
@@ -133,18 +161,15 @@ class Survey:
     def _check_manifests(self, history: History) -> None:
         """Check the footer of each manifest, and find the newest version that opens."""
         newest = max(history.manifests, default=0)
-        if history.hint > newest:
-            old_names = newest and history.manifests[newest].path.endswith(f"/{newest}.manifest")
-            name = history.hint if old_names else f"{manifest.LAST_VERSION - history.hint:020}"
-            history.manifests[history.hint] = File(
-                self.roots.own.uri, f"{history.prefix}_versions/{name}.manifest", "manifest"
-            )
+        model = (
+            history.manifests[newest].path if newest else f"{history.prefix}_versions/{manifest.LAST_VERSION}.manifest"
+        )
+        for number in range(max(newest, history.hint - HINTED) + 1, history.hint + 1):
+            history.manifests[number] = File(self.roots.own.uri, manifest.path_like(model, number), "manifest")
         self.uses |= {file: Use(history, number) for number, file in history.manifests.items()}
         self._check(history.manifests.values(), "reading versions")
         history.whole = sorted(number for number, file in history.manifests.items() if file not in self.damages)
         for number in sorted(history.manifests, reverse=True):
-            if history.manifests[number] in self.damages:
-                self._try_spare(history, number)
             if history not in self.heads and number in history.whole and (version := self._open(history, number)):
                 self.heads[history] = version
 
@@ -154,20 +179,26 @@ class Survey:
         except CorruptError as error:
             self.damages[history.manifests[number]] = error.damage()
             history.whole.remove(number)
-        self._try_spare(history, number)
-        return history.at(number)
+        return None
 
-    def _try_spare(self, history: History, number: int) -> None:
-        """Go on with the manifest of the copy, if this table has the transaction that made it."""
-        if not self.copy or inspect(self.copy.files, history.manifests[number]):
+    def _rewrite_manifests(self, history: History) -> None:
+        """Go on with the versions that the branch has once its damaged manifests are replaced."""
+        manifests = self.manifests[history] = Manifests(self.job, history, self.damages, self.backups)
+        manifests.plan({file.path for file in self.uses} | self.past.abandoned)
+        head = self.heads.get(history)
+        if head and head.number == max(history.manifests) and (symptom := lockout.symptom(self.job, head)):
+            if cured := lockout.cure(self.job, head):
+                self.damages[history.manifests[head.number]] = Damage("corrupt", symptom, decoded=True)
+                manifests.rewritten[head.number] = cured
+            else:
+                self.notes.append(f"{symptom}; upgrade the application, or drop the table's scalar indexes")
+        if not history.staged:
             return
-        history.spares[number] = self.copy.branch(history.branch) if history.branch else self.copy
-        with contextlib.suppress(CorruptError):
-            made = history.open(number).transaction_file()
-            if made and self.roots.own.size(made.path) is not None:
-                history.whole = sorted([*history.whole, number])
-                return
-        del history.spares[number]
+        for file, use in self.uses.items():
+            if use.history is history and file.kind != "manifest":
+                self.uses[file] = replace(use, current=False)
+        self.heads[history] = history.newest()
+        self._follow_history(history)
 
     def _follow_history(self, history: History) -> None:
         tagged = {ref.target[1] for ref in self.refs if ref.file.kind == "tag" and ref.target[0] == history.branch}
@@ -184,12 +215,13 @@ class Survey:
                 seen += len(known) + PER_VERSION
         if skipped:
             self.notes.append(
-                f"of the {len(skipped):,} versions up to {skipped[0]}{of(history)}, only the manifests' footers and the "
-                "files that later versions have were checked"
+                f"of the {len(skipped):,} versions up to {skipped[0]}{of(history)}, only the manifests' footers and "
+                "the files that later versions have were checked"
             )
 
     def _note_uses(self, version: Version, known: dict[int, FragmentMetadata]) -> None:
-        use = Use(version.history, version.number, current=version is self.heads[version.history])
+        use = Use(version.history, version.number, current=version.number == self.heads[version.history].number)
+        self.newer_writer |= is_newer(version.manifest.writer)
         needed = [
             (file, replace(use, fragment=f.id))
             for f in version.fragments.values()
@@ -197,7 +229,8 @@ class Survey:
             for file in version.files_of(f)
         ]
         needed += [(file, replace(use, index=s.name)) for s in version.segments for file in self.files_in(s)]
-        if transaction := version.transaction_file():
+        unwritten = version.number in version.history.staged and is_placeholder(version.manifest)
+        if not unwritten and (transaction := version.transaction_file()):
             needed.append((transaction, replace(use, current=False)))
         for file, what in needed:
             if file not in self.uses or (what.current and not self.uses[file].current):
@@ -208,7 +241,7 @@ class Survey:
         for ref in self.refs:
             branch, number = ref.target if ref.file.kind == "tag" else (ref.name, 0)
             history, damage = histories.get(branch), ref.damage
-            if not damage and history and number and number not in history.whole:
+            if not damage and history and number and not self.has_version(branch, number):
                 damage = Damage("corrupt", f"it names version {number}, whose manifest is damaged or gone")
             elif not damage and history and not history.manifests:
                 damage = Damage("corrupt", "the branch has no manifest")
@@ -236,9 +269,10 @@ class Survey:
                 offsets = frozenset(offset for offset, end in blobs[file] if end > size)
                 self.damages[file] = replace(self.damages[file], offsets=offsets)
 
-    def _open_unlisted(self, head: Version) -> None:
-        """Where the manifest lists no files of an index, only a query shows that one of them is missing."""
-        self._probe(head, {s.name for s in head.segments if not s.listed})
+    def _query_doubtful(self, head: Version) -> None:
+        """Query the indexes of a new manifest, those that failed in a preview, and those without a list of files."""
+        new = head.number in head.history.staged
+        self._probe(head, {s.name for s in head.segments if new or not s.listed or s.id in self.past.wrong})
 
     def _readable(self, head: Version) -> list[FragmentMetadata]:
         return [f for f in head.fragments.values() if not self.damaged(self.files_of(head, f))]
@@ -322,7 +356,11 @@ class Survey:
             if file.kind in ("tag", "branch"):
                 if refs.read(self.roots.own, file.path) not in self.refs:
                     raise being_written(file.path)
-            elif use.version not in listed[use.history] and use.version < max(listed[use.history], default=0):
+            elif (
+                use.version not in use.history.staged
+                and use.version not in listed[use.history]
+                and use.version < max(listed[use.history], default=0)
+            ):
                 if use.current and file.kind != "manifest":
                     raise Failure(Outcome.CONFLICT, "the version was cleaned up while it was checked", retry=True)
                 del self.damages[file]

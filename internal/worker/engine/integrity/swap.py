@@ -1,23 +1,16 @@
-"""Commits changes to the fragments of a table beside its writers."""
+"""Changes the fragments of a table beside its writers."""
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field, replace
 
-from lance import LanceDataset, LanceOperation, Transaction
-from lance.commit import CommitConflictError
+from lance import LanceOperation
 from lance.fragment import DeletionFile, FragmentMetadata
 
-from engine.commit import transaction
 from engine.damage.versions import Version
-from engine.job import Job
 from engine.lancelib import manifest
-from engine.outcome import Failure, Outcome
 
-LAST_FRAGMENT = 11  # the field of a Manifest with the highest id that was ever used
 HEADROOM = 1000  # fragment ids that writers may take before the commit
-LOST = r"two fragments with id|Incompatible transaction|commit conflict|Cannot claim fragment id"
 
 
 @dataclass
@@ -29,8 +22,10 @@ class Swap:
     added: list[tuple[Version, FragmentMetadata]] = field(default_factory=list)
 
     def operation(self, head: Version) -> LanceOperation.BaseOperation:
-        first = manifest.top(head.ds).get(LAST_FRAGMENT, 0) + HEADROOM
+        first = head.manifest.fields.get(manifest.LAST_FRAGMENT, 0) + HEADROOM
         added = [renumbered(version, fragment, first + i) for i, (version, fragment) in enumerate(self.added)]
+        if head.segments:  # an index may still have the stable ids of these rows, and would find each twice
+            added = [replace(fragment, row_id_meta=None) for fragment in added]
         return LanceOperation.Update(self.removed, self.changed, added)
 
 
@@ -63,35 +58,3 @@ def renumbered(version: Version, fragment: FragmentMetadata, number: int) -> Fra
     if (content := roots[file.root].content(file.path)) is not None:
         roots.own.write(f"{version.history.prefix}{own.path(number)}", content)
     return replace(fragment, id=number, deletion_file=own)
-
-
-def commit(job: Job, head: Version, operation: LanceOperation.BaseOperation, uid: str) -> None:
-    """Commit on top of a version, or raise a conflict."""
-    table = head.history.table
-    tx = Transaction(head.number, operation, uuid=uid)
-    restores = isinstance(operation, LanceOperation.Restore)
-    if restores and table.open().version != head.number:
-        raise conflict()
-    try:
-        landed = transaction(job.on(table), head.ds, tx).version
-        if restores:
-            give_back(head, landed)
-    except OSError as error:
-        if isinstance(error, CommitConflictError) or re.search(LOST, str(error)):
-            raise conflict() from error
-        raise
-
-
-def give_back(head: Version, landed: int) -> None:
-    """Lance lets a restore win against every other commit. If it has overrun one, restore that."""
-    table, expected = head.history.table, head.number + 1
-    if landed == expected:
-        return
-    # Writers that had read an older version fail at a restore, so at most a few new ones get in between.
-    tx = Transaction(landed, LanceOperation.Restore(landed - 1))
-    LanceDataset.commit(table.address, tx, storage_options=table.options)
-    raise conflict()
-
-
-def conflict() -> Failure:
-    return Failure(Outcome.CONFLICT, "others changed the same rows meanwhile", retry=True)

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Callable
 from dataclasses import replace
 
 from lance import Index, LanceDataset, LanceOperation
 
-from engine.damage.structure import inspect
+from engine.damage import gates
+from engine.damage.structure import CorruptError, decoding, inspect
 from engine.damage.versions import CACHE, History, Segment, Version
-from engine.integrity import swap
+from engine.integrity import tested
 from engine.job import Job
+from engine.lancelib import manifest, reuse, transactions
 from engine.lancelib.clone import cloned
 from engine.lancelib.transactions import derive, read, removed, stub
 from engine.outcome import Failure, Outcome
 from engine.report import Undone
+from engine.safety import compatibility
 
 # After these, rows may be back that the old index never had.
 REWINDS = (LanceOperation.Overwrite, LanceOperation.Restore)
@@ -25,28 +30,56 @@ def refused(why: str) -> Failure:
 
 def take_back(job: Job, history: History, undone: Undone) -> str:
     """Undo the commit that made a version. Return what was done, or nothing if it is undone already."""
+    prepared = prepare(job, history, undone)
+    if not prepared:
+        return ""
+    send, text = prepared
+    send()
+    return text
+
+
+def prepare(job: Job, history: History, undone: Undone) -> tuple[Callable[[], None], str] | None:
+    """Return the function that commits and what it does, or None if that is done already."""
     name = job.index = undone["index_name"]
     number, transaction = undone["version"], undone["transaction"]
     before, after = around(history, number, transaction)
-    head = history.open(max(history.whole))
+    head = history.newest()
     if segments(head, name) == segments(before, name):
-        return ""
+        return None
     later = [version for n in range(number + 1, head.number + 1) if (version := history.at(n))]
     mark = derive(transaction, "undo")
     if any((tx := version.transaction()) and tx.uuid == mark for version in later):
-        return ""
+        return None
     if len(later) < head.number - number:
         raise refused(f"some versions since {number} were cleaned up, so nothing shows what became of {name}")
     check_unchanged(name, after, later)
     old: list[Index] = []
     if segments(before, name):
         check_fits(name, before, [after, *later])
+        check_updates(job, name, later)
         if undone["mutation"] != "REPAIR":  # that has replaced a damaged index
             check_files(before, name)
         old = described(before, name)
     new = [stub(uid, name) for uid in segments(head, name)]
-    swap.commit(job, head, LanceOperation.CreateIndex(old, new), uid=mark)
-    return f"{name} is as it was in version {before.number}" if old else f"dropped {name}"
+    queried = [name] if old and undone["mutation"] != "REPAIR" else []
+    if queried and gates.structure(head, head.fragments.values()):
+        raise refused(f"the table is damaged, so the old {name} cannot be tested; run lancemaster repair first")
+    # A flag is needless only if neither the old index nor the others have had it.
+    flagged = head.manifest.flags - before.manifest.flags
+    model = head if flagged - manifest.ROW_ADDRESS_INDEXES != flagged or not old else before
+    planned = tested.Planned(head, LanceOperation.CreateIndex(old, new), head.rows, model, queried, bool(queried))
+    text = f"{name} is as it was in version {before.number}" if old else f"dropped {name}"
+    return tested.prepare(job, planned, mark), text
+
+
+def check_updates(job: Job, name: str, later: list[Version]) -> None:
+    """Refuse what only an older application would see: it finds an updated row by its old values, too."""
+    if compatibility.reader(job.request) >= compatibility.version(compatibility.pylance()):
+        return
+    for version in later:
+        if version.ds.has_stable_row_ids and transactions.kind(version.transaction()) == "Update":
+            why = f"rows with stable ids were updated in version {version.number}, without the old {name}"
+            raise refused(f"{why}; build it again with: lancemaster index create")
 
 
 def around(history: History, number: int, transaction: str) -> tuple[Version, Version]:
@@ -90,7 +123,11 @@ def check_fits(name: str, before: Version, later: list[Version]) -> None:
     """Refuse an old index that would give wrong rows now. New and deleted rows do no harm."""
     again = "; build it again with: lancemaster index create"
     head = later[-1]
+    if segments(before, reuse.NAME).keys() - segments(head, reuse.NAME).keys():
+        raise refused(f"a compaction has replaced the fragment reuse index, which the old {name} needs{again}")
     covered = {i for segment in segments(before, name).values() for i in segment.fragments} & before.fragments.keys()
+    if segments(before, reuse.NAME):  # the manifest has the fragments from before the deferred remap
+        covered = set(before.fragments)
     for version in later:
         tx = version.transaction()
         if not tx or isinstance(tx.operation, REWINDS):
@@ -123,7 +160,8 @@ def check_files(before: Version, name: str) -> None:
 
 def described(before: Version, name: str) -> list[Index]:
     """Return all that a commit needs to know of an index. pylance tells it only of one that is dropped."""
-    with cloned(before.history.table, before.ds, CACHE) as clone:
+    tx = None
+    with contextlib.suppress(CorruptError), decoding(), cloned(before.history.table, before.ds, CACHE) as clone:
         (source,) = clone.base_paths().keys() - before.ds.base_paths().keys()
         clone.drop_index(name)
         tx = read(clone, clone.version)

@@ -2,24 +2,35 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from lance import LanceOperation
 
+from engine import commit
+from engine.damage import gates
+from engine.damage.reading import Reader
 from engine.damage.versions import History, Roots, Version
-from engine.integrity import swap, undo_index
+from engine.integrity import swap, tested, undo_index
+from engine.integrity.manifests import UNDONE
 from engine.integrity.record import Record
-from engine.integrity.repair import locked
+from engine.integrity.repair import hidden, locked
 from engine.integrity.undo_index import around, refused
 from engine.job import Job
+from engine.lancelib import staging, transactions
+from engine.lancelib.files import LocalStore, sync
+from engine.lancelib.history import SAME_ROWS
 from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
 from engine.report import Undone
+from engine.safety import store
 
 
 def take_back(job: Job, repair: str) -> str:
     """Return what was done, or nothing if the repair is undone already."""
     roots = Roots(job.table)
+    if isinstance(roots.own, LocalStore) and hidden(roots.own.folder, repair).is_dir():
+        return move_back(job, roots.own, repair)
     with locked(roots.own):
         record = Record(roots.own, repair)
         if not record.content:
@@ -28,15 +39,20 @@ def take_back(job: Job, repair: str) -> str:
             return ""
         if not record.get("undoing"):
             check_files(roots, record)
-            commits = [(entry, number) for entry in reversed(record.get("commits")) if (number := landed(roots, entry))]
-            for entry, number in commits:
-                around(History(roots, entry["branch"]), number, entry["transaction"])
-                if "index" not in entry:
-                    reverse(History(roots, entry["branch"]), number, entry["transaction"], record)
-            for entry, number in commits:
-                take_back_commit(job, History(roots, entry["branch"]), entry, number, record)
-            record.add(undoing=[job.request["job_uuid"]])  # from here on the table may not open
-        put_back(record)
+            store.check(job)
+            own = {
+                branch: own_versions(History(roots, branch), first, record) for branch, first in record.get("closed")
+            }
+            entries = [entry for entry in reversed(record.get("commits")) if not own.get(entry["branch"])]
+            for entry in entries:  # any refusal comes before the first change
+                prepare(job, roots, entry, record)
+            for entry in entries:
+                if send := prepare(job, roots, entry, record):
+                    send()
+            voided = [path for paths in own.values() for path in paths]
+            record.add(undoing=[job.request["job_uuid"]], voided=voided)  # from here on the table may not open
+        with commit.replacing_files(job):
+            put_back(record)
         record.add(undone=[job.request["job_uuid"]])
     done = "the table has its damage again, unless those files were restored since"
     if record.get("dropped"):
@@ -44,9 +60,30 @@ def take_back(job: Job, repair: str) -> str:
     return done
 
 
-def lost_manifests(record: Record) -> list[str]:
-    paths = [entry["file"] for entry in record.get("set_aside")]
-    return [path for path in paths if path.endswith(".manifest") and path not in record.get("restored")]
+def move_back(job: Job, table: LocalStore, repair: str) -> str:
+    if table.folder.exists():
+        raise refused(f"{table.folder} was created again; the old one is {hidden(table.folder, repair)}")
+    with commit.replacing_files(job):
+        hidden(table.folder, repair).rename(table.folder)
+        sync(table.folder.parent)
+    Record(table, repair).add(undone=[job.request["job_uuid"]])
+    return "the folder is back, and does not open as a table"
+
+
+def own_versions(history: History, first: int, record: Record) -> list[str]:
+    """Return the manifests that follow the placeholders, the newest first. They must all be the repair's."""
+    ours = [staging.placeholder_id(first), *(entry["transaction"] for entry in record.get("commits"))]
+    paths = []
+    for number in sorted((n for n in history.manifests if n >= first), reverse=True):
+        version = history.at(number)
+        if not version or not any(uid in version.manifest.transaction_file for uid in ours):
+            why = f"the table has a new version {number}, which would be lost"
+            raise refused(f"{why}; the files of the lost commits are in {record.folder}")
+        paths.append(history.manifests[number].path)
+    restored = record.get("restored")
+    if all(file.path in restored for number, file in history.manifests.items() if number < first):
+        raise refused("the versions from before it are no longer there, as after a cleanup")
+    return paths
 
 
 def check_files(roots: Roots, record: Record) -> None:
@@ -78,14 +115,52 @@ def made_by(history: History, after: int, transaction: str) -> int:
     return 0
 
 
-def take_back_commit(job: Job, history: History, entry: dict[str, Any], number: int, record: Record) -> None:
+def prepare(job: Job, roots: Roots, entry: dict[str, Any], record: Record) -> Callable[[], None] | None:
+    """Return the function that takes back a commit, or None if there is nothing to do."""
+    number = landed(roots, entry)
+    if not number:
+        return None
+    history = History(roots, entry["branch"])
+    before, after = around(history, number, entry["transaction"])
     if "index" in entry:
+        job.damaged.update(undo_index.segments(before, entry["index"]))
         undone = Undone(mutation="REPAIR", index_name=entry["index"], version=number, transaction=entry["transaction"])
-        undo_index.take_back(job, history, undone)
-    elif change := reverse(history, number, entry["transaction"], record):
-        head = history.open(max(history.whole))
-        operation = change.operation(head) if isinstance(change, swap.Swap) else change
-        swap.commit(job, head, operation, uid=derive(entry["transaction"], "undo"))
+        prepared = undo_index.prepare(job, history, undone)
+        return prepared[0] if prepared else None
+    change = reverse(history, number, entry["transaction"], record)
+    if not change:
+        return None
+    head = history.newest()
+    operation, indexed = (change.operation(head), head) if isinstance(change, swap.Swap) else (change, before)
+    # Somebody may have restored the files. Otherwise the damage is back, and no query would work.
+    readable = not any(gates.structure(version, version.fragments.values()) for version in (before, head))
+    readable = readable and not Reader(before).check(
+        [f for f in before.fragments.values() if after.fragments.get(f.id) != f]
+    )
+    rebuilt = {other.get("index") for other in record.get("commits")}
+    queried = sorted({s.name for s in indexed.segments if not s.is_system and s.name not in rebuilt})
+    planned = tested.Planned(head, operation, head.rows + before.rows - after.rows, indexed, queried, readable)
+    return tested.prepare(job, planned, derive(entry["transaction"], "undo"))
+
+
+def check_only_appended(after: Version, head: Version) -> None:
+    """Refuse after a write that might have deleted or replaced the dropped rows, had they been there."""
+    later = head.history.since(after.number, head.number)
+    if later is None:
+        raise refused(f"some versions since {after.number} were cleaned up, so nothing shows what was written")
+    ids = [
+        tx.uuid
+        for version in later
+        if transactions.is_ours(version.manifest.transaction_file) and (tx := version.transaction())
+    ]
+    cancelled = {uid for one in ids if derive(one, "undo") in ids for uid in (one, derive(one, "undo"))}
+    for version in later:
+        tx = version.transaction()
+        if not tx or (transactions.kind(tx) not in {"Append", *SAME_ROWS} and tx.uuid not in cancelled):
+            raise refused(
+                f"version {version.number} has deleted, updated, overwritten or restored rows, so the old ones may be "
+                f"outdated; read those that you need from version {after.number - 1}"
+            )
 
 
 def reverse(
@@ -95,20 +170,26 @@ def reverse(
     if made_by(history, number, derive(transaction, "undo")):
         return None
     before, after = around(history, number, transaction)
-    head = history.open(max(history.whole))
+    head = history.newest()
     made = after.transaction()
     if made and isinstance(made.operation, LanceOperation.Restore):
         if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:
-            raise refused("it restored a version with other columns or indexes, and the table was written since")
+            raise refused("it restored a version, and the table was written since")
+        if not indexed_alike(after, head, record):
+            raise refused("it restored a version, and an index was built since; undo or drop that first")
+        check_only_appended(after, head)
         return LanceOperation.Restore(before.number)
     if head.ds.lance_schema != after.ds.lance_schema:
         raise refused("the columns of the table have changed since")
     change = swap.towards(before, after, indexed_alike=indexed_alike(before, head, record))
-    if head.number == number and any(fragment.deletion_file for _, fragment in change.added):
-        return LanceOperation.Restore(before.number)  # so that the files keep the names that a backup has
+    renamed = any(fragment.deletion_file or fragment.row_id_meta for _, fragment in change.added)
+    if head.number == number and renamed:
+        return LanceOperation.Restore(before.number)  # rows keep their ids, and files the names that a backup has
     for changed in (*change.removed, *(fragment.id for fragment in change.changed)):
         if head.fragments.get(changed) != after.fragments[changed]:
             raise refused(f"rows of fragment {changed}, which it changed, were deleted, updated or compacted since")
+    if record.get("dropped"):
+        check_only_appended(after, head)
     return change
 
 
@@ -121,11 +202,16 @@ def indexed_alike(before: Version, head: Version, record: Record) -> bool:
 def put_back(record: Record) -> None:
     """Put the damaged files in their places again. What the repair had restored there is kept."""
     table, kept = record.table, [entry["file"] for entry in record.get("set_aside")]
-    for path in record.get("restored"):
-        if table.size(path) is not None and table.size(record.kept_as(path, ".restored")) is None:
+    restored = record.get("restored")
+    for path in [*record.get("voided"), *restored]:
+        if table.contains(path) and not table.contains(record.kept_as(path, ".restored")):
             table.duplicate(path, record.kept_as(path, ".restored"))
-        if path not in kept and table.size(path) is not None:
+        if path in kept or not table.contains(path):
+            continue
+        if path.endswith(".manifest"):  # its version number stays taken
+            table.write(path, b"" if path in restored else UNDONE)
+        else:
             table.remove(path)
     for path in sorted(kept, key=lambda path: not path.endswith(".manifest")):
-        if path not in lost_manifests(record) or table.size(path) is None:
+        if table.contains(path) == (path in restored) or path.endswith(HINT):  # a cleanup may have taken it since
             table.duplicate(record.kept_as(path), path)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import json
+from collections import defaultdict
 from typing import cast
 
 from engine.damage import sandbox
+from engine.damage.reading import check_file
 from engine.damage.structure import File
 from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
+from engine.integrity.record import FOLDER
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.outcome import Outcome, size
@@ -68,13 +71,14 @@ def summary(plan: Plan) -> str:
 
 def report(plan: Plan) -> Report:
     survey, files = plan.survey, ranked(plan)
-    head = survey.heads.get(survey.histories[0])
+    head = survey.histories[0].last_stored()
+    notes = whole_again(survey) + broken_tags(plan) + lost_tags(survey) + survey.notes
     found: Report = {
         "version": head.number if head else 0,
         "rows": head.rows if head else 0,
         "findings": [finding(plan, file) for file in files[:MOST]],
         "more_findings": max(len(files) - MOST, 0),
-        "notes": [*(broken_tags(plan) + survey.notes)[:6], limits(survey)],
+        "notes": [*list(dict.fromkeys(notes))[:6], limits(survey)],
         "read_next": survey.read_next,
     }
     if plan.needed:
@@ -82,10 +86,33 @@ def report(plan: Plan) -> Report:
     return found
 
 
+def whole_again(survey: Survey) -> list[str]:
+    """Name the files whose rows a repair has dropped, and that somebody has restored since."""
+    by_job = defaultdict(list)
+    for file, use in survey.uses.items():
+        dropped = file.path in survey.past.dropped and not use.current
+        if dropped and file not in survey.damages and not check_file(survey.roots, file):
+            by_job[survey.past.dropped[file.path]].append(file.path)
+    return [
+        f"{some(paths, 2)}: whole again; the rows that job {job} has dropped come back with: lancemaster undo {job}"
+        for job, paths in by_job.items()
+    ]
+
+
+def lost_tags(survey: Survey) -> list[str]:
+    lost = survey.past.lost_tags(survey.roots.own)
+    if not lost:
+        return []
+    return [
+        f"our cleanups keep the versions up to {max(lost.values())}, since {some(list(lost))} named one of them; "
+        f"create the tag again, or remove the repair's record from {FOLDER}"
+    ]
+
+
 def broken_tags(plan: Plan) -> list[str]:
     """A repair makes a new version, so a tag of an older one keeps its damage."""
     survey, names = plan.survey, []
-    files = [f for f in survey.damages if f.kind in ("data", "deletion", "index") and f not in plan.spares]
+    files = [f for f in survey.damages if f.kind in ("data", "deletion", "index") and f not in plan.replacements]
     histories = {history.branch: history for history in survey.heads}
     for ref in survey.refs if files else []:
         branch, number = ref.target

@@ -74,6 +74,25 @@ NO_DAMAGE = (
 )
 
 
+# Bytes that contradict the format, whatever wrote them.
+MALFORMED = (
+    rf"{SIGNS}|{CUT_OFF}|{SENSELESS}|(?i:corrupt|not found|utf-?8|offset|overflow|out of (bounds|range))"
+    r"|is outside|not aligned|exceeds|start is after end|does not match sibling|os error 22"
+)
+# What a whole file can cause too, if its encoding is unknown here.
+UNKNOWN_ENCODING = (
+    r"(?i)unsupported|not (yet )?(supported|implemented)|unrecognized|unexpected type URL"
+    r"|(unknown|missing)( \w+){0,3} (encoding|layout|compression|variant)"
+)
+
+
+def proves_damage(error: BaseException) -> bool:
+    """Say whether an error while decoding is evidence against the bytes. A mistake in our own code is none."""
+    if isinstance(error, TypeError | AttributeError | NameError | LookupError):
+        return False
+    return says(error, MALFORMED) and not says(error, UNKNOWN_ENCODING)
+
+
 def says(error: BaseException, *patterns: str) -> bool:
     return any(re.search(pattern, str(error)) for pattern in patterns)
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import ctypes
 import errno
 import functools
 import os
 import re
 import shutil
 import stat
+import struct
 import tempfile
 import uuid
 from collections.abc import Callable, Iterator
@@ -33,6 +35,11 @@ INDEXES = "_indices/*/*"
 
 LARGEST = 1 << 40  # bytes of a file
 THREADS = 32  # for an object store
+
+# Of statx(2).
+AT_FDCWD = -100
+STATX_BTIME = 0x800
+STATX = struct.Struct("=I76xqI164x")  # the mask and the birth time
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -162,6 +169,12 @@ class Store:
             file.flush()
             self.put(path, Path(file.name))
 
+    def create(self, path: str, content: bytes) -> None:
+        """Write a new file, or raise FileExistsError. pylance has no conditional put, so this takes two requests."""
+        if self.contains(path):
+            raise FileExistsError(path)
+        self.write(path, content)
+
     def duplicate(self, path: str, to: str) -> None:
         with self.fetched(path) as file:
             self.put(to, file)
@@ -238,6 +251,13 @@ class LocalStore(Store):
         found = durability.status(self.folder / path)
         return found.st_mtime if found else 0
 
+    def created(self, path: str) -> float:
+        """Return when a file came to this disk, or 0 if it is missing. No copy can backdate that."""
+        found = durability.status(self.folder / path)
+        if not found:
+            return 0
+        return birth_time(self.folder / path) or getattr(found, "st_birthtime", found.st_ctime)
+
     @contextlib.contextmanager
     def fetched(self, path: str) -> Iterator[Path]:
         yield self.folder / path
@@ -250,6 +270,16 @@ class LocalStore(Store):
     def write(self, path: str, content: bytes) -> None:
         with self._replacing(path) as temporary:
             temporary.write_bytes(content)
+
+    def create(self, path: str, content: bytes) -> None:
+        temporary = str(Path(path).with_name(f".tmp{uuid.uuid4().hex}"))
+        self.write(temporary, content)
+        try:
+            os.link(self.folder / temporary, self.folder / path)
+        except OSError:  # it exists, or the file system has no hard links
+            super().create(path, content)
+        finally:
+            self.remove(temporary)
 
     def duplicate(self, path: str, to: str) -> None:
         with self._replacing(to) as temporary:
@@ -287,3 +317,13 @@ def sync(path: Path) -> None:
     except OSError as error:
         if error.errno not in (errno.ENOENT, *durability.UNSUPPORTED):
             raise
+
+
+def birth_time(path: Path) -> float:
+    """Ask Linux, where Python's stat lacks it. Return 0 if the file system keeps none."""
+    statx = getattr(durability.LIBC, "statx", None)
+    buffer = ctypes.create_string_buffer(STATX.size)
+    if not statx or statx(AT_FDCWD, bytes(path), 0, STATX_BTIME, buffer):
+        return 0
+    mask, seconds, nanoseconds = STATX.unpack(buffer)
+    return float(seconds + nanoseconds / 1e9) if mask & STATX_BTIME else 0

@@ -12,6 +12,7 @@ from engine.lancelib.transactions import read
 LOOK_BACK = 64  # versions
 # Operations by their names in pylance, which shows the reservation of fragment ids as BaseOperation.
 WITHOUT_ROWS = {"CreateIndex", "UpdateConfig", "BaseOperation"}
+SAME_ROWS = WITHOUT_ROWS | {"Rewrite"}
 OURS = {"CreateIndex", "BaseOperation", "Rewrite", "DataReplacement"}  # or the application's own maintenance
 
 

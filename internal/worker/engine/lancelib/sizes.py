@@ -1,7 +1,4 @@
-"""Estimates the size of an index, for the choice of one and for the disk guard.
-
-testdata/index-sizes.json holds this and the master's estimate in internal/job/estimate to measured sizes.
-"""
+"""Estimates the size of an index, for the choice of one and for the disk guard."""
 
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import uuid
 from typing import Any
 
@@ -13,6 +14,7 @@ from engine.lancelib import protobuf
 READ_VERSION = 1
 ID = 2
 FIRST_OPERATION = 100
+APPEND = 100
 RESTORE = 106
 RESERVE_FRAGMENTS = 107
 CLONE = 113
@@ -53,3 +55,18 @@ def parent_branch(content: bytes) -> str | None:
 
 def no_change() -> LanceOperation.CreateIndex:
     return LanceOperation.CreateIndex([], [stub(str(uuid.uuid4()), "__lancemaster_nothing")])
+
+
+def operation_of(content: bytes) -> tuple[int, bytes]:
+    """Return the field and the message of the operation in a transaction file."""
+    return next(((n, value) for n, value in protobuf.fields(content) if n >= FIRST_OPERATION), (0, b""))
+
+
+def kind(tx: Transaction | None) -> str:
+    """Name the operation as pylance does, or return nothing if it is not known."""
+    return type(tx.operation).__name__ if tx else ""
+
+
+def is_ours(name: str) -> bool:
+    """Say whether the id in the name of a transaction file is a derived one. Lance's own are random."""
+    return re.search(r"-5\w{3}-\w{4}-\w{12}\.txn$", name) is not None

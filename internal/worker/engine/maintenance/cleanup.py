@@ -12,6 +12,7 @@ from lance import LanceDataset
 from engine import commit
 from engine.damage import gates
 from engine.indexes import shelf
+from engine.integrity.record import Past
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.errors import DENIED
@@ -43,6 +44,8 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
     keep_from, keep = job.request.get("keep_from_version", job.admitted), job.request.get("keep_versions", [])
     going = {version for version in expired if version < keep_from}.difference(keep)
+    maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
+    going = {version for version in going if version > maybe_tagged}
     if going:
         check_deletes(job)
     if unpinned := going - pinned(ds):

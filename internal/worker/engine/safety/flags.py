@@ -46,11 +46,11 @@ def lockout(job: Job, flags: Flags) -> tuple[str, str, str] | None:
     return f"Lance {reader}", harm, f"the {kind} feature flag {numbers}"
 
 
-def needless(job: Job, model: LanceDataset) -> Flags:
+def needless(job: Job, model: Flags) -> Flags:
     """Return the flag that pylance may derive from the indexes of a version, although that did without it."""
     if job.table.address != job.table.uri:  # DynamoDB has the ETag of each manifest, so none can be corrected
         return Flags()
-    return compatibility.unknown_flags(job.request, manifest.ROW_ADDRESS_INDEXES - manifest.flags(model))
+    return compatibility.unknown_flags(job.request, manifest.ROW_ADDRESS_INDEXES - model)
 
 
 def added_in(clone: LanceDataset, ds: LanceDataset) -> Flags:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import random
 import uuid
 from pathlib import Path
@@ -12,6 +13,7 @@ import lance
 import pyarrow as pa
 
 from engine import operations
+from engine.lancelib.manifest import ManifestFile
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 
@@ -25,10 +27,19 @@ WAYS = {
 
 
 def harm(file: Path, way: str = "zeroed") -> None:
+    """Damage a file and keep its time, as a crash does."""
     if change := WAYS[way]:
+        written = file.stat().st_mtime_ns
         file.write_bytes(change(file.read_bytes()))
+        os.utime(file, ns=(written, written))
     else:
         file.unlink()
+
+
+def lose(manifest: Path, way: str = "empty") -> None:
+    """Damage a manifest, and the transaction from which it could be made again."""
+    harm(manifest.parents[1] / "_transactions" / ManifestFile(manifest.read_bytes()).transaction_file, "empty")
+    harm(manifest, way)
 
 
 def rows(start: int, count: int, mark: str = "") -> pa.Table:
@@ -114,7 +125,7 @@ def repair(uri: str, **options) -> dict:
     return ended
 
 
-def undo(ended: dict) -> dict:
+def undo(ended: dict, **more) -> dict:
     asked = ended["request"]
     undone = {"job_id": 7, "mutation": asked["mutation_type"], "uuid": asked["job_uuid"]}
     undone |= {
@@ -122,4 +133,4 @@ def undo(ended: dict) -> dict:
         "version": ended.get("version"),
         "transaction": ended.get("transaction"),
     }
-    return run(job(asked["dataset_uri"], "UNDO", undoes_json=json.dumps(undone)))
+    return run(job(asked["dataset_uri"], "UNDO", undoes_json=json.dumps(undone), **more))

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import lance
 import pyarrow as pa
+import pyarrow.compute as pc
 import pytest
 
 from engine.lancelib import disk, sizes
@@ -102,3 +103,14 @@ def test_a_commit_in_doubt_stays_in_doubt_on_a_full_disk(uri):
             Outcome.UNKNOWN, "it is not known whether the commit succeeded: No space left on device", retry=True
         )
     assert (raised.value.outcome, raised.value.retry) == (Outcome.UNKNOWN, True)
+
+
+@pytest.mark.parametrize(
+    ("kind", "parameters"), [("IVF_RQ", {"num_bits": 7}), ("IVF_RQ", {}), ("IVF_SQ", {}), ("IVF_FLAT", {})]
+)
+def test_the_estimate_of_a_vector_index_follows_its_code(tmp_path, kind, parameters):
+    vectors = pa.FixedSizeListArray.from_arrays(pc.random(4000 * 128, initializer=1).cast("float32"), 128)
+    ds = lance.write_dataset(pa.table({"v": vectors}), tmp_path).create_index("v", kind, num_partitions=1, **parameters)
+    assert sizes.of_index(ds, "v", kind, parameters) == pytest.approx(
+        ds.describe_indices()[0].total_size_bytes, rel=0.15
+    )

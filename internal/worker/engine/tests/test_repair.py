@@ -13,7 +13,7 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.integrity import swap
+from engine.integrity import tested
 from engine.lancelib import disk, files
 from engine.outcome import Outcome
 from engine.tests.damages import (
@@ -29,6 +29,7 @@ from engine.tests.damages import (
     harm,
     index_files,
     job,
+    lose,
     manifests,
     plain,
     repair,
@@ -59,42 +60,6 @@ def upsert(uri: str, start: int, count: int, mark: str = "new") -> None:
     merge.execute(rows(start, count, mark))
 
 
-@pytest.mark.parametrize("way", ["empty", "truncated", "zeroed", "missing"])
-def test_the_newest_manifests_are_set_aside(uri, way):
-    whole = content(uri)
-    append(uri, 1000).tags.create("late", 2)
-    left = data_file(uri)
-    lance.dataset(uri).delete("id < 3")
-    for file in manifests(uri)[:2]:
-        harm(file, way)
-    report = verify(uri)
-    assert (report["plan"]["leftovers"], loss(report)) == ([f"data/{left.name}"], (10, 3))
-    assert (run(accepted(uri))["outcome"] if way == "missing" else unasked(uri)) == Outcome.DONE
-    assert (content(uri), lance.dataset(uri).tags.list()) == (whole, {})
-    assert (append(uri, 2000).version, unasked(uri)) == (2, Outcome.NOTHING_TO_DO)
-
-
-@pytest.mark.parametrize(
-    ("commits", "expected"),
-    [
-        (lambda ds: (ds.optimize.compact_files(), ds.delete("id = 1")), (0, 1, 0)),
-        (lambda ds: (ds.insert(rows(1000, 10)), ds.delete("id IN (1, 1001)"), ds.delete("id < 100")), (9, 100, 0)),
-        (lambda ds: (ds.insert(rows(1000, 10)), ds.optimize.compact_files(), ds.delete("id = 1")), (10, 0, 1)),
-        (lambda ds: ds.add_columns({"twice": "id * 2"}), (0, 0, 1)),
-        (lambda ds: ds.restore(), (0, 0, 1)),
-    ],
-)
-def test_lost_commits_are_counted_or_called_unknown(uri, commits, expected):
-    append(uri, 5000, 77)  # an earlier crash, whose files have the same version numbers
-    harm(manifests(uri)[0], "empty")
-    repair(uri)
-    commits(lance.dataset(uri))
-    for file in manifests(uri)[:-1]:
-        harm(file, "empty")
-    report = verify(uri)
-    assert (*loss(report), report["plan"]["loss"].get("unknown_commits", 0)) == expected
-
-
 def test_a_damaged_older_manifest_no_longer_stops_lance(uri):
     append(uri, 1000)
     harm(manifests(uri)[1], "empty")
@@ -112,7 +77,7 @@ def test_no_rule_goes_back_over_versions_that_were_cleaned_up(uri):
 
 
 def test_a_table_without_a_whole_manifest(uri):
-    harm(manifests(uri)[0], "empty")
+    lose(manifests(uri)[0], "empty")
     assert (unasked(uri), "--from" in verify(uri)["plan"]["obstacle"]) == (Outcome.DAMAGED, True)
     for file in Path(uri).glob("data/*"):
         harm(file, "empty")
@@ -131,7 +96,7 @@ def test_all_is_taken_from_a_copy(uri, tmp_path, way):
     for file in files:
         harm(file, way)
     harm(next(Path(uri).glob("_refs/tags/*")))
-    assert actions(repair(uri, copy=copy)["integrity"]) == ["restore_file"]
+    assert actions(repair(uri, copy=copy)["integrity"]) == ["restore_file"] * 2  # the tag may have moved
     assert digests(uri).items() >= whole.items()
     assert digests(copy) == whole
 
@@ -141,7 +106,7 @@ def test_a_copy_that_went_its_own_way_or_has_the_same_damage_is_not_used(uri, tm
     copy = str(shutil.copytree(uri, tmp_path / "copy"))
     append(copy, 5000)
     append(uri, 1000)
-    harm(manifests(uri)[0])
+    lose(manifests(uri)[0])
     assert actions(verify(uri, copy=copy, read_share=1)) == ["set_aside", "drop_fragments"]
 
 
@@ -215,7 +180,7 @@ def test_a_rule_drops_unreadable_rows_only_after_a_crash(uri):
     harm(last, "empty")
     os.utime(middle, (1, 1))
     assert unasked(uri) == Outcome.DAMAGED
-    middle.touch()
+    shutil.copystat(last, middle)
     assert (unasked(uri), content(uri)) == (Outcome.DONE, content(uri, 1))
 
 
@@ -239,8 +204,8 @@ def test_a_compaction_whose_manifest_is_lost_is_not_taken_for_an_append(uri, way
     lance.dataset(uri).optimize.compact_files()
     files = data_file(uri), manifests(uri)[0]
     append(uri, 1000)
-    for file in files:
-        harm(file, way)
+    harm(files[0], way)
+    lose(files[1], way)
     assert unasked(uri) == Outcome.DAMAGED
     repair(uri)
     assert content(uri) == content(uri, 1)
@@ -365,8 +330,8 @@ def test_a_live_writer_loses_nothing_and_keeps_its_handle(uri, monkeypatch, stra
     upsert(uri, 10, 5)
     lance.dataset(uri).create_scalar_index("id", "BTREE")
     harm(data_file(uri))
-    handle, commit = lance.dataset(uri), swap.commit
-    monkeypatch.setattr(swap, "commit", lambda *args: (append(uri, 1000), commit(*args)))
+    handle, preview = lance.dataset(uri), tested.wrong_indexes
+    monkeypatch.setattr(tested, "wrong_indexes", lambda planned: (append(uri, 1000), preview(planned))[1])
     repair(uri, strategy=strategy)
     handle.insert(rows(2000, 1))
     kept = range(5, 300) if strategy == "rollback" else [*range(5, 10), *range(15, 300)]
@@ -413,7 +378,7 @@ def test_a_repair_that_dies_at_any_write_is_finished_by_its_retry(tmp_path, monk
     append(model, 2000)
     append(model, 3000)
     for file in manifests(model)[:2]:
-        harm(file, "empty")
+        lose(file, "empty")
     sync = files.sync
     for survived in itertools.count(first_kill, 2):
         uri, calls = str(shutil.copytree(model, tmp_path / str(survived))), itertools.count()
@@ -440,11 +405,11 @@ def test_a_crash_is_still_known_when_its_manifest_is_gone(uri, monkeypatch):
     unsynced = data_file(uri)
     append(uri, 2000)
     append(uri, 3000)
-    for file in (unsynced, manifests(uri)[0]):
-        harm(file, "empty")
+    harm(unsynced, "empty")
+    lose(manifests(uri)[0])
     with monkeypatch.context() as patch:
-        patch.setattr(swap, "commit", None)
-        assert (unasked(uri), lance.dataset(uri).version) == (Outcome.FAILED, 3)
+        patch.setattr(tested, "prepare", None)
+        assert (unasked(uri), lance.dataset(uri).version) == (Outcome.FAILED, 5)
     assert (unasked(uri), len(content(uri))) == (Outcome.DONE, 310)
 
 

@@ -14,7 +14,7 @@ import pytest
 from engine import operations
 from engine.indexes import choice, parts, shelf, training
 from engine.indexes.verified import Verifier
-from engine.lancelib.table import Table
+from engine.lancelib.files import LocalStore
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import rows
@@ -185,7 +185,7 @@ def test_a_choice_is_not_made_again(uri, monkeypatch):
 
 def test_a_kill_during_the_test_of_the_index_loses_no_part_and_leaves_no_copy(uri, monkeypatch):
     with monkeypatch.context() as killed:
-        killed.setattr(Table, "discard", lambda *_: None)
+        killed.setattr(LocalStore, "discard", lambda *_: None)
         assert operations.run(request(uri), Watcher("verifying"))["retry"]
     before = folders(uri)
     interrupt(uri)

@@ -19,6 +19,7 @@ from engine.tests.damages import (
     harm,
     index_files,
     job,
+    lose,
     manifests,
     plain,
     repair,
@@ -100,13 +101,13 @@ def test_an_old_index_that_would_be_wrong_is_refused(uri, why, since):
 
 def test_manifests_are_put_back_unless_their_versions_are_taken(uri):
     append(uri, 1000)
-    harm(manifests(uri)[0], "truncated")
+    lose(manifests(uri)[0], "truncated")
     damaged, ended = digests(uri), repair(uri)
     assert [undo(ended)["outcome"] for _ in range(2)] == [Outcome.DONE, Outcome.NOTHING_TO_DO]
     assert digests(uri).items() >= damaged.items()
     ended = repair(uri)
     append(uri, 2000)
-    assert_refused(ended, "a new version 2")
+    assert_refused(ended, "a new version 5")
 
 
 @pytest.mark.parametrize("position", [0, 1])

@@ -1,0 +1,171 @@
+"""Damages and repairs a table, or undoes a job, with the engine's guards. Only the application writes to the twin."""
+
+from __future__ import annotations
+
+import json
+import os
+import uuid
+from pathlib import Path
+from typing import Any
+
+import lance
+
+from cases import COMMON, VECTORS, Case
+from client import Failed
+from engine import operations
+from engine.outcome import Outcome
+from engine.protocol import Supervisor
+from release import Release, index_names
+
+NEW_TEXT_FORMAT = 4  # the first Lance that reads it
+Result = dict[str, Any]
+
+
+class NotDone(Exception):
+    """The engine refuses the job, or the release cannot prepare it."""
+
+
+class Scenario:
+    def __init__(self, release: Release, case: Case, indexed: Path) -> None:
+        self.release = release
+        self.case = case
+        self.table = release.copy(indexed)
+        self.twin = indexed
+        self.notes: list[str] = []
+
+    def repair_by_drop(self) -> None:
+        self.twin = self.release.copy(self.table)
+        self._write("delete_second_fragment", self.twin)
+        os.truncate(self._data_file(1), 0)
+        self._repair(strategy="drop-fragments")
+
+    def repair_by_rollback(self) -> None:
+        self._write("upsert", self.table)
+        os.truncate(self._data_file(-1), 0)
+        self._repair(strategy="rollback")
+
+    def repair_of_compaction(self) -> None:
+        self._write("optimize", self.table)
+        self.twin = self.release.copy(self.table)
+        os.truncate(self._data_file(0), 0)
+        self._repair()
+
+    def repair_of_manifest(self) -> None:
+        written = self._write("upsert", self.table)
+        self.twin = self.release.copy(self.table)
+        for file in written:
+            if file.suffix == ".manifest":
+                os.truncate(file, file.stat().st_size // 2)
+        self._repair()
+
+    def repair_of_commit(self) -> None:
+        for file in self._write("upsert", self.table):
+            if file.suffix in (".manifest", ".txn"):
+                os.truncate(file, 0)
+        self._repair()
+
+    def repair_of_indexes(self) -> None:
+        for folder in self.table.glob("_indices/*"):
+            os.truncate(max(folder.iterdir(), key=lambda file: file.stat().st_size), 0)
+        self._repair()
+
+    def undo_of_drop(self) -> None:
+        for name in sorted(index_names(self.table)):
+            dropped = self._run("DROP", index_name=name)
+            if dropped and not self._undo(dropped):
+                self._create_again(name)
+
+    def undo_of_build(self) -> None:
+        for kind, column in COMMON.items():
+            fields: Result = {"index_name": f"{column}_idx", "column_name": column, "index_type": kind}
+            if fields["index_name"] not in index_names(self.table):
+                continue
+            if kind in VECTORS:
+                fields["properties_json"] = json.dumps({"num_partitions": 1, "metric": "l2"})
+            if kind == "INVERTED" and int(self.release.lance.split(".")[0]) < NEW_TEXT_FORMAT:
+                fields["text_format_version"] = 1
+            built = self._run("REPLACE", **fields)
+            if built:
+                self._undo(built)
+
+    def undo_of_repair(self) -> None:
+        file = self._data_file(1)
+        content = file.read_bytes()
+        os.truncate(file, 0)
+        if not self._undo(self._repair(strategy="drop-fragments")):
+            raise NotDone
+        file.write_bytes(content)
+
+    def _write(self, function: str, table: Path) -> set[Path]:
+        """Let the application write, and return the new files."""
+        before = set(table.rglob("*"))
+        try:
+            self.release.client.call(function, table, self.case)
+        except Failed as failure:
+            self.notes.append(f"the application's own {function} fails before any job: {failure}")
+            raise NotDone from failure
+        return set(table.rglob("*")) - before
+
+    def _data_file(self, position: int) -> Path:
+        return self.table / "data" / lance.dataset(self.table).get_fragments()[position].data_files()[0].path
+
+    def _repair(self, **options: str) -> Result:
+        """Confirm the plan. The application creates the indexes again that it announces to drop."""
+        verified = self._run("VERIFY", integrity_json=json.dumps(options))
+        plan = verified.get("integrity", {}).get("plan")
+        if not plan:
+            raise Failed("VERIFY has found no damage")
+        if plan.get("obstacle"):
+            self.notes.append(plan["obstacle"])
+            raise NotDone
+        repaired = self._run("REPAIR", integrity_json=json.dumps(options | {"accept": plan["id"]}))
+        if not repaired:
+            raise Failed("a plan without an obstacle is refused")
+        for step in plan["steps"]:
+            if step["action"] == "drop_index":
+                self._create_again(step["text"])
+        return repaired
+
+    def _create_again(self, text: str) -> None:
+        for kind, column in COMMON.items():
+            if f"{column}_idx" in text:
+                self.notes.append(f"the application has to create its {kind} again")
+                self.release.client.call("common_index", self.table, Case(kind))
+
+    def _undo(self, job: Result) -> Result:
+        undone = {key: job.get(key) for key in ("job_id", "index_name", "version", "transaction")}
+        undone |= {"mutation": job["mutation_type"], "uuid": job["job_uuid"]}
+        return self._run("UNDO", undoes_json=json.dumps(undone))
+
+    def _run(self, mutation: str, **fields: object) -> Result:
+        """Return the request with its result, or nothing if the job is refused."""
+        request: Any = {
+            "mutation_type": mutation,
+            "job_id": 1,
+            "job_uuid": str(uuid.uuid4()),
+            "invocation_id": str(uuid.uuid4()),
+            "dataset_uri": str(self.table),
+            "admitted_dataset_version": len(list(self.table.glob("_versions/*.manifest"))),
+            "index_name": "",
+            "oldest_reader": self.release.lance,
+        } | fields
+        result = operations.run(request, Supervisor())
+        if result["outcome"] == Outcome.REFUSED:
+            self.notes.append(f"{mutation} refused: {result['message']}")
+            return {}
+        if result["outcome"] != Outcome.DONE:
+            raise Failed(f"{mutation}: {result['message']}")
+        return dict(request | result)
+
+
+SCENARIOS = {
+    "repair drop-fragments": Scenario.repair_by_drop,
+    "repair rollback": Scenario.repair_by_rollback,
+    "repair compaction": Scenario.repair_of_compaction,
+    "repair manifest": Scenario.repair_of_manifest,
+    "repair manifest and transaction": Scenario.repair_of_commit,
+    "repair indexes": Scenario.repair_of_indexes,
+    "undo drop": Scenario.undo_of_drop,
+    "undo build": Scenario.undo_of_build,
+    "undo repair": Scenario.undo_of_repair,
+}

@@ -1,0 +1,225 @@
+"""Makes a new manifest for each damaged one: from a backup, from its transaction, or else as a placeholder.
+
+No version number is freed. A handle may still hold it, and would commit over the rows of whoever took it next.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import re
+import time
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from engine.damage.structure import CorruptError, Damage, File, decoding, inspect
+from engine.damage.versions import History, Version
+from engine.integrity.backups import OBJECT_VERSIONS, Backups
+from engine.job import Job
+from engine.lancelib import manifest, protobuf, staging, transactions
+from engine.lancelib.history import LOOK_BACK, OURS
+from engine.lancelib.manifest import ManifestFile
+from engine.outcome import Failure, Outcome
+from engine.safety import flags
+
+UNDONE = b"lancemaster has undone the repair that made this version\n"  # in place of its manifest
+SLACK = 1  # seconds; object stores round their times
+
+
+@dataclass(frozen=True)
+class Rewritten:
+    manifest: ManifestFile
+    origin: str = ""
+    doubt: str = ""  # why a person has to confirm it
+    transaction: bytes = b""  # of a placeholder, which repeats the version before it
+
+
+@dataclass(frozen=True)
+class Orphan:
+    """A transaction file that no whole manifest names."""
+
+    file: File
+    read_version: int
+    id: str
+    modified: float
+    content: bytes  # empty if it is damaged
+
+
+class Manifests:
+    """The new manifests of one branch. Until they are written, they stand in for the damaged ones in its history."""
+
+    def __init__(self, job: Job, history: History, damages: dict[File, Damage], backups: Backups) -> None:
+        self.job = job
+        self.history = history
+        self.damages = damages
+        self.backups = backups
+        self.store = history.roots.own
+        self.rewritten: dict[int, Rewritten] = {}
+        self.lost: list[int] = []  # versions whose commits are given up
+        self.orphans: list[Orphan] = []  # that are not committed again
+        self.last_whole = max(history.whole, default=0)
+
+    def plan(self, taken: Collection[str]) -> None:
+        """Plan from the oldest on. The taken transaction files are those of whole versions, or were given up before."""
+        damaged = sorted(self.history.manifests.keys() - set(self.history.whole))
+        for _, run in itertools.groupby(enumerate(damaged), lambda pair: pair[1] - pair[0]):
+            numbers = [number for _, number in run]
+            orphans = self._orphans(numbers, taken)
+            exact = True
+            for number in numbers:
+                exact = self._rewrite(number, orphans, numbers[-1] - number + 1, exact)
+            self.orphans += orphans
+
+    def _orphans(self, numbers: list[int], taken: Collection[str]) -> list[Orphan]:
+        """List the transactions that can have made consecutive versions, the oldest first."""
+        history = self.history
+        base = next(history.before(numbers[0]), None)
+        whole = history.at(self.last_whole)
+        listed = history.table.files.listing(whole.ds, "_transactions/*") if whole else []
+        times = {history.prefix + entry.path: entry.modified for entry in listed}
+        used = {new.manifest.transaction_file for new in self.rewritten.values()}
+        found = []
+        for path in self.store.under(f"{history.prefix}_transactions"):
+            name = re.search(r"(?<=/)(\d+)-([\w-]+)\.txn$", path)
+            if not name or path in taken or name[0] in used:
+                continue
+            read = int(name[1])
+            if read >= numbers[-1] or name[2] == staging.placeholder_id(read + 1):
+                continue
+            modified = times.get(path, time.time())
+            if base and read < base.number and modified < base.manifest.committed - SLACK:
+                continue  # even a writer with a stale handle writes its transaction after the commit before it
+            file = File(self.store.uri, path, "transaction")
+            content = None if inspect(self.store, file) else self.store.content(path)
+            found.append(Orphan(file, read, name[2], modified, content or b""))
+        return sorted(found, key=lambda orphan: (orphan.modified, orphan.read_version))
+
+    def _rewrite(self, number: int, orphans: list[Orphan], left: int, exact: bool) -> bool:
+        """Make one manifest, and say whether it is exact: as it was, with all commits before it."""
+        previous = next(self.history.before(number), None)
+        remains = self.store.content(self.history.manifests[number].path)
+        if remains != UNDONE:
+            if backup := self._from_backup(number, previous):
+                orphans[:] = [orphan for orphan in orphans if orphan.id not in backup.transaction_file]
+                return True
+            exact = exact and number - 1 == (previous.number if previous else 0)
+            orphan = maker(number, remains or b"", orphans, left)
+            if orphan:
+                orphans.remove(orphan)
+                if self._replay(number, previous, orphan, exact):
+                    return exact
+                self.orphans.append(orphan)
+            self.lost.append(number)
+        if previous:
+            stored, transaction = staging.placeholder(previous.manifest, number, previous.manifest.committed)
+            self.adopt(Rewritten(stored, transaction=transaction))
+        return False
+
+    def _from_backup(self, number: int, previous: Version | None) -> ManifestFile | None:
+        """Take a backup, unless it is of another history: of a copy that went its own way, or of an earlier table."""
+        for backup in self.backups.of(self.history.manifests[number]):
+            if inspect(backup.store, File(backup.store.uri, backup.path, "manifest")):
+                continue
+            with contextlib.suppress(CorruptError), decoding():
+                stored = ManifestFile(backup.store.content(backup.path) or b"")
+                known = stored.transaction_file and self.store.contains(self._transaction_path(stored))
+                follows = (
+                    backup.origin == OBJECT_VERSIONS and previous and previous.manifest.committed <= stored.committed
+                )
+                if stored.version == number and (known or follows) and not staging.is_placeholder(stored):
+                    self.adopt(Rewritten(stored, backup.origin))
+                    return stored
+        return None
+
+    def _replay(self, number: int, previous: Version | None, orphan: Orphan, exact: bool) -> bool:
+        """Commit a transaction again. After a lost commit, only an append still means the same."""
+        if self.job.table.address != self.job.table.uri:  # DynamoDB has the size and the ETag of the original
+            return False
+        kind, operation = transactions.operation_of(orphan.content)
+        newest = number > self.last_whole
+        if not kind or not (exact or (kind == transactions.APPEND and previous and newest)) or not (previous or newest):
+            return False
+        restored = self.history.at(dict(protobuf.fields(operation)).get(1, 0)) if kind == transactions.RESTORE else None
+        doubt = ""
+        if not exact:
+            doubt = "it appends rows that a lost commit may have deleted, which are then there twice"
+        elif not previous:
+            doubt = "the table gets default settings, such as no stable row ids"
+        elif newest and not self.store.contains(self.history.manifests[number].path):
+            doubt = "somebody may have removed that version on purpose"
+        with contextlib.suppress(CorruptError), decoding():
+            made = staging.replayed(
+                previous.manifest if previous else None, orphan.content, restored.manifest if restored else None
+            )
+            committed = max(orphan.modified, previous.manifest.committed if previous else 0)
+            made = staging.relabelled(made, number, orphan.file.path.rpartition("/")[2], committed)
+            if previous:
+                made = made.with_fields({manifest.WRITER: application(previous).manifest.fields.get(manifest.WRITER)})
+                made = made.without_flags(flags.needless(self.job, previous.manifest.flags))
+                if flags.lockout(self.job, made.flags - previous.manifest.flags):
+                    return False
+            self.adopt(Rewritten(made, "its transaction", doubt))
+            return True
+        return False
+
+    def adopt(self, new: Rewritten) -> None:
+        transaction = new.transaction
+        if not transaction and new.manifest.transaction_file:
+            transaction = self.store.content(self._transaction_path(new.manifest)) or b""
+        self.history.stand_in(staging.Staged(self.history.table, new.manifest, transaction))
+        self.rewritten[new.manifest.version] = new
+
+    def _transaction_path(self, stored: ManifestFile) -> str:
+        return f"{self.history.prefix}_transactions/{stored.transaction_file}"
+
+    @property
+    def placeholders(self) -> list[Rewritten]:
+        return [new for new in self.rewritten.values() if new.transaction]
+
+    def closing(self) -> Rewritten | None:
+        """Return one more version if the newest is not as it was, so that the handles which hold that one notice."""
+        if not any(new.manifest.version > self.last_whole for new in self.placeholders):
+            return None
+        newest = self.rewritten[max(self.rewritten)].manifest
+        stored, transaction = staging.placeholder(newest, newest.version + 1, time.time())
+        return Rewritten(stored, transaction=transaction)
+
+    def write(self, new: Rewritten) -> None:
+        path = manifest.path_like(self.history.manifests[max(self.history.manifests)].path, new.manifest.version)
+        file = File(self.store.uri, path, "manifest")
+        damage = self.damages.get(file)
+        if new.transaction:
+            self.store.write(self._transaction_path(new.manifest), new.transaction)
+        try:
+            if damage and damage.problem != "missing" and (damage.decoded or inspect(self.store, file)):
+                self.store.write(path, new.manifest.content)
+            else:
+                self.store.create(path, new.manifest.content)
+        except FileExistsError:
+            raise Failure(Outcome.CONFLICT, f"somebody has written {path} meanwhile", retry=True) from None
+
+
+def maker(number: int, remains: bytes, orphans: list[Orphan], left: int) -> Orphan | None:
+    """Find the transaction of a version. A commit that failed has left one too, and must not be applied."""
+    possible = [orphan for orphan in orphans if orphan.read_version < number]
+    for orphan in possible:
+        if orphan.id.encode() in remains:
+            return orphan
+    if re.search(rb"\x12\x24[0-9a-f-]{36}", remains):  # the id of another transaction
+        return None
+    if len(possible) == 1 or (possible and len(orphans) == left and possible[0].modified < possible[1].modified):
+        return possible[0]
+    return None
+
+
+def by_application(version: Version) -> bool:
+    return (
+        not transactions.is_ours(version.manifest.transaction_file)
+        and transactions.kind(version.transaction()) not in OURS
+    )
+
+
+def application(newest: Version) -> Version:
+    """Return the application's last version. The master tells from its writer which Lance is in use."""
+    recent = itertools.islice(newest.history.before(newest.number + 1), LOOK_BACK)
+    return next(filter(by_application, recent), newest)

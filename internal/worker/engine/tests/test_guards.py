@@ -1,0 +1,104 @@
+"""Crosses all kinds of jobs with all guards. Each guard has tests of its own for what it refuses."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import shutil
+from pathlib import Path
+
+import lance
+import pytest
+
+from engine import commit, operations
+from engine.commit import Guard
+from engine.lancelib.table import Table
+from engine.outcome import Failure, Outcome
+from engine.safety import autocleanup, flags, memwal, readers, store
+from engine.tests.damages import (
+    accepted,
+    append,
+    data_file,
+    harm,
+    index_files,
+    job,
+    manifests,
+    plain,
+    run,
+)
+
+GUARDS = {
+    Guard.STORE: (store, "check"),
+    Guard.HIDDEN_SEGMENTS: (readers, "check_segments"),
+    Guard.FOREIGN_INDEXES: (readers, "check_foreign_indexes"),
+    Guard.BRANCHES: (autocleanup, "check_branches"),
+    Guard.AUTO_CLEANUP: (autocleanup, "check"),
+    Guard.DISK: (commit, "check_space"),
+    Guard.MEMWAL: (memwal, "check"),
+    Guard.FEATURE_FLAGS: (flags, "check"),
+    "sync": (Table, "synced"),
+}
+EXEMPT = {("CREATE settle", Guard.AUTO_CLEANUP), ("REPAIR", Guard.FOREIGN_INDEXES)}
+
+
+def asked(uri: str, mutation: str, index: str = "", **more) -> dict:
+    more |= {"index_name": index, "column_name": "id", "index_type": "BTREE", "older_than_ms": 0}
+    return job(uri, mutation, admitted_dataset_version=lance.dataset(uri).version, **more)
+
+
+def repair_of(uri: str, file: Path) -> dict:
+    harm(file)
+    return accepted(uri)
+
+
+def undo_of(request: dict) -> dict:
+    undone = request | run(request) | {"mutation": request["mutation_type"], "uuid": request["job_uuid"]}
+    return job(request["dataset_uri"], "UNDO", undoes_json=json.dumps(undone))
+
+
+JOBS = {
+    "CREATE": lambda uri: asked(uri, "CREATE", "new"),
+    "CREATE settle": lambda uri: asked(uri, "CREATE", "new", settle=True),
+    "REPLACE": lambda uri: asked(uri, "REPLACE", "idx"),
+    "DROP": lambda uri: asked(uri, "DROP", "idx"),
+    "OPTIMIZE": lambda uri: asked(uri, "OPTIMIZE"),
+    "COMPACT": lambda uri: asked(uri, "COMPACT"),
+    "CLEANUP": lambda uri: asked(uri, "CLEANUP"),
+    "REPAIR": lambda uri: repair_of(uri, data_file(uri)),
+    "REPAIR index": lambda uri: repair_of(uri, index_files(uri, "idx")[0]),
+    "UNDO": lambda uri: undo_of(asked(uri, "DROP", "idx")),
+    "UNDO repair": lambda uri: undo_of(repair_of(uri, data_file(uri))),
+}
+WRITING = [name for name, operation in operations.OPERATIONS.items() if not operation.read_only]
+
+
+def at_the_commit() -> bool:
+    """Say whether commit.py is about to make a change. A job's early check does not count."""
+    frame = inspect.currentframe()
+    while frame := frame.f_back:
+        if frame.f_code.co_filename == commit.__file__ and frame.f_code.co_name not in ("check", "<lambda>"):
+            return True
+    return False
+
+
+@pytest.mark.parametrize("kind", sorted({*WRITING, *JOBS}))
+def test_each_guard_stops_each_kind_of_job(tmp_path, monkeypatch, kind):
+    model = str(tmp_path / "model")
+    plain(model).create_scalar_index("id", "BTREE", name="idx")
+    append(model, 1000)
+    request = JOBS[kind](model)
+    for guard in [*Guard, "sync"]:
+        uri = str(shutil.copytree(model, tmp_path / str(guard)))
+        before, real = manifests(uri), getattr(*GUARDS[guard])
+
+        def objects(*args, real=real):
+            if at_the_commit():
+                raise Failure(Outcome.REFUSED, "the guard objects")
+            return real(*args)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(*GUARDS[guard], objects)
+            patch.setattr("engine.attempts.PAUSES", ())
+            message = run(request | {"dataset_uri": uri})["message"]
+        stopped = (kind, guard) not in EXEMPT
+        assert (manifests(uri) == before, "the guard objects" in message) == (stopped, stopped), (guard, message)

@@ -1,0 +1,136 @@
+"""A damaged manifest is made again where its transaction is whole, and its version number is never freed."""
+
+from __future__ import annotations
+
+import shutil
+from datetime import timedelta
+
+import lance
+import pytest
+
+from engine.lancelib import manifest
+from engine.lancelib.manifest import ManifestFile
+from engine.outcome import Outcome
+from engine.tests.damages import (
+    accepted,
+    actions,
+    append,
+    content,
+    data_file,
+    digests,
+    found,
+    harm,
+    job,
+    lose,
+    manifests,
+    plain,
+    repair,
+    rows,
+    run,
+    undo,
+    verify,
+)
+from engine.tests.test_repair import unasked, upsert
+
+
+@pytest.fixture
+def uri(tmp_path) -> str:
+    path = str(tmp_path / "table.lance")
+    plain(path)
+    return path
+
+
+@pytest.mark.parametrize("stable", [False, True])
+@pytest.mark.parametrize(
+    "commits",
+    [
+        lambda ds: (ds.insert(rows(1000, 10)), ds.optimize.compact_files(), ds.delete("id IN (1, 1001)")),
+        lambda ds: (ds.create_scalar_index("id", "BTREE"), upsert(ds.uri, 290, 20)),
+        lambda ds: (ds.add_columns({"twice": "id * 2"}), ds.drop_columns(["text"])),
+        lambda ds: (lance.write_dataset(rows(7, 5), ds.uri, mode="overwrite"), ds.restore()),
+    ],
+)
+def test_whole_transactions_are_committed_again(tmp_path, commits, stable):
+    uri = str(tmp_path)
+    commits(plain(uri, enable_stable_row_ids=stable))
+    handle = lance.dataset(uri)
+    handle.tags.create("late", handle.version)
+    whole = handle.to_table(with_row_id=True, filter="id >= 0")
+    for file in manifests(uri)[:-1]:
+        harm(file, "empty")
+    assert (actions(verify(uri)), unasked(uri)) == (["restore_file"], Outcome.DONE)
+    assert lance.dataset(uri, "late").to_table(with_row_id=True, filter="id >= 0") == whole
+    handle.delete("id = 8")
+    assert (lance.dataset(uri).count_rows(), found(verify(uri, read_share=1))) == (len(whole) - 1, [])
+
+
+def test_the_first_commit_is_made_again_with_consent(uri):
+    harm(manifests(uri)[0], "truncated")
+    assert unasked(uri) == Outcome.DAMAGED
+    repair(uri)
+    assert lance.dataset(uri).to_table() == rows(0, 300)
+
+
+def test_the_transaction_of_a_failed_commit_is_not_applied(uri):
+    append(uri, 5000)
+    manifests(uri)[0].unlink()
+    append(uri, 1000)
+    file, whole = manifests(uri)[0], content(uri)
+    stored = file.read_bytes()
+    harm(file, "empty")
+    assert unasked(uri) == Outcome.DAMAGED
+    file.write_bytes(stored[:-20])  # this has the id of its transaction
+    assert (unasked(uri), content(uri)) == (Outcome.DONE, whole)
+
+
+@pytest.mark.parametrize("way", ["empty", "truncated", "zeroed", "missing"])
+def test_lost_commits_keep_their_numbers_and_their_files(uri, way):
+    append(uri, 1000).tags.create("late", 2)
+    left = f"data/{data_file(uri).name}"
+    digest = digests(uri)[left]
+    handle = lance.dataset(uri)
+    handle.delete("id < 3")
+    for file in manifests(uri)[:2]:
+        lose(file, way)
+    plan = verify(uri)["plan"]
+    assert (plan["leftovers"], plan["loss"]["unknown_commits"], plan["automatic"]) == ([left], 2, way != "missing")
+    repair(uri)
+    assert (content(uri), lance.dataset(uri).tags.list()) == (content(uri, 1), {})
+    assert append(uri, 2000).version == 5
+    with pytest.raises(OSError, match="Restore"):
+        handle.insert(rows(3000, 1))
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), delete_unverified=True)
+    assert (len(content(uri)), digest in digests(uri).values()) == (310, True)
+
+
+def test_a_copy_that_turns_up_brings_lost_commits_back(uri, tmp_path):
+    append(uri, 1000)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    lose(manifests(uri)[0])
+    assert undo(repair(uri))["outcome"] == Outcome.DONE
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+
+
+def test_a_folder_without_a_manifest_is_set_aside_with_consent(tmp_path):
+    folder = tmp_path / "empty.lance"
+    folder.mkdir()
+    assert unasked(str(folder)) == Outcome.DAMAGED
+    ended = run(accepted(str(folder)))
+    assert (ended["outcome"], list(tmp_path.glob("*.lance"))) == (Outcome.DONE, [])
+    assert (undo(ended)["outcome"], folder.is_dir()) == (Outcome.DONE, True)
+
+
+def test_a_flag_that_locks_the_application_out_is_taken_back(tmp_path):
+    uri, old = str(tmp_path), {"oldest_reader": "14.0.0"}
+    plain(uri, enable_stable_row_ids=True).create_scalar_index("id", "BTREE")
+    append(uri, 1000)
+    for file in manifests(uri):  # as Lance 14 writes them
+        file.write_bytes(ManifestFile(file.read_bytes()).without_flags(manifest.ROW_ADDRESS_INDEXES).content)
+    flags = manifest.flags(lance.dataset(uri))
+    harm(data_file(uri), "empty")
+    assert unasked(uri) == Outcome.DONE  # without regard for that reader
+    assert "can no longer write" in run(job(uri, "VERIFY", **old))["integrity"]["findings"][0]["detail"]
+    assert (run(job(uri, "REPAIR", **old))["outcome"], manifest.flags(lance.dataset(uri))) == (Outcome.DONE, flags)
+    dropped = run(job(uri, "DROP", index_name="id_idx", admitted_dataset_version=4, **old))
+    assert (undo(dropped, **old)["outcome"], manifest.flags(lance.dataset(uri))) == (Outcome.DONE, flags)
