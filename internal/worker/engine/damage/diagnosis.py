@@ -92,7 +92,7 @@ def by_decoding(head: Version, suspects: list[File], error: BaseException) -> Fo
         if time.monotonic() < deadline and (found := Reader(head).check([fragment])):
             return found.popitem()
     for file in indexes:
-        if time.monotonic() < deadline and (damage := check_file(head.history.roots, file)):
+        if time.monotonic() < deadline and (damage := check_file(head.history.roots, file)) and damage.proven:
             return file, damage
     return None
 

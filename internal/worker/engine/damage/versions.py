@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import bisect
+import contextlib
 import functools
 import json
 import re
@@ -240,10 +241,9 @@ class History:
         ):
             return found
         rows = deleted = 0
-        try:
-            with decoding():
-                rows, deleted = fragment.physical_rows, fragment.num_deletions
-        except CorruptError:
+        with contextlib.suppress(CorruptError), decoding():
+            rows, deleted = fragment.physical_rows, fragment.num_deletions
+        if not rows:  # Lance takes a file of zeros for one without rows
             self.uncounted.add(found.id)
         if deletions:
             deletions = DeletionFile(
