@@ -1,6 +1,6 @@
 """Builds an index on a Ray cluster: each task builds it for some fragments, and this process joins the parts.
 
-The job's ids, its commit and its proof are those of commit.py. What runs in a task only writes files that nobody sees.
+The job's ids, its commit and its proof are those of attempts.py. A task only writes files that nobody sees.
 The cluster's machines lack the engine, so tasks and actors may use nothing of it but this file.
 """
 

@@ -8,13 +8,15 @@ from engine.damage.versions import Version
 from engine.integrity.manifests import Rewritten, application
 from engine.job import Job
 from engine.lancelib.history import LOOK_BACK
+from engine.lancelib.manifest import Flags
 from engine.safety import flags
 
 
 def symptom(job: Job, head: Version) -> str:
     if not flags.lockout(job, head.manifest.flags):
         return ""
-    found = flags.lockout(job, head.manifest.flags - application(head).manifest.flags)
+    written = application(head)
+    found = flags.lockout(job, head.manifest.flags - (written.manifest.flags if written else Flags()))
     if not found:
         return ""
     who, harm, flag = found

@@ -154,7 +154,8 @@ class Manifests:
             committed = max(orphan.modified, previous.manifest.committed if previous else 0)
             made = staging.relabelled(made, number, orphan.file.path.rpartition("/")[2], committed)
             if previous:
-                made = made.with_fields({manifest.WRITER: application(previous).manifest.fields.get(manifest.WRITER)})
+                written = application(previous) or previous
+                made = made.with_fields({manifest.WRITER: written.manifest.fields.get(manifest.WRITER)})
                 made = made.without_flags(flags.needless(self.job, previous.manifest.flags))
                 if flags.lockout(self.job, made.flags - previous.manifest.flags):
                     return False
@@ -219,7 +220,7 @@ def by_application(version: Version) -> bool:
     )
 
 
-def application(newest: Version) -> Version:
+def application(newest: Version) -> Version | None:
     """Return the application's last version. The master tells from its writer which Lance is in use."""
     recent = itertools.islice(newest.history.before(newest.number + 1), LOOK_BACK)
-    return next(filter(by_application, recent), newest)
+    return next(filter(by_application, recent), None)

@@ -199,7 +199,8 @@ class Rows:
             text += "; columns that were added or rewritten since are as they were then"
         way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss)
         way.needs_consent = any(file not in self.survey.damages for file in written) or not self._all_destroyed(base)
-        then, now = ({s.name for s in version.segments} for version in (base, head))
+        then = {s.name for s in base.segments}
+        now = {s.name for s in head.segments}
         # With stable row ids, an index would find the rows of a renumbered fragment a second time.
         if same_schema and then <= now and not (head.ds.has_stable_row_ids and now):
             swap = towards(base, head, indexed_alike=base.segments == head.segments)

@@ -65,6 +65,7 @@ class Survey:
         self.bytes_read = self.bytes_in_all = self.read_next = self._wanted = 0
         self._inspected: set[File] = set()
         self._listings: dict[File, list[File]] = {}
+        self._segment_files: dict[File, dict[File, None]] = {}
         self._readers: dict[History, Reader] = {}
 
     def run(self, known: Container[File] = ()) -> Survey:
@@ -123,7 +124,10 @@ class Survey:
             if segment.fragments and not self._listings[folder] and not segment.is_system:
                 self.damages[folder] = Damage("missing", "it has no files")
         self._inspected.add(folder)
-        return [*(segment.listed or self._listings[folder]), folder]
+        # A commit may list a folder again, and leave out a missing file. So the lists of all versions count.
+        files = self._segment_files.setdefault(folder, {})
+        files |= dict.fromkeys(segment.listed or self._listings[folder])
+        return [*files, folder]
 
     def is_sound(self, version: Version, fragments: Iterable[FragmentMetadata], mended: set[File]) -> bool:
         """Say whether fragments of an older version can stand in, given that some files will be mended."""
@@ -213,6 +217,8 @@ class Survey:
                 self._note_uses(version, known)
                 known = version.fragments
                 seen += len(known) + PER_VERSION
+        if head := self.heads.get(history):
+            self._note_uses(head, head.fragments)  # with the index files that only older versions list
         if skipped:
             self.notes.append(
                 f"of the {len(skipped):,} versions up to {skipped[0]}{of(history)}, only the manifests' footers and "
