@@ -49,7 +49,7 @@ def repair(table: Table, mode: str) -> None:
 def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options: dict[str, object]) -> None:
     model = table.model
     before = table.contents()
-    counted = rows_of_whole_manifest(table)
+    counted = rows_of_whole_manifest(table, incident)
     result = worker.run(table, "REPAIR", integrity_json=json.dumps(options))
     allowed = mode != UNATTENDED or plan["automatic"]
     changed = table.contents() != before
@@ -76,13 +76,18 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
     if left:
         raise Violation("damage remains after a repair", ", ".join(left))
     if not actions & CHANGE_INDEXES and not incident.touched:
-        checks.indexes(table, model.indexed)
+        expected = set(model.indexed)
+        if of_kind(incident.files, "manifest"):  # an older Lance drops a vector index without rows, and ours keeps it
+            table.record_version()
+            expected |= model.indexed & {"vector"}
+        checks.indexes(table, expected)
 
 
-def rows_of_whole_manifest(table: Table) -> Rows:
+def rows_of_whole_manifest(table: Table, incident: Incident) -> Rows:
     """Return the rows whose loss a plan can count, even if it knows nothing of the last commits."""
     for number, file in reversed(table.manifests().items()):
-        if number in table.model.versions and not table.is_damaged(file):
+        whole = file not in incident.files and (table.path / file).read_bytes().endswith(b"LANC")
+        if number in table.model.versions and whole:
             return table.model.versions[number].rows
     return frozenset()
 

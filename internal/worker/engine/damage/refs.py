@@ -31,6 +31,11 @@ class Ref:
         """Return the branch and the version that a tag names."""
         return self.content.get("branch") or "", self.content.get("version", 0)
 
+    @property
+    def parent(self) -> tuple[str, int]:
+        """Return the branch and the version at which a branch begins."""
+        return self.content.get("parentBranch") or "", self.content.get("parentVersion", 0)
+
 
 def read_all(store: Store) -> list[Ref]:
     return [ref for path in sorted(store.under("_refs")) if (ref := read(store, path))]

@@ -14,6 +14,7 @@ from engine.indexes.build import check_files
 from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
+from engine.lancelib.descriptions import is_vector
 from engine.lancelib.transactions import added, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
@@ -68,7 +69,7 @@ def rounds(job: Job) -> Result:
             segment, built = Verifier(job, ds).build(), ds.version
         tx = attempt(attempts, ds, segment)
         try:
-            send = commit.prepare(job, ds, tx)
+            send = commit.prepare(job, ds, tx, indexes_of=ds if repairs_search(job) else None)
         except Failure:
             if not offered:
                 job.table.files.discard(f"_indices/{segment.uuid}")
@@ -83,6 +84,12 @@ def rounds(job: Job) -> Result:
             return committed(job, ds, summary(job.measurements[0]) + resumed, version, tx)
         job.supervisor.again()
     raise Failure(Outcome.CONFLICT, f"others changed the indexed rows during each of {ROUNDS} builds", retry=True)
+
+
+def repairs_search(job: Job) -> bool:
+    """Say whether the job rebuilds a damaged vector or full-text index. Any new flag then stems from the others."""
+    kind = job.request["index_type"]
+    return bool(job.damaged) and (is_vector(kind) or kind == "INVERTED")
 
 
 def attempt(attempts: Attempts, ds: LanceDataset, segment: Index) -> Transaction:

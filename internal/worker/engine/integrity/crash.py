@@ -5,6 +5,7 @@ A crash leaves the files of the last writes without their bytes. It removes none
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from engine.damage.structure import File
@@ -27,6 +28,8 @@ def explains(survey: Survey, history: History, files: Iterable[File]) -> bool:
     for file in files:
         if file.path in survey.past.crashed:  # an interrupted repair has removed the signs
             continue
+        if file.path in survey.past.confirmed or store.created(file.path) > first_needed(survey, file):
+            return False
         damage = survey.damages.get(file)
         if file.root != store.uri or (damage and damage.decoded) or store.created(file.path) < copied + COPYING:
             return False
@@ -56,3 +59,12 @@ def copied_at(store: LocalStore, history: History) -> float:
     files = [file for fragment in version.fragments.values() for file in version.data_files(fragment)]
     arrived = max((store.created(file.path) for file in files if file.root == store.uri), default=0)
     return arrived if arrived > version.manifest.committed else 0
+
+
+def first_needed(survey: Survey, file: File) -> float:
+    """Return when a data file was committed, or infinity if no whole manifest tells."""
+    use = survey.uses.get(file)
+    if not use or file.kind != "data":
+        return math.inf
+    first = use.history.at(use.history.first(file, use.fragment, use.version))
+    return first.manifest.committed if first and first.number not in use.history.staged else math.inf

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import re
 import time
 from collections.abc import Collection
@@ -75,8 +76,9 @@ class Manifests:
         history = self.history
         base = next(history.before(numbers[0]), None)
         whole = history.at(self.last_whole)
-        listed = history.table.files.listing(whole.ds, "_transactions/*") if whole else []
+        listed = history.table.files.listing(whole.ds, "_transactions/*", "_versions/*") if whole else []
         times = {history.prefix + entry.path: entry.modified for entry in listed}
+        began = min(base.manifest.committed, times.get(history.manifests[base.number].path, math.inf)) if base else 0
         used = {new.manifest.transaction_file for new in self.rewritten.values()}
         found = []
         for path in self.store.under(f"{history.prefix}_transactions"):
@@ -87,7 +89,7 @@ class Manifests:
             if read >= numbers[-1] or name[2] == staging.placeholder_id(read + 1):
                 continue
             modified = times.get(path, time.time())
-            if base and read < base.number and modified < base.manifest.committed - SLACK:
+            if base and read < base.number and modified < began - SLACK:
                 continue  # even a writer with a stale handle writes its transaction after the commit before it
             file = File(self.store.uri, path, "transaction")
             content = None if inspect(self.store, file) else self.store.content(path)

@@ -136,6 +136,7 @@ class Plan:
         new = survey.manifests[history]
         if new.placeholders:
             self.filled.append(new)
+        if new.lost:
             self.abandoned += [orphan.file.path for orphan in new.orphans]
         # Nothing is older than these, so they go as in a cleanup.
         self.aside += [file.path for file in manifests if survey.uses[file].version not in new.rewritten]
@@ -195,6 +196,8 @@ class Plan:
         )
         files = [history.manifests[number] for number in numbers] + [orphan.file for orphan in new.orphans]
         destroyed = not cleaned_up and not any(orphan.content for orphan in new.orphans)
+        if base.manifest.transaction_file and len(new.orphans) < len(numbers):  # a crash removes no file
+            destroyed = False
         automatic = destroyed and crash.explains(survey, history, files)
         goal = f"let version {base.number}{of(history)} count"
         self.steps.append(Step("set_aside", text, risk=True, automatic=automatic, goal=goal))

@@ -87,6 +87,7 @@ class Past:
     dropped: dict[str, int] = field(default_factory=dict)
     crashed: frozenset[str] = frozenset()
     abandoned: frozenset[str] = frozenset()
+    confirmed: frozenset[str] = frozenset()  # dropped files that were no crash's, even if that was undone
     wrong: frozenset[str] = frozenset()
     tags: dict[str, int] = field(default_factory=dict)
     unbuildable: dict[str, str] = field(default_factory=dict)
@@ -98,7 +99,11 @@ class Past:
         def noted(key: str) -> list[Any]:
             return [item for record in records if not record.get("undone") for item in record.get(key, [])]
 
+        confirmed: set[str] = set()
+        for record in records:
+            confirmed |= dict(record.get("dropped", [])).keys() - record.get("crashed", [])
         return cls(
+            confirmed=frozenset(confirmed),
             lost=frozenset(noted("lost")),
             dropped=dict(noted("dropped")),
             crashed=frozenset(noted("crashed")),

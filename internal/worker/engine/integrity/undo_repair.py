@@ -8,7 +8,7 @@ from typing import Any
 from lance import LanceOperation
 
 from engine import commit
-from engine.damage import gates
+from engine.damage import gates, refs
 from engine.damage.reading import Reader
 from engine.damage.versions import History, Roots, Version
 from engine.integrity import swap, tested, undo_index
@@ -73,6 +73,12 @@ def move_back(job: Job, table: LocalStore, repair: str) -> str:
 def own_versions(history: History, first: int, record: Record) -> list[str]:
     """Return the manifests that follow the placeholders, the newest first. They must all be the repair's."""
     ours = [staging.placeholder_id(first), *(entry["transaction"] for entry in record.get("commits"))]
+    for ref in refs.read_all(history.roots.own):
+        branch, number = ref.target if ref.file.kind == "tag" else ref.parent
+        if branch == history.branch and number >= first:
+            raise refused(
+                f"the {ref.file.kind} {ref.name} needs version {number}, which it has made; delete that first"
+            )
     paths = []
     for number in sorted((n for n in history.manifests if n >= first), reverse=True):
         version = history.at(number)

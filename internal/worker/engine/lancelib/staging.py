@@ -82,11 +82,27 @@ def replayed(previous: ManifestFile | None, transaction: bytes, restored: Manife
         for version in filter(None, (restored, previous)):
             stage(Path(table.uri), version)
         tx = replace(decoded(Path(folder), transaction), read_version=previous.version if previous else 0)
+        if previous:
+            tx = with_replaced_segments(tx, previous)
         _, made = manifest.stored(table, LanceDataset.commit(table.uri, tx).version)
         again = made.inline_transaction() or table.files.content(f"_transactions/{made.transaction_file}") or b""
     if dict(protobuf.fields(operation)).keys() - dict(protobuf.fields(transactions.operation_of(again)[1])).keys():
         raise ValueError("pylance leaves out a part of the transaction")
     return made.with_fields({manifest.BRANCH: previous.fields.get(manifest.BRANCH) if previous else None})
+
+
+def with_replaced_segments(tx: lance.Transaction, previous: ManifestFile) -> lance.Transaction:
+    """Name the segments that a new index replaces. An older Lance leaves them out, and goes by the name."""
+    if not isinstance(tx.operation, lance.LanceOperation.CreateIndex):
+        return tx
+    new = tx.operation.new_indices
+    removed = list(tx.operation.removed_indices)
+    named = {index.uuid for index in (*new, *removed)}
+    for old in previous.segments():
+        overlaps = any(index.name == old.name and old.fragments & set(index.fragment_ids) for index in new)
+        if overlaps and old.id not in named:
+            removed.append(transactions.stub(old.id, old.name))
+    return replace(tx, operation=lance.LanceOperation.CreateIndex(new, removed))
 
 
 def decoded(folder: Path, transaction: bytes) -> lance.Transaction:
