@@ -39,7 +39,7 @@ func undoEffect(old api.Job) string {
 	index := old.Target.IndexName
 	switch old.Spec.Mutation {
 	case mutation.Repair:
-		return "the damage comes back, and the table may not open; stop its writers first"
+		return "the damage comes back, and the table may not open; stop its writers first. Lost rows that were appended again are then in it twice"
 	case mutation.Create:
 		return "index " + index + " is dropped" + rowsStay
 	case mutation.Drop:

@@ -61,7 +61,8 @@ class Runner:
         if history.steps[-1].split()[0] not in APPLICATION:
             return False
         first, *steps = history.steps
-        for twin in (steps, [EQUIVALENTS.get(step, step) for step in steps]):
+        maintained = [EQUIVALENTS.get(step, step) for step in steps]
+        for twin in (steps, maintained, without_crashed(steps), without_crashed(maintained)):
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
                 return True
@@ -95,6 +96,18 @@ class Runner:
             print(f"{count} ended at a fault that LanceDB has on its own: {name}")
         failed = sum(map(len, self.failures.values()))
         print(f"histories: {self.histories} with {self.steps} steps, {failed} failed")
+
+
+def without_crashed(steps: list[str]) -> list[str]:
+    """Leave out the writes that a crash can have destroyed."""
+    kept: list[str] = []
+    for step in steps:
+        name, *words = step.split()
+        for _ in range(int(words[0]) if name == "crash" else 0):
+            if len(kept) > 1 and kept[-1].split()[0] in APPLICATION:
+                kept.pop()
+        kept.append(step)
+    return kept
 
 
 def signature(history: History) -> str:

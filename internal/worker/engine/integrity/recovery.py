@@ -146,12 +146,12 @@ class Deleted:
 
     source: Version
     target: History
-    predicate: str
+    offsets: list[int]  # of the selected rows; Lance's own delete would ask an index, which may be damaged too
     doubt: str = ""
 
     def apply(self, fragment: FragmentMetadata) -> FragmentMetadata:
         old = self.source.ds.get_fragment(fragment.id)
-        written = old.delete(self.predicate) if old else None
+        written = old.delete_rows(self.offsets) if old else None
         if not written or written.num_deletions != fragment.num_deletions:
             raise Failure(Outcome.DAMAGED, f"the deletes of fragment {fragment.id} select other rows now")
         parent = self.source.history
@@ -186,7 +186,9 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
             selected = reading.Reader(version).batches(
                 [then], columns=[], with_row_address=True, filter=predicate, use_scalar_index=False
             )
-            count = sum(batch.num_rows for batch in selected)
+            offsets = [row & reading.ROW_IN_FRAGMENT for batch in selected for row in batch["_rowaddr"].to_pylist()]
     except CorruptError:
         return None
-    return Deleted(version, head.history, predicate) if then.num_deletions + count == fragment.num_deletions else None
+    if then.num_deletions + len(offsets) != fragment.num_deletions:
+        return None
+    return Deleted(version, head.history, offsets)
