@@ -189,6 +189,5 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
             offsets = [row & reading.ROW_IN_FRAGMENT for batch in selected for row in batch["_rowaddr"].to_pylist()]
     except CorruptError:
         return None
-    if then.num_deletions + len(offsets) != fragment.num_deletions:
-        return None
-    return Deleted(version, head.history, offsets)
+    as_many = then.num_deletions + len(offsets) == fragment.num_deletions
+    return Deleted(version, head.history, offsets) if as_many else None
