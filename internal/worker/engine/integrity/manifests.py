@@ -156,6 +156,8 @@ class Manifests:
             committed = max(orphan.modified, previous.manifest.committed if previous else 0)
             made = staging.relabelled(made, number, orphan.file.path.rpartition("/")[2], committed)
             if previous:
+                if not exact and not self._has_columns_of(previous, operation):
+                    return False
                 written = application(previous) or previous
                 made = made.with_fields({manifest.WRITER: written.manifest.fields.get(manifest.WRITER)})
                 made = made.without_flags(flags.needless(self.job, previous.manifest.flags))
@@ -164,6 +166,15 @@ class Manifests:
             self.adopt(Rewritten(made, "its transaction", doubt))
             return True
         return False
+
+    def _has_columns_of(self, version: Version, append: bytes) -> bool:
+        """Check the files of an append. A lost commit may have changed the schema, and Lance would misread them."""
+        for fragment in protobuf.repeated(append, 1):
+            for file in protobuf.repeated(fragment, manifest.FILES):
+                name = dict(protobuf.fields(file))[manifest.FILE_PATH].decode()
+                if self.history.table.files.reader(f"data/{name}").metadata().schema != version.ds.schema:
+                    return False
+        return True
 
     def adopt(self, new: Rewritten) -> None:
         transaction = new.transaction

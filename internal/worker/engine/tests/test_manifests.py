@@ -6,6 +6,7 @@ import shutil
 from datetime import timedelta
 
 import lance
+import pyarrow as pa
 import pytest
 
 from engine.lancelib import manifest
@@ -134,3 +135,13 @@ def test_a_flag_that_locks_the_application_out_is_taken_back(tmp_path):
     assert (run(job(uri, "REPAIR", **old))["outcome"], manifest.flags(lance.dataset(uri))) == (Outcome.DONE, flags)
     dropped = run(job(uri, "DROP", index_name="id_idx", admitted_dataset_version=4, **old))
     assert (undo(dropped, **old)["outcome"], manifest.flags(lance.dataset(uri))) == (Outcome.DONE, flags)
+
+
+@pytest.mark.parametrize(("new", "kept"), [(rows(1000, 1), 301), (pa.table({"x": [1.5], "y": ["a"]}), 300)])
+def test_an_append_after_a_lost_commit_is_kept_if_it_has_the_same_columns(uri, new, kept):
+    lance.write_dataset(new, uri, mode="overwrite").insert(new)
+    lose(manifests(uri)[1])
+    harm(manifests(uri)[0])
+    assert unasked(uri) == Outcome.DAMAGED
+    repair(uri)
+    assert len(content(uri)) == kept

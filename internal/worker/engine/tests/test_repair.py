@@ -449,3 +449,11 @@ def test_the_announced_loss_is_the_loss_that_happens(tmp_path, seed):
     assert (len(whole - set(left)), len(set(left) - whole), len(left)) == (*loss(report), len(set(left))), report
     assert lance.dataset(uri).to_table(filter="id >= 0").num_rows == len(left)
     assert append(uri, 90_000).count_rows() == len(left) + 10
+
+
+def test_a_delete_is_repeated_although_its_index_is_damaged(uri):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    lance.dataset(uri).delete("id < 5")
+    for file in (deletion_file(uri), *index_files(uri, "id_idx")):
+        harm(file, "truncated")
+    assert (unasked(uri), lance.dataset(uri).count_rows("id < 9")) == (Outcome.DONE, 4)
