@@ -62,7 +62,13 @@ class Runner:
             return False
         first, *steps = history.steps
         maintained = [EQUIVALENTS.get(step, step) for step in steps]
-        for twin in (steps, maintained, without_crashed(steps), without_crashed(maintained)):
+        dropped = {
+            f"index {column}"
+            for column in ("id", "kind", "text", "vector")
+            if column not in history.table.model.indexed
+        }
+        undropped = [step for step in maintained if step not in dropped]
+        for twin in (steps, maintained, undropped, without_crashed(steps), without_crashed(undropped)):
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
                 return True
