@@ -68,7 +68,11 @@ class Runner:
             if column not in history.table.model.indexed
         }
         undropped = [step for step in maintained if step not in dropped]
-        for twin in (steps, maintained, undropped, without_crashed(steps), without_crashed(undropped)):
+        twins = [steps, maintained, undropped, without_crashed(steps), without_crashed(undropped)]
+        if any(job.lost or job.returned for job in history.table.model.undoable):  # a repair has taken a write back
+            writes = [i for i, step in enumerate(steps[:-1]) if i and step.split()[0] in APPLICATION]
+            twins += [steps[:i] + steps[i + 1 :] for i in writes]
+        for twin in twins:
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
                 return True

@@ -123,6 +123,7 @@ def check_fresh(db: Path, reports: list[str], before: set[Path], unsynced: set[P
     if untouched:
         for manifest in now & unsynced:
             manifest.unlink()
+            manifest.with_name("latest_version_hint.json").unlink(missing_ok=True)  # or a verify would miss it
     ds = lance.dataset(db / f"{FRESH}.lance")
     check_rows(ds, SYNCED if untouched else WRITTEN)
     check_reports(ds, reports)
