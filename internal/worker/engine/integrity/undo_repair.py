@@ -136,6 +136,7 @@ def prepare(job: Job, roots: Roots, entry: dict[str, Any], record: Record) -> Ca
     change = reverse(history, number, entry["transaction"], record)
     if not change:
         return None
+    check_sizes(before)
     head = history.newest()
     operation, indexed = (change.operation(head), head) if isinstance(change, swap.Swap) else (change, before)
     # Somebody may have restored the files. Otherwise the damage is back, and no query would work.
@@ -147,6 +148,14 @@ def prepare(job: Job, roots: Roots, entry: dict[str, Any], record: Record) -> Ca
     queried = sorted({s.name for s in indexed.segments if not s.is_system and s.name not in rebuilt})
     planned = tested.Planned(head, operation, head.rows + before.rows - after.rows, indexed, queried, readable)
     return tested.prepare(job, planned, derive(entry["transaction"], "undo"))
+
+
+def check_sizes(version: Version) -> None:
+    """Lance commits no data file unless an older manifest or the file itself tells its size."""
+    for fragment in version.fragments.values():
+        for file in version.data_files(fragment):
+            if not file.size and not version.history.roots[file.root].size(file.path):
+                raise refused(f"{file.path} is empty or missing; restore it first with: lancemaster repair --from COPY")
 
 
 def check_only_appended(after: Version, head: Version) -> None:

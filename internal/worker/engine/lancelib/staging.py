@@ -12,6 +12,7 @@ from pathlib import Path
 import lance
 import pyarrow as pa
 from lance import LanceDataset
+from lance.fragment import FragmentMetadata
 
 from engine.lancelib import manifest, protobuf, transactions
 from engine.lancelib.manifest import ManifestFile
@@ -79,16 +80,47 @@ def replayed(previous: ManifestFile | None, transaction: bytes, restored: Manife
         return reserving(previous, dict(protobuf.fields(operation)).get(1, 0))
     with tempfile.TemporaryDirectory() as folder:
         table = Table(f"{folder}/table", None)
+        fragments = []
         for version in filter(None, (restored, previous)):
-            stage(Path(table.uri), version)
+            fragments += [f.metadata for f in stage(Path(table.uri), version).get_fragments()]
         tx = replace(decoded(Path(folder), transaction), read_version=previous.version if previous else 0)
         if previous:
             tx = with_replaced_segments(tx, previous)
+        unsized = stub_unsized_files(Path(table.uri), fragments + fragments_of(tx))
         _, made = manifest.stored(table, LanceDataset.commit(table.uri, tx).version)
         again = made.inline_transaction() or table.files.content(f"_transactions/{made.transaction_file}") or b""
     if dict(protobuf.fields(operation)).keys() - dict(protobuf.fields(transactions.operation_of(again)[1])).keys():
         raise ValueError("pylance leaves out a part of the transaction")
+    made = without_sizes(made, unsized)
     return made.with_fields({manifest.BRANCH: previous.fields.get(manifest.BRANCH) if previous else None})
+
+
+def fragments_of(tx: lance.Transaction) -> list[FragmentMetadata]:
+    found: list[FragmentMetadata] = []
+    for holder in (tx.operation, *getattr(tx.operation, "groups", [])):
+        for name in ("fragments", "new_fragments", "updated_fragments"):
+            found += getattr(holder, name, [])
+    return found
+
+
+def stub_unsized_files(folder: Path, fragments: list[FragmentMetadata]) -> set[str]:
+    """Stand in for the data files whose sizes an old writer did not note. A commit looks those up."""
+    names = {file.path for fragment in fragments for file in fragment.files if not file.file_size_bytes}
+    for name in names:
+        (folder / "data").mkdir(parents=True, exist_ok=True)
+        (folder / "data" / Path(name).name).write_bytes(b"\0")
+    return names
+
+
+def without_sizes(stored: ManifestFile, names: set[str]) -> ManifestFile:
+    def unsized(file: bytes) -> bytes:
+        name = dict(protobuf.fields(file))[manifest.FILE_PATH].decode()
+        return protobuf.replaced(file, {manifest.FILE_SIZE: None}) if name in names else file
+
+    def in_fragment(fragment: bytes) -> bytes:
+        return protobuf.mapped(fragment, manifest.FILES, unsized)
+
+    return stored.with_message(protobuf.mapped(stored.message, manifest.FRAGMENTS, in_fragment))
 
 
 def with_replaced_segments(tx: lance.Transaction, previous: ManifestFile) -> lance.Transaction:
