@@ -99,6 +99,6 @@ class Table:
             if index.name.endswith("_idx"):
                 model.indexed.add(index.name.removesuffix("_idx"))
             for segment in index.segments:
-                paths = sorted(self.path.glob(f"_indices/{segment.uuid}/*"))
+                paths = sorted(filter(Path.is_file, self.path.glob(f"_indices/{segment.uuid}/*")))
                 files += [str(path.relative_to(self.path)) for path in paths]
         model.versions[ds.version] = Version(model.rows, self.manifests()[ds.version], files)
