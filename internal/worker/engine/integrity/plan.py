@@ -16,9 +16,11 @@ from engine.lancelib.descriptions import is_filter
 from engine.lancelib.files import DATA, LocalStore
 from engine.lancelib.manifest import HINT
 from engine.report import MOST, Loss, counted, some
+from engine.safety import compatibility
 from engine.safety.readers import foreign_indexes
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
+KEEPS_REMOVED_ROWS = 3  # the Lance whose optimize leaves a removed fragment in a text index, so that searches fail
 
 
 @dataclass(frozen=True)
@@ -60,6 +62,7 @@ class Plan:
         for head in survey.heads.values():
             if indexed := self._mend_rows(head):
                 self._mend_indexes(indexed)
+                self._refresh_text_indexes(indexed)
         if not self.obstacles:
             self._record()
 
@@ -262,6 +265,23 @@ class Plan:
                 f"drop {what}, which cannot be rebuilt as it was ({index.obstacle}); create it again in the application"
             )
             self.steps.append(Step("drop_index", text, risk=True, automatic=is_filter(index.type), goal=f"drop {what}"))
+
+    def _refresh_text_indexes(self, head: Version) -> None:
+        """Rebuild the text indexes that have rows of a removed fragment, if the application's Lance needs that."""
+        job = self.survey.job
+        if compatibility.reader(job.request)[0] != KEEPS_REMOVED_ROWS or self.obstacles:
+            return
+        kept = set(head.fragments)
+        for mended, way in self.ways:
+            if mended is head:
+                kept -= set(way.removed)
+        stale = {s.name for s in head.segments if not s.is_system and s.fragments - kept}
+        for name in sorted(stale - {index.name for index in self.indexes if index.head is head}):
+            index = rebuild.assess(job, head, name)
+            if index.type == "INVERTED" and not index.obstacle and index.segments[0] not in self._past.unbuildable:
+                self.indexes.append(index)
+                text = f"rebuild the index {name}{of(head.history)}, which has rows that the table no longer has"
+                self.steps.append(Step("rebuild_index", text))
 
     def _record(self) -> None:
         files = [file for file in self.survey.damages if file not in self.replacements and self.scope(file) == HISTORY]

@@ -36,6 +36,7 @@ class Way:
     settled_rows: int = 0  # lost rows that were in the table, maybe with other values, before the damaged commits
     needs_consent: bool = False  # even after a crash: it is not proven, or gives up more than the damaged commits
     restores: Version | None = None  # with its indexes
+    removed: list[int] = field(default_factory=list)  # fragments whose rows the indexes still have
 
 
 class Rows:
@@ -157,6 +158,8 @@ class Rows:
             only = self._only_rows(fragment)
             rows = fragment.num_rows if only is None else len(only)
             way.loss += Loss(rows, rows if self._readable(fragment) else 0)
+            if rows == fragment.num_rows:
+                way.removed.append(fragment.id)
             if not self._is_append(fragment) or (base and fragment.id in base.fragments):
                 way.settled_rows += rows
         if self.lost:
@@ -205,6 +208,7 @@ class Rows:
         if same_schema and then <= now and not (head.ds.has_stable_row_ids and now):
             swap = towards(base, head, indexed_alike=base.segments == head.segments)
             way.operation = lambda: swap.operation(head)
+            way.removed = swap.removed
             if swap.added and head.segments:
                 unindexed = sum(f.num_rows for _, f in swap.added)
                 text += f"; {counted(unindexed, 'row')} will be unindexed until an optimize"

@@ -279,6 +279,16 @@ def test_an_index_that_cannot_be_rebuilt_is_dropped_with_consent(uri, foreseen):
     assert [index.name for index in lance.dataset(uri).describe_indices()] == ["b"]
 
 
+@pytest.mark.parametrize(("reader", "covered"), [("3.0.1", {0, 1}), ("4.0.0", {0, 1, 2})])
+def test_a_text_index_forgets_a_dropped_fragment_for_lance_3(uri, reader, covered):
+    lance.dataset(uri).create_scalar_index("text", "INVERTED", format_version=1)
+    harm(data_file(uri))
+    ended = run(accepted(uri) | {"oldest_reader": reader})
+    assert ended["outcome"] == Outcome.DONE, ended
+    (index,) = lance.dataset(uri).describe_indices()
+    assert set(index.segments[0].fragment_ids) == covered
+
+
 def test_a_full_disk_is_no_reason_to_drop_an_index(uri, monkeypatch):
     lance.dataset(uri).create_scalar_index("id", "BTREE")
     harm(index_files(uri, "id_idx")[0])
