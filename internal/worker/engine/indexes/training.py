@@ -8,19 +8,19 @@ from dataclasses import replace
 import pyarrow as pa
 from lance import LanceDataset
 from lance.indices import IndicesBuilder, IvfModel
-from lance.lance import indices
 
 from engine import budget
 from engine.indexes import deltas
 from engine.indexes.parameters import column_of
 from engine.indexes.recipe import SEED, Recipe
 from engine.job import Job
-from engine.lancelib import fieldpaths
+from engine.lancelib import fieldpaths, private
 from engine.lancelib.kinds import STREAMING
+from engine.lancelib.sizes import RQ_BITS
 from engine.quality import columns
 from engine.quality.space import Space
 
-RATE, ITERATIONS, RQ_BITS = 256, 50, 5  # Lance's defaults; the rate is in rows for each centroid
+RATE, ITERATIONS = 256, 50  # Lance's defaults; the rate is in rows for each centroid
 LOW_RATE, LEAST_RATE = 32, 16
 PROBES = 2048  # rows that tell how many are null
 CODES = 256  # centroids of a quantizer
@@ -85,7 +85,7 @@ class Trainer:
             models["pq_codebook"] = trained.codebook
         if recipe.type == "IVF_RQ" and "rabitq_model" not in models:
             models["num_bits"] = settings.get("num_bits", RQ_BITS)
-            models["rabitq_model"] = indices.build_rq_model(self.space.dimension, models["num_bits"])
+            models["rabitq_model"] = private.rq_model(self.space.dimension, models["num_bits"])
         if recipe.type == deltas.TYPE and SEED not in models:
             models[SEED] = deltas.seed(self.space.ds, self.space.column, replace(recipe, models=models))
         return replace(recipe, models=models)

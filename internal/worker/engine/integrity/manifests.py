@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import itertools
 import math
-import re
 import time
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -82,18 +81,18 @@ class Manifests:
         used = {new.manifest.transaction_file for new in self.rewritten.values()}
         found = []
         for path in self.store.under(f"{history.prefix}_transactions"):
-            name = re.search(r"(?<=/)(\d+)-([\w-]+)\.txn$", path)
-            if not name or path in taken or name[0] in used:
+            name = transactions.parse_name(path)
+            if not name or path in taken or path.rpartition("/")[2] in used:
                 continue
-            read = int(name[1])
-            if read >= numbers[-1] or name[2] == staging.placeholder_id(read + 1):
+            read, uid = name
+            if read >= numbers[-1] or uid == staging.placeholder_id(read + 1):
                 continue
             modified = times.get(path, time.time())
             if base and read < base.number and modified < began - SLACK:
                 continue  # even a writer with a stale handle writes its transaction after the commit before it
             file = File(self.store.uri, path, "transaction")
             content = None if inspect(self.store, file) else self.store.content(path)
-            found.append(Orphan(file, read, name[2], modified, content or b""))
+            found.append(Orphan(file, read, uid, modified, content or b""))
         return sorted(found, key=lambda orphan: (orphan.modified, orphan.read_version))
 
     def _rewrite(self, number: int, orphans: list[Orphan], left: int, exact: bool) -> bool:
@@ -219,7 +218,7 @@ def maker(number: int, remains: bytes, orphans: list[Orphan], left: int) -> Orph
     for orphan in possible:
         if orphan.id.encode() in remains:
             return orphan
-    if re.search(rb"\x12\x24[0-9a-f-]{36}", remains):  # the id of another transaction
+    if transactions.has_id(remains):  # of another transaction
         return None
     if len(possible) == 1 or (possible and len(orphans) == left and possible[0].modified < possible[1].modified):
         return possible[0]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import Any
 
 import lance
@@ -16,6 +16,15 @@ def serialized_manifest(ds: LanceDataset) -> bytes:
 
 def take_rows(ds: LanceDataset, ids: list[int], columns: Any) -> pa.Table:
     return ds._take_rows(ids, columns)
+
+
+def encoded_rows(rows: Iterable[int]) -> bytes:
+    """Encode row addresses for a scanner. The public name of this is in another module in each release."""
+    return bytes(lance.lance._serialize_row_addrs(list(rows)))  # type: ignore[attr-defined]
+
+
+def rq_model(dimension: int, bits: int) -> str:
+    return lance.lance.indices.build_rq_model(dimension, bits)
 
 
 def allow_uncommitted_json() -> None:

@@ -67,6 +67,17 @@ def kind(tx: Transaction | None) -> str:
     return type(tx.operation).__name__ if tx else ""
 
 
+def parse_name(path: str) -> tuple[int, str] | None:
+    """Return the read version and the id that the name of a transaction file holds."""
+    name = re.fullmatch(r"(\d+)-([\w-]+)\.txn", path.rpartition("/")[2])
+    return (int(name[1]), name[2]) if name else None
+
+
+def has_id(remains: bytes) -> bool:
+    """Say whether the remains of a manifest hold the id field of a transaction."""
+    return re.search(rb"\x12\x24[0-9a-f-]{36}", remains) is not None
+
+
 def is_ours(name: str) -> bool:
     """Say whether the id in the name of a transaction file is a derived one. Lance's own are random."""
     return re.search(r"-5\w{3}-\w{4}-\w{12}\.txn$", name) is not None

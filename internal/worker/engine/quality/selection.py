@@ -9,8 +9,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-# The stubs lack it, and its public name is in another module in each release.
-from lance.lance import _serialize_row_addrs  # type: ignore[attr-defined]
+from engine.lancelib import private
 
 MIXER = pa.scalar(0x9E3779B97F4A7C15, pa.uint64())
 
@@ -36,7 +35,7 @@ class Selection:
 
     @functools.cached_property
     def encoded(self) -> bytes:
-        return encode(self.ids.to_pylist())
+        return private.encoded_rows(self.ids.to_pylist())
 
 
 class Region(Selection):
@@ -47,10 +46,6 @@ class Region(Selection):
         self.anchors = anchors
         self.place = place
         self.share = share
-
-
-def encode(rows: Iterable[int]) -> bytes:
-    return bytes(_serialize_row_addrs(list(rows)))
 
 
 def in_share(ids: pa.Array, share: float) -> pa.Array:

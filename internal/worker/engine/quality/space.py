@@ -18,7 +18,7 @@ from lance import LanceDataset, LanceScanner
 from engine.lancelib import fieldpaths, private
 from engine.lancelib.pages import STREAMED
 from engine.quality.query import Answer, Query, Vector
-from engine.quality.selection import Selection, encode
+from engine.quality.selection import Selection
 
 Options = dict[str, Any]  # of a vector query
 
@@ -75,7 +75,7 @@ class Space:
         if query.among:
             more["row_addr_allowlist"] = query.among.encoded
         if query.hidden:
-            more["row_addr_blocklist"] = encode(query.hidden)
+            more["row_addr_blocklist"] = private.encoded_rows(query.hidden)
         return self.ds.scanner(nearest=nearest, **more)
 
     def search(self, query: Query, options: Options | None = None, **more: Any) -> Answer:
