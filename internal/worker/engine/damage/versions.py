@@ -178,11 +178,7 @@ class History:
 
     def list(self) -> dict[int, File]:
         own = self.roots.own
-        found = {}
-        for path in own.under(f"{self.prefix}_versions"):
-            if name := re.search(r"(?:^|/)(_versions/\d+\.manifest)$", path):
-                found[version_of(name[1])] = File(own.uri, self.prefix + name[1], "manifest")
-        return found
+        return {number: File(own.uri, path, "manifest") for number, path in manifests_in(own, self.prefix).items()}
 
     def locate(self, number: int) -> Location:
         return Location(
@@ -287,6 +283,14 @@ class History:
             return number >= last or (version is not None and version.needs(file, fragment))
 
         return self.whole[bisect.bisect_left(self.whole, True, hi=self.whole.index(last), key=needs)]
+
+
+def manifests_in(store: Store, prefix: str) -> dict[int, str]:
+    found = {}
+    for path in store.under(f"{prefix}_versions"):
+        if name := re.search(r"(?:^|/)(_versions/\d+\.manifest)$", path):
+            found[version_of(name[1])] = prefix + name[1]
+    return found
 
 
 def check_names(paths: Iterable[str]) -> None:

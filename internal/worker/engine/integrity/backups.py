@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import shutil
 import tempfile
@@ -11,10 +12,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from engine.damage.structure import File
+from engine.damage.structure import CorruptError, File, decoding
+from engine.damage.versions import History, manifests_in
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.files import Store, open_store
+from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 
@@ -35,6 +38,7 @@ class Backups:
         self._notes = notes
         self._versioned = not disk.local(job.table.uri)
         self.copy: Store | None = None
+        self.vouched: set[File] = set()  # manifests that need no other proof of being this table's
         if copy:
             table = Table(copy, job.table.options)
             if not table.bounded(lambda: table.files.under("_versions")):
@@ -47,6 +51,23 @@ class Backups:
         folder = tempfile.mkdtemp()
         weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
         return folder
+
+    def uncopied(self, history: History) -> dict[int, File]:
+        """Return the newest manifests of the copy if they belong to this table too, as after a half-done transfer."""
+        if not self.copy:
+            return {}
+        own = history.roots.own
+        found = {}
+        for number, path in manifests_in(self.copy, history.prefix).items():
+            if number > max(history.manifests, default=0):
+                found[number] = File(own.uri, path, "manifest")
+        if not history.manifests:
+            if not is_part_of(own, self.copy, history.prefix):
+                return {}
+            self.vouched.update(found.values())
+            return found
+        known = [number for number, file in found.items() if has_transaction(own, self.copy, history.prefix, file)]
+        return {number: file for number, file in found.items() if number <= max(known, default=0)}
 
     def of(self, file: File) -> Iterator[Backup]:
         """Yield the candidates. None of them is checked."""
@@ -67,6 +88,20 @@ class Backups:
             if not answer.get("found"):
                 return
             yield Backup(OBJECT_VERSIONS, open_store(self._downloads, None), target.name)
+
+
+def is_part_of(table: Store, copy: Store, prefix: str) -> bool:
+    """Say whether the copy has each data and transaction file of the table. Their names are random."""
+    folders = (f"{prefix}data", f"{prefix}_transactions")
+    own = {path for folder in folders for path in table.under(folder) if path.endswith((".lance", ".txn"))}
+    return bool(own) and own <= {path for folder in folders for path in copy.under(folder)}
+
+
+def has_transaction(table: Store, copy: Store, prefix: str, manifest: File) -> bool:
+    with contextlib.suppress(CorruptError), decoding():
+        name = ManifestFile(copy.content(manifest.path) or b"").transaction_file
+        return bool(name) and table.contains(f"{prefix}_transactions/{name}")
+    return False
 
 
 def name_in(copy: Store, file: File) -> str:

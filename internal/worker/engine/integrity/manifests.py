@@ -127,7 +127,8 @@ class Manifests:
                 follows = (
                     backup.origin == OBJECT_VERSIONS and previous and previous.manifest.committed <= stored.committed
                 )
-                if stored.version == number and (known or follows) and not staging.is_placeholder(stored):
+                belongs = known or follows or self.history.manifests[number] in self.backups.vouched
+                if stored.version == number and belongs and not staging.is_placeholder(stored):
                     self.adopt(Rewritten(stored, backup.origin))
                     return stored
         return None

@@ -112,7 +112,8 @@ class Plan:
             self.steps.append(Step("restore_file", f"{text}; {doubt}" if doubt else text, automatic=not doubt))
         copy = self.survey.backups.copy
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
-            self.survey.notes.append(f"{copy.uri} has none of the damaged files in a whole state")
+            why = "they are missing or damaged there too, or of another history of the table"
+            self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")
 
     def _set_aside(self, history: History) -> None:
         survey, head = self.survey, self.survey.heads.get(history)

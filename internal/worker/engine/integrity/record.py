@@ -26,7 +26,7 @@ class Record:
     set_aside    for each file that was removed or replaced, its name in this folder
     restored     files that were written under the names of damaged ones
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
-    closed       the branch and the version that follows the placeholders of its newest manifests
+    closed       the branch, the version after the placeholders of its newest manifests, and the whole one before
 
     Later plans read the rest, since the table no longer shows it:
     lost         damaged files that only older versions need

@@ -199,7 +199,7 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
         writes.pop(file)()
     for new in plan.filled:
         if closing := new.closing():  # first, since this is the commit that another writer can win
-            record.add(closed=[[new.history.branch, closing.manifest.version]])
+            record.add(closed=[[new.history.branch, closing.manifest.version, new.last_whole]])
             new.write(closing)
     record.add(abandoned=plan.abandoned + plan.leftovers)
     for file in sorted(writes, key=lambda file: survey.uses[file].version):

@@ -70,6 +70,8 @@ class Survey:
 
     def run(self, known: Container[File] = ()) -> Survey:
         """The known files were damaged a moment ago, so there is no writer to wait for."""
+        for history in self.histories:
+            history.manifests |= self.backups.uncopied(history)
         if not self.histories[0].manifests and not self.histories[0].hint:
             return self._without_manifests()
         for history in self.histories:

@@ -19,7 +19,7 @@ from engine.integrity.undo_index import around, refused
 from engine.job import Job
 from engine.lancelib import staging, transactions
 from engine.lancelib.files import LocalStore, sync
-from engine.lancelib.history import SAME_ROWS
+from engine.lancelib.history import OURS, SAME_ROWS
 from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
 from engine.report import Undone
@@ -40,9 +40,9 @@ def take_back(job: Job, repair: str) -> str:
         if not record.get("undoing"):
             check_files(roots, record)
             store.check(job)
-            own = {
-                branch: own_versions(History(roots, branch), first, record) for branch, first in record.get("closed")
-            }
+            own = {}
+            for branch, first, base in record.get("closed"):
+                own[branch] = versions_to_void(History(roots, branch), first, base, record)
             entries = [entry for entry in reversed(record.get("commits")) if not own.get(entry["branch"])]
             for entry in entries:  # any refusal comes before the first change
                 prepare(job, roots, entry, record)
@@ -55,6 +55,8 @@ def take_back(job: Job, repair: str) -> str:
             put_back(record)
         record.add(undone=[job.request["job_uuid"]])
     done = "the table has its damage again, unless those files were restored since"
+    if len(record.get("voided")) > len(record.get("closed")):
+        done += "; what was indexed or compacted since is taken back, too"
     if record.get("dropped"):
         return f"{done}; if the application has written lost rows again, they are now in it twice"
     return done
@@ -70,8 +72,10 @@ def move_back(job: Job, table: LocalStore, repair: str) -> str:
     return "the folder is back, and does not open as a table"
 
 
-def own_versions(history: History, first: int, record: Record) -> list[str]:
-    """Return the manifests that follow the placeholders, the newest first. They must all be the repair's."""
+def versions_to_void(history: History, first: int, base: int, record: Record) -> list[str]:
+    """Return the manifests that follow the placeholders, the newest first. None may hold the application's work."""
+    if base not in history.manifests:
+        raise refused("the versions from before it are no longer there, as after a cleanup")
     ours = [staging.placeholder_id(first), *(entry["transaction"] for entry in record.get("commits"))]
     for ref in refs.read_all(history.roots.own):
         branch, number = ref.target if ref.file.kind == "tag" else ref.parent
@@ -82,14 +86,20 @@ def own_versions(history: History, first: int, record: Record) -> list[str]:
     paths = []
     for number in sorted((n for n in history.manifests if n >= first), reverse=True):
         version = history.at(number)
-        if not version or not any(uid in version.manifest.transaction_file for uid in ours):
+        if not version or not (any(uid in version.manifest.transaction_file for uid in ours) or maintains(version)):
             why = f"the table has a new version {number}, which would be lost"
             raise refused(f"{why}; the files of the lost commits are in {record.folder}")
         paths.append(history.manifests[number].path)
-    restored = record.get("restored")
-    if all(file.path in restored for number, file in history.manifests.items() if number < first):
-        raise refused("the versions from before it are no longer there, as after a cleanup")
     return paths
+
+
+def maintains(version: Version) -> bool:
+    """Say whether a commit is only maintenance, such as a rule does right after its repair and can do again."""
+    before = version.history.at(version.number - 1)
+    if not before or transactions.kind(version.transaction()) not in SAME_ROWS & OURS:
+        return False
+    same_indexes = {s.name for s in before.segments} == {s.name for s in version.segments}
+    return same_indexes or transactions.is_ours(version.manifest.transaction_file)
 
 
 def check_files(roots: Roots, record: Record) -> None:

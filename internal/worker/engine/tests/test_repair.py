@@ -101,6 +101,30 @@ def test_all_is_taken_from_a_copy(uri, tmp_path, way):
     assert digests(copy) == whole
 
 
+@pytest.mark.parametrize("lacks", [["_versions"], ["_versions", "_transactions"], ["_versions", "data"], []])
+def test_a_half_done_copy_is_completed(uri, tmp_path, lacks):
+    append(uri, 1000)
+    upsert(uri, 90, 20)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    for file in [*manifests(uri)[:2], *Path(uri).glob("_versions/*hint*")]:
+        file.unlink()
+    for folder in lacks:
+        shutil.rmtree(Path(uri, folder))
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+
+
+def test_a_copy_gives_no_manifests_of_other_commits(tmp_path):
+    uri = str(tmp_path / "t.lance")
+    plain(uri)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    append(copy, 5000)
+    assert not found(verify(uri, copy=copy))
+    append(uri, 1000)
+    shutil.rmtree(Path(uri, "_versions"))
+    assert "no manifest is whole" in verify(uri, copy=copy)["plan"]["obstacle"]
+
+
 def test_a_copy_that_went_its_own_way_or_has_the_same_damage_is_not_used(uri, tmp_path):
     spoil(data_file(uri))
     copy = str(shutil.copytree(uri, tmp_path / "copy"))

@@ -110,6 +110,40 @@ def test_manifests_are_put_back_unless_their_versions_are_taken(uri):
     assert_refused(ended, "a new version 5")
 
 
+def test_maintenance_after_a_lost_commit_does_not_block_its_undo(uri, tmp_path):
+    change(uri, "CREATE")
+    append(uri, 1000)
+    append(uri, 2000)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    lose(manifests(uri)[0])
+    ended = repair(uri)
+    lance.dataset(uri).optimize.optimize_indices()
+    lance.dataset(uri).optimize.compact_files()
+    change(uri, "REPLACE")
+    assert "indexed or compacted since" in undo(ended)["message"]
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+    assert lance.dataset(uri).count_rows("id >= 1000") == 20
+
+
+def test_a_lost_commit_is_not_undone_over_an_index_of_the_application(uri):
+    append(uri, 1000)
+    lose(manifests(uri)[0])
+    ended = repair(uri)
+    lance.dataset(uri).create_scalar_index("text", "INVERTED")
+    assert_refused(ended, "a new version 4")
+
+
+def test_a_lost_commit_is_not_undone_after_a_cleanup_around_a_tag(uri):
+    lance.dataset(uri).tags.create("first", 1)
+    append(uri, 1000)
+    append(uri, 2000)
+    lose(manifests(uri)[0])
+    ended = repair(uri)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), error_if_tagged_old_versions=False)
+    assert_refused(ended, "cleanup")
+
+
 @pytest.mark.parametrize("position", [0, 1])
 def test_dropped_fragments_come_back_for_a_copy_that_turned_up(uri, tmp_path, position):
     lance.dataset(uri).delete("id % 10 = 0")
