@@ -177,11 +177,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	r.countUnruled(ctx)
 	r.advise()
 	res.Failed = countFailed(res.Jobs)
-	for i, t := range res.Attention {
-		if r.own != nil { // once this master has stopped, only its path finds a table
-			res.Attention[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String())+r.sameMaster())
-		}
-	}
+	r.adviseByPath(res.Attention)
 	res.Next, _ = r.nextRuns()
 	res.Gains, res.Seconds = res.tally.Gains(), r.now().Sub(r.began).Round(time.Millisecond).Seconds()
 	switch err := r.print(res, r.resultText); {
@@ -193,6 +189,16 @@ func (r *runner) end(ctx context.Context, cause error) error {
 		return &statusError{status: exitFailed, message: "there is no Lance table at or below " + res.Folder, next: "check the folder"}
 	}
 	return nil
+}
+
+// adviseByPath rewrites the advice to repair a table. Once the run's own master has stopped, only its path finds the table.
+func (r *runner) adviseByPath(tables []report.UnreadTable) {
+	if r.own == nil {
+		return
+	}
+	for i, t := range tables {
+		tables[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String())+r.sameMaster())
+	}
 }
 
 // countUnruled lists the folder once more, unless a rule is about all of it.
@@ -243,6 +249,7 @@ func (r *runner) resultText(out *page) {
 		fmt.Fprintln(out, "\nGained")
 		gainsText(out, gains)
 	}
+	lossesText(out, res.Jobs)
 	builtMetricsText(out, res.Jobs)
 	undoneText(out, "Deferred", deferred)
 	undoneText(out, "Refused", refused)
@@ -252,6 +259,18 @@ func (r *runner) resultText(out *page) {
 		fmt.Fprintln(out)
 		for line := range strings.SplitSeq(res.Advice, "\n") {
 			fmt.Fprintln(out, line)
+		}
+	}
+}
+
+// lossesText repeats what the repairs have cost, since a summary of gains alone would hide it.
+func lossesText(out *page, jobs []api.Job) {
+	heading := "\nLost in repairs\n"
+	for _, j := range jobs {
+		if found := j.Report(); found != nil && found.Repaired && found.Plan != nil && found.Plan.Lossy() {
+			fmt.Fprint(out, heading)
+			heading = ""
+			out.item("%s: %s", text.TableName(j.Target), text.Loss(found.Plan.Loss))
 		}
 	}
 }

@@ -154,6 +154,8 @@ func (r *runner) preview(ctx context.Context, standing []rule.Rule) error {
 	if r.own != nil && plan.Halted == report.NoWorker {
 		plan.Halted = "" // a real run starts one
 	}
+	r.adviseByPath(plan.Failed)
+	r.adviseByPath(plan.Blocked)
 	err = r.printPlan(planResult{Plan: plan, Unprotected: r.result.Unprotected, dropped: droppedIndexes(plan, r.edits)}, true)
 	if err == nil && len(plan.Failed) > 0 {
 		return &statusError{status: exitFailed}

@@ -39,7 +39,7 @@ type Damage struct {
 	Text      string   `cbor:"1,keyasint" json:"text"`
 	Rows      bool     `cbor:"2,keyasint,omitzero" json:"rows,omitzero" doc:"rows of the main branch are affected"`
 	Indexes   []string `cbor:"3,keyasint,omitzero" json:"indexes,omitzero" doc:"that are affected"`
-	Automatic bool     `cbor:"4,keyasint,omitzero" json:"automatic,omitzero" doc:"its repair loses no readable row, so a rule may carry it out"`
+	Automatic bool     `cbor:"4,keyasint,omitzero" json:"automatic,omitzero" doc:"its repair loses only what a crash has destroyed, so a rule may carry it out"`
 }
 
 // Doubt says why the last verification may no longer hold.

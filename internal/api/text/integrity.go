@@ -89,7 +89,7 @@ func BackupHint(r *integrity.Report, o integrity.Options) string {
 	case !r.Plan.Lossy():
 		return ""
 	case r.Repaired:
-		return "if one has the damaged files, undo this repair, and repair again with --from COPY"
+		return "if you have one, undo this repair, and repair again with --from COPY"
 	case o.Copy != "":
 		return "this copy does not prevent the loss; try --from with another one"
 	}
@@ -126,6 +126,9 @@ func Loss(loss integrity.Loss) string {
 // finding says what is wrong with a file, and which rows and versions that affects.
 func finding(f integrity.Finding) string {
 	text := fmt.Sprintf("%s file %s is %s", f.Kind, f.File, f.Problem)
+	if f.File == "_versions" {
+		text = "the folder _versions is missing or empty"
+	}
 	if f.Detail != "" && f.Detail != "it is "+f.Problem {
 		text += " (" + oneLine(f.Detail) + ")"
 	}

@@ -91,7 +91,7 @@ func (l Loss) Plus(other Loss) Loss {
 // Plan is a repair. It may have both steps and an obstacle: then the steps repair a part of the damage.
 type Plan struct {
 	ID            string        `cbor:"1,keyasint" json:"id" doc:"stands for the loss; a REPAIR takes it as accept"`
-	Automatic     bool          `cbor:"2,keyasint,omitzero" json:"automatic" doc:"it has steps and loses no readable row, so a rule may carry it out"`
+	Automatic     bool          `cbor:"2,keyasint,omitzero" json:"automatic" doc:"it has steps and loses only what a crash has destroyed, so a rule may carry it out"`
 	Loss          Loss          `cbor:"3,keyasint,omitzero" json:"loss"`
 	Strategy      Strategy      `cbor:"4,keyasint,omitzero" json:"strategy,omitzero" enum:"rollback,drop-fragments" doc:"missing: the plan needs none"`
 	Steps         []Step        `cbor:"5,keyasint,omitzero" json:"steps,omitzero"`

@@ -179,7 +179,7 @@ var fields = []Field{
 		Name:     "repair",
 		Kind:     Switch,
 		Label:    "Repair",
-		Help:     "repair damage without asking, if that loses no readable row",
+		Help:     "repair damage without asking, if that loses only what a crash has destroyed",
 		Default:  "only when asked",
 		Choices:  []string{"automatically"},
 		Example:  "true",

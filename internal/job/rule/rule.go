@@ -38,7 +38,7 @@ type Rule struct {
 
 	Verify      times.Duration `cbor:"13,keyasint,omitzero" json:"verify,omitzero" level:"3" doc:"how often each table is checked for damaged files; default: 7d"`
 	VerifyBytes int64          `cbor:"14,keyasint,omitzero" json:"verify_bytes,omitzero" level:"3" minimum:"0" doc:"how many bytes each such verification decodes; the next one goes on from there; default: 1 GB"`
-	Repair      bool           `cbor:"15,keyasint,omitzero" json:"repair,omitzero" level:"3" doc:"repair damage without asking, if that loses no readable row"`
+	Repair      bool           `cbor:"15,keyasint,omitzero" json:"repair,omitzero" level:"3" doc:"repair damage without asking, if that loses only what a crash has destroyed"`
 
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`

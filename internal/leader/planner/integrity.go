@@ -66,7 +66,7 @@ func (p *planner) damage() string {
 	case hold != nil:
 		why = "; " + HoldText(*hold)
 	case !found.Automatic:
-		why = "; the rule cannot repair that without your decision"
+		why = "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
 	}
 	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table)
 }

@@ -43,7 +43,7 @@ type UnreadTable struct {
 	Table string `json:"table"`
 	Error string `json:"error"`
 
-	Locator string `json:"locator,omitzero" doc:"of a table that needs attention after a run"`
+	Locator string `json:"locator,omitzero" doc:"missing if the error is not about one table"`
 }
 
 // LostProtection is a protection that tables have today, and would not have under changed rules.

@@ -171,7 +171,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 				columns[rule] = cmp.Or(columns[rule], &coverage{})
 				columns[rule].add(v.mismatch)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
-				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Error: failure(err)})
+				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Locator: f.Locator, Error: failure(err)})
 			}
 			return nil
 		})
@@ -189,7 +189,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+v.ignoredFilters)
 	}
 	if plan.Blocked != "" {
-		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Error: plan.Blocked})
+		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Locator: v.target.Locator, Error: plan.Blocked})
 	} else {
 		p.AddUnindexed(name, v.rule, plan.Report)
 	}

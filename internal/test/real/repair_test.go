@@ -130,6 +130,18 @@ func TestRepairOfAnEmptyFolder(t *testing.T) {
 	}
 }
 
+func TestRunSaysWhatItsRepairCosts(t *testing.T) {
+	t.Parallel()
+	tb, db := newFolder(t, nil)
+	tb.script(withFiles + `
+write("items")
+lance.write_dataset(lance.dataset(uri).head(1), uri, mode="append")
+cut(files("items", "_versions", ".manifest")[0], 0)
+cut(files("items", "_transactions")[-1], 0)`)
+	tb.ends(1, "lancemaster repair "+tb.address, "run", db, "--repair", "--dry-run")
+	tb.ends(0, "Lost in repairs", "run", db, "--repair")
+}
+
 func TestRepairOfATableThatACrashHasEmptied(t *testing.T) {
 	t.Parallel()
 	for _, target := range []string{".", "items.lance"} {
