@@ -17,7 +17,7 @@ from engine.damage.versions import History, manifests_in
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.files import Store, open_store
-from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.manifest import LATEST, ManifestFile
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 
@@ -73,6 +73,8 @@ class Backups:
         """Yield the candidates. None of them is checked."""
         if self.copy:
             yield Backup(self.copy.uri, self.copy, name_in(self.copy, file))
+        if file.kind == "manifest":
+            yield Backup(LATEST, self._job.table.files, LATEST)
         for skip in range(TRIES if self._versioned else 0):
             target = Path(self._downloads, uuid.uuid4().hex + Path(file.path).suffix)
             try:

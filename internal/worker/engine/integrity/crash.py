@@ -28,7 +28,10 @@ def explains(survey: Survey, history: History, files: Iterable[File]) -> bool:
     for file in files:
         if file.path in survey.past.crashed:  # an interrupted repair has removed the signs
             continue
-        if file.path in survey.past.confirmed or store.created(file.path) > first_needed(survey, file):
+        committed = first_needed(survey, file)
+        if file.path in survey.past.confirmed or store.created(file.path) > committed:
+            return False
+        if store.modified(file.path) > committed + SKEW:  # other damage, which a crash has followed
             return False
         damage = survey.damages.get(file)
         if file.root != store.uri or (damage and damage.decoded) or store.created(file.path) < copied + COPYING:
@@ -62,9 +65,9 @@ def copied_at(store: LocalStore, history: History) -> float:
 
 
 def first_needed(survey: Survey, file: File) -> float:
-    """Return when a data file was committed, or infinity if no whole manifest tells."""
+    """Return when a data or deletion file was committed, or infinity if no whole manifest tells."""
     use = survey.uses.get(file)
-    if not use or file.kind != "data":
+    if not use or file.kind not in ("data", "deletion"):
         return math.inf
     first = use.history.at(use.history.first(file, use.fragment, use.version))
     return first.manifest.committed if first and first.number not in use.history.staged else math.inf

@@ -17,6 +17,7 @@ from engine.damage.versions import History, Version
 from engine.integrity.backups import OBJECT_VERSIONS, Backups
 from engine.job import Job
 from engine.lancelib import manifest, protobuf, staging, transactions
+from engine.lancelib.files import DATA, LocalStore
 from engine.lancelib.history import LOOK_BACK, OURS
 from engine.lancelib.manifest import ManifestFile
 from engine.outcome import Failure, Outcome
@@ -24,6 +25,7 @@ from engine.safety import flags
 
 UNDONE = b"lancemaster has undone the repair that made this version\n"  # in place of its manifest
 SLACK = 1  # seconds; object stores round their times
+COMMITTING = 0.1  # seconds in which files of the next write can have the same time as a manifest
 
 
 @dataclass(frozen=True)
@@ -105,7 +107,7 @@ class Manifests:
                 return True
             exact = exact and number - 1 == (previous.number if previous else 0)
             orphan = maker(number, remains or b"", orphans, left)
-            if orphan:
+            if orphan and (orphan.id.encode() in (remains or b"") or not self._is_overtaken(orphan, orphans, number)):
                 orphans.remove(orphan)
                 if self._replay(number, previous, orphan, exact):
                     return exact
@@ -114,6 +116,25 @@ class Manifests:
         if previous:
             stored, transaction = staging.placeholder(previous.manifest, number, previous.manifest.committed)
             self.adopt(Rewritten(stored, transaction=transaction))
+        return False
+
+    def _is_overtaken(self, orphan: Orphan, orphans: list[Orphan], number: int) -> bool:
+        """Say whether a write without a transaction file came between a transaction and the manifest, and made that."""
+        history = self.history
+        whole = history.at(self.last_whole)
+        if not whole or number < self.last_whole:
+            return False
+        path = history.manifests[number].path
+        entries = history.table.files.listing(whole.ds, DATA, "_versions/*")
+        times = {history.prefix + entry.path: entry.modified for entry in entries}
+        committed = times.get(path, 0)
+        if isinstance(self.store, LocalStore):
+            committed = min(committed, self.store.created(path))
+        for file, modified in times.items():
+            if "_versions/" in file or not orphan.modified + COMMITTING < modified <= committed:
+                continue
+            if not any(file.rpartition("/")[2].encode() in other.content for other in orphans):
+                return True
         return False
 
     def _from_backup(self, number: int, previous: Version | None) -> ManifestFile | None:

@@ -15,6 +15,7 @@ from engine.integrity.survey import Survey, of
 from engine.lancelib.descriptions import is_filter
 from engine.lancelib.files import DATA, LocalStore
 from engine.lancelib.manifest import HINT
+from engine.lancelib.transactions import is_clone
 from engine.report import MOST, Loss, counted, some
 from engine.safety import compatibility
 from engine.safety.readers import foreign_indexes
@@ -183,6 +184,9 @@ class Plan:
 
     def _has_rows(self, history: History) -> bool:
         own = self.survey.roots.own
+        for path in [] if history.branch else own.under("_transactions"):
+            if not inspect(own, File(own.uri, path, "transaction")) and is_clone(own.content(path) or b""):
+                return True  # in the files of its source
         paths = [path for path in own.under(f"{history.prefix}data") if path.endswith(".lance")]
         just_made = len(history.manifests) <= 1 if history.branch else min(history.manifests, default=1) == 1
         return not just_made or any(not inspect(own, File(own.uri, path, "data")) for path in paths)

@@ -160,6 +160,11 @@ class Deleted:
         return replace(fragment, deletion_file=written.deletion_file)
 
 
+def columns_of(version: Version, fragment: FragmentMetadata) -> tuple[object, ...]:
+    """Return what gives a predicate its meaning. To drop or rename a column changes no file."""
+    return version.ds.lance_schema, version.data_files(fragment)
+
+
 def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
     predicates: list[str] = []
     version, then = head, fragment
@@ -173,8 +178,8 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
         ):
             return None  # the commit that wrote the file is gone
         older = source.fragments.get(fragment.id)
-        # All predicates are applied to the oldest version, so the values must not have changed between them.
-        if not older or (predicates and source.data_files(older) != version.data_files(then)):
+        # All predicates are applied to the oldest version, so their columns must not have changed between them.
+        if not older or (predicates and columns_of(source, older) != columns_of(version, then)):
             return None
         predicates.append(tx.operation.predicate)
         version, then = source, older

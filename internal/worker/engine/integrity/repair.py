@@ -22,6 +22,7 @@ from engine.integrity.verify import examine, options_of, report, summary, unreco
 from engine.job import ROUNDS, Job
 from engine.lancelib import durability
 from engine.lancelib.files import LocalStore, Store, sync
+from engine.lancelib.manifest import LATEST
 from engine.outcome import Failure, Outcome
 from engine.protocol import Result
 from engine.report import Options, Report, counted, some
@@ -125,12 +126,25 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         plan = Plan(Survey(job, options | again).run(known=plan.survey.damages))
     else:
         raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
+    update_latest(job, plan, record)
     done_so = f"repaired: {some(record.get('steps'), 4, '; ')}"
     if left := unrecorded(plan):
         why = "; ".join(plan.obstacles)
         message = f"{done_so}; {counted(len(left), 'damaged file')} remain: {why}"
         return {"outcome": Outcome.DAMAGED, "message": message, "integrity": found}
     return {"outcome": Outcome.DONE, "message": done_so, "integrity": found}
+
+
+def update_latest(job: Job, plan: Plan, record: Record) -> None:
+    """Show the repair to an early Lance, which would stay at the damaged version."""
+    own = plan.survey.roots.own
+    head = plan.survey.heads.get(plan.survey.histories[0])
+    if not head or own.content(LATEST) in (None, head.manifest.content):
+        return
+    with commit.replacing_files(job):
+        record.keep([LATEST])
+        record.add(restored=[LATEST])
+        own.write(LATEST, head.manifest.content)
 
 
 def next_stage(job: Job, plan: Plan, record: Record) -> None:

@@ -20,6 +20,7 @@ from engine.lancelib import transactions
 from engine.lancelib.history import SAME_ROWS
 from engine.lancelib.staging import is_placeholder
 from engine.report import Loss, counted, some
+from engine.safety import compatibility
 
 ROLLBACK, DROP = "rollback", "drop-fragments"
 TRIES = 64  # older versions, each without the damage that is known so far
@@ -65,21 +66,24 @@ class Rows:
             return []
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
-        # After a crash an application expects to lose its last writes, but no older rows.
+        # After a crash an application expects to lose its damaged writes, but neither older rows nor whole writes.
         empty = all(self.survey.damages[file].problem == "empty" for file in self.lost_files)
-        keeps_old = self.crashed or (empty and self._unsynced())
+        after_crash = self.crashed or (empty and self._unsynced())
         # A lost manifest may hide a compaction. Then the rows that seem to go are those that seem to come back.
         same_rows = base is not None and self._has_gap(base)
 
-        def cost(way: Way) -> tuple[bool, int, int]:
+        def cost(way: Way) -> tuple[int, int, int]:
             lost = way.loss.rows_lost - (way.loss.rows_returned if same_rows else 0)
-            return keeps_old and way.settled_rows > 0, lost, way.settled_rows
+            unexpected = way.settled_rows if way.strategy == DROP else way.loss.readable_rows_lost
+            if same_rows and way.strategy == ROLLBACK:
+                unexpected = min(unexpected, max(lost, 0))
+            return unexpected if after_crash else 0, lost, way.settled_rows
 
         return sorted(found, key=cost)
 
     def _has_gap(self, base: Version) -> bool:
         later = self.head.history.since(base.number, self.head.number)
-        return later is None or any(is_placeholder(version.manifest) for version in later)
+        return later is None or any(is_placeholder(v.manifest) or not v.transaction() for v in later)
 
     def _all_gone(self) -> bool:
         """Without any data file, a disk is more likely to be missing than the rows."""
@@ -197,16 +201,15 @@ class Rows:
         same_schema = base.ds.lance_schema == head.ds.lance_schema
         text = f"go back to version {base.number}{of(head.history)}, which {loss}"
         if loss.rows_lost and loss.rows_returned and self._has_gap(base):
-            text += "; these may be the same rows, since a version in between is gone"
+            text += "; these may be the same rows, since a commit in between is unknown"
         if written or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
         way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss)
         way.needs_consent = any(file not in self.survey.damages for file in written) or not self._all_destroyed(base)
         then = {s.name for s in base.segments}
         now = {s.name for s in head.segments}
-        # With stable row ids, an index would find the rows of a renumbered fragment a second time.
-        if same_schema and then <= now and not (head.ds.has_stable_row_ids and now):
-            swap = towards(base, head, indexed_alike=base.segments == head.segments)
+        swap = towards(base, head, indexed_alike=base.segments == head.segments)
+        if same_schema and then <= now and self._indexes_bear(swap, then, now):
             way.operation = lambda: swap.operation(head)
             way.removed = swap.removed
             if swap.added and head.segments:
@@ -218,8 +221,19 @@ class Rows:
             if now - then:
                 text += f"; create {some(sorted(now - then))} again"
                 way.needs_consent = True
+            if (base.ds.config(), base.ds.metadata) != (head.ds.config(), head.ds.metadata):
+                text += "; set the table's config and metadata again, which have changed since"
+                way.needs_consent = True
         way.steps.append((ROLLBACK, text))
         return way
+
+    def _indexes_bear(self, swap: Swap, then: set[str], now: set[str]) -> bool:
+        """Say whether a swap suits the indexes. Else the rollback is Lance's restore, which open handles notice."""
+        if self.head.ds.has_stable_row_ids and now:  # an index would find the rows of a renumbered fragment twice
+            return False
+        # Once an indexed fragment is renumbered, searches, upserts or the next optimize fail in several older releases.
+        older = compatibility.reader(self.survey.job.request) < compatibility.version(compatibility.pylance())
+        return not (older and swap.added and now and now == then)
 
 
 def row_files(version: Version) -> set[File]:

@@ -39,6 +39,8 @@ def take_back(job: Job, repair: str) -> str:
             return ""
         if not record.get("undoing"):
             check_files(roots, record)
+            if not record.get("closed"):
+                check_predecessor(History(roots), record)
             store.check(job)
             own = {}
             for branch, first, base in record.get("closed"):
@@ -114,6 +116,16 @@ def check_files(roots: Roots, record: Record) -> None:
             )
         if taken and not path.endswith(HINT):
             raise refused(f"{path} was created again")
+
+
+def check_predecessor(history: History, record: Record) -> None:
+    """Refuse to damage the newest manifest if the version from which a repair makes it again is gone."""
+    restored = record.get("restored")
+    number = max(history.manifests, default=0)
+    while number in history.manifests and history.manifests[number].path in restored:
+        number -= 1
+    if number and number not in history.manifests:
+        raise refused(f"version {number} is no longer there, as after a cleanup, so no whole manifest would be left")
 
 
 def landed(roots: Roots, entry: dict[str, Any]) -> int:
@@ -198,6 +210,9 @@ def reverse(
     head = history.newest()
     made = after.transaction()
     if made and isinstance(made.operation, LanceOperation.Restore):
+        later = history.since(number, head.number)
+        if later is not None and all(map(maintains, later)):
+            return LanceOperation.Restore(before.number)
         if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:
             raise refused("it restored a version, and the table was written since")
         if not indexed_alike(after, head, record):

@@ -24,6 +24,7 @@ WRITER_FLAGS = 10
 LAST_FRAGMENT = 11  # the highest id that was ever used
 TRANSACTION_FILE = 12
 WRITER = 13
+DATA_FORMAT = 15
 CONFIG = 16
 BASES = 18
 BRANCH = 20
@@ -49,6 +50,7 @@ FOOTER = 16  # bytes
 MAGIC = b"LANC"
 NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
 LAST_VERSION = 2**64 - 1
+LATEST = "_latest.manifest"  # a copy of the newest one, which is all that Lance before 0.10 reads
 HINT = "_versions/latest_version_hint.json"
 
 

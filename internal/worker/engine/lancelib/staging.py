@@ -19,6 +19,7 @@ from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.table import Table, new_session
 
 HEADROOM = 1000  # fragment ids that a lost commit may have used, and that sessions may have cached
+FIRST_OF_V2 = 3  # early files of format 2.0 have the version 0.3
 
 
 def stage(folder: Path, stored: ManifestFile, transaction: bytes = b"") -> LanceDataset:
@@ -80,12 +81,13 @@ def replayed(previous: ManifestFile | None, transaction: bytes, restored: Manife
         return reserving(previous, dict(protobuf.fields(operation)).get(1, 0))
     with tempfile.TemporaryDirectory() as folder:
         table = Table(f"{folder}/table", None)
-        fragments = []
-        for version in filter(None, (restored, previous)):
-            fragments += [f.metadata for f in stage(Path(table.uri), version).get_fragments()]
         tx = replace(decoded(Path(folder), transaction), read_version=previous.version if previous else 0)
         if previous:
             tx = with_replaced_segments(tx, previous)
+            previous = with_format_of(tx, previous)
+        fragments = []
+        for version in filter(None, (restored, previous)):
+            fragments += [f.metadata for f in stage(Path(table.uri), version).get_fragments()]
         unsized = stub_unsized_files(Path(table.uri), fragments + fragments_of(tx))
         _, made = manifest.stored(table, LanceDataset.commit(table.uri, tx).version)
         again = made.inline_transaction() or table.files.content(f"_transactions/{made.transaction_file}") or b""
@@ -93,6 +95,22 @@ def replayed(previous: ManifestFile | None, transaction: bytes, restored: Manife
         raise ValueError("pylance leaves out a part of the transaction")
     made = without_sizes(made, unsized)
     return made.with_fields({manifest.BRANCH: previous.fields.get(manifest.BRANCH) if previous else None})
+
+
+def with_format_of(tx: lance.Transaction, previous: ManifestFile) -> ManifestFile:
+    """Give the table the file format of the rows that fill it. No transaction notes that an overwrite changed it."""
+    files = [file for fragment in fragments_of(tx) for file in fragment.files]
+    formats = {format_name(file.file_major_version, file.file_minor_version) for file in files}
+    if len(formats) != 1 or (previous.fragments() and not isinstance(tx.operation, lance.LanceOperation.Overwrite)):
+        return previous
+    named = protobuf.replaced(b"", {1: b"lance", 2: formats.pop().encode()})
+    return previous.with_fields({manifest.DATA_FORMAT: named, manifest.FRAGMENTS: None})
+
+
+def format_name(major: int, minor: int) -> str:
+    if major:
+        return f"{major}.{minor}"
+    return "2.0" if minor == FIRST_OF_V2 else "0.1"
 
 
 def fragments_of(tx: lance.Transaction) -> list[FragmentMetadata]:

@@ -62,6 +62,10 @@ def operation_of(content: bytes) -> tuple[int, bytes]:
     return next(((n, value) for n, value in protobuf.fields(content) if n >= FIRST_OPERATION), (0, b""))
 
 
+def is_clone(content: bytes) -> bool:
+    return operation_of(content)[0] == CLONE
+
+
 def kind(tx: Transaction | None) -> str:
     """Name the operation as pylance does, or return nothing if it is not known."""
     return type(tx.operation).__name__ if tx else ""

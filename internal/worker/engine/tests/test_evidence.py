@@ -10,7 +10,7 @@ from pathlib import Path
 import lance
 import pytest
 
-from engine.integrity import swap, undo_index
+from engine.integrity import crash, swap, undo_index
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import ManifestFile
 from engine.outcome import Outcome
@@ -159,3 +159,13 @@ def test_dropped_rows_stay_out_after_a_write_that_would_have_changed_them(uri, s
     ended = repair(uri)
     since(lance.dataset(uri))
     assert_refused(ended, "may be outdated")
+
+
+def test_a_crash_does_not_excuse_damage_from_before_it(uri, monkeypatch):
+    monkeypatch.setattr(crash, "SKEW", 0.05)
+    upsert(uri, 0, 50)
+    time.sleep(0.2)
+    os.truncate(data_file(uri), 0)
+    append(uri, 1000)
+    harm(data_file(uri), "empty")
+    assert unasked(uri) == Outcome.DAMAGED

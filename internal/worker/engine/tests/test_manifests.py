@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from datetime import timedelta
+from pathlib import Path
 
 import lance
 import pyarrow as pa
@@ -145,3 +147,45 @@ def test_an_append_after_a_lost_commit_is_kept_if_it_has_the_same_columns(uri, n
     assert unasked(uri) == Outcome.DAMAGED
     repair(uri)
     assert len(content(uri)) == kept
+
+
+@pytest.mark.parametrize("count", [0, 5])
+def test_an_overwrite_keeps_its_file_format(tmp_path, count):
+    uri = str(tmp_path)
+    plain(uri, data_storage_version="2.0")
+    lance.write_dataset(rows(0, 5).slice(0, count), uri, mode="overwrite", data_storage_version="2.1")
+    flags = manifest.flags(append(uri, 1000))
+    for file in manifests(uri)[:2]:
+        harm(file, "empty")
+    assert unasked(uri) == Outcome.DONE
+    assert (lance.dataset(uri).data_storage_version, manifest.flags(lance.dataset(uri))) == ("2.1", flags)
+
+
+def test_a_failed_commit_is_not_taken_for_a_later_write_without_a_transaction(uri):
+    lance.dataset(uri).delete("id < 50")
+    for file in [manifests(uri)[0], *Path(uri).glob("_versions/*hint*")]:
+        file.unlink()
+    failed = set(Path(uri).glob("_transactions/*"))
+    for file in [*failed, *manifests(uri), *Path(uri).glob("data/*")]:
+        os.utime(file, (file.stat().st_mtime - 5,) * 2)
+    append(uri, 1000)
+    (set(Path(uri).glob("_transactions/*")) - failed).pop().unlink()
+    harm(manifests(uri)[0], "empty")
+    assert (actions(verify(uri)), unasked(uri)) == (["set_aside"], Outcome.DAMAGED)
+
+
+def test_a_clone_without_a_manifest_still_has_rows(uri, tmp_path):
+    clone = str(tmp_path / "clone.lance")
+    lance.dataset(uri).shallow_clone(clone, 1)
+    harm(manifests(clone)[0], "empty")
+    assert unasked(clone) == Outcome.DAMAGED
+
+
+@pytest.mark.parametrize("whole", [True, False])
+def test_the_latest_manifest_of_an_early_lance_is_used_and_kept_current(uri, whole):
+    append(uri, 1000)
+    latest = Path(uri, manifest.LATEST)
+    latest.write_bytes(manifests(uri)[0].read_bytes() if whole else b"")
+    lose(manifests(uri)[0])
+    repair(uri)
+    assert (len(content(uri)), latest.read_bytes()) == (310 if whole else 300, manifests(uri)[0].read_bytes())

@@ -236,11 +236,53 @@ def test_a_compaction_whose_manifest_is_lost_is_not_taken_for_an_append(uri, way
 
 
 def test_older_rows_survive_a_crash_that_spared_the_last_write(uri):
-    upsert(uri, 10, 5)
+    upsert(uri, 10, 50)
     unsynced = data_file(uri)
     append(uri, 1000)
     harm(unsynced, "empty")
     assert (actions(verify(uri)), unasked(uri)) == (["rollback"], Outcome.DAMAGED)
+
+
+def test_many_whole_rows_are_not_given_up_for_a_few_older_ones(uri):
+    upsert(uri, 10, 5)
+    unsynced = data_file(uri)
+    append(uri, 1000, 500)
+    harm(unsynced, "empty")
+    assert (loss(verify(uri)), unasked(uri)) == ((5, 0), Outcome.DAMAGED)
+
+
+@pytest.mark.parametrize(("reader", "restores"), [("7.0.0", True), (lance.__version__, False)])
+def test_no_indexed_fragment_is_renumbered_under_an_older_lance(uri, reader, restores):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    before = content(uri)
+    upsert(uri, 10, 5)
+    harm(data_file(uri), "empty")
+    ended = run(job(uri, "REPAIR", oldest_reader=reader))
+    assert (ended["outcome"], content(uri)) == (Outcome.DONE, before)
+    assert ([f.fragment_id for f in lance.dataset(uri).get_fragments()] == [0, 1, 2]) == restores
+
+
+def test_a_restore_takes_back_no_config_unasked(tmp_path):
+    uri = str(tmp_path)
+    plain(uri, enable_stable_row_ids=True).create_scalar_index("id", "BTREE")
+    upsert(uri, 10, 5)
+    harm(data_file(uri), "empty")
+    lance.dataset(uri).update_config({"owner": "search"})
+    append(uri, 1000)
+    harm(data_file(uri), "empty")
+    assert ("config and metadata" in verify(uri)["plan"]["steps"][0]["text"], unasked(uri)) == (True, Outcome.DAMAGED)
+
+
+def test_deletes_are_not_repeated_across_a_renamed_column(uri):
+    lance.dataset(uri).add_columns({"reversed": "99 - id"})
+    lance.dataset(uri).delete("id = 1")
+    first = deletion_file(uri)
+    lance.dataset(uri).drop_columns(["id"])
+    lance.dataset(uri).alter_columns({"path": "reversed", "name": "id"})
+    lance.dataset(uri).delete("id = 10")
+    for file in (first, deletion_file(uri)):
+        harm(file, "empty")
+    assert "recover_rows" not in actions(verify(uri))
 
 
 def test_a_lost_column_or_overwrite_is_rolled_back(uri):

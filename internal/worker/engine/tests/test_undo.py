@@ -126,6 +126,29 @@ def test_maintenance_after_a_lost_commit_does_not_block_its_undo(uri, tmp_path):
     assert lance.dataset(uri).count_rows("id >= 1000") == 20
 
 
+def test_maintenance_after_a_restore_does_not_block_its_undo(tmp_path):
+    uri = str(tmp_path / "table")
+    plain(uri, enable_stable_row_ids=True).create_scalar_index("id", "BTREE")
+    append(uri, 1000)
+    upsert(uri, 10, 5)
+    copy = str(shutil.copytree(uri, tmp_path / "copy"))
+    harm(data_file(uri), "empty")
+    ended = repair(uri, strategy="rollback")
+    lance.dataset(uri).optimize.optimize_indices()
+    lance.dataset(uri).optimize.compact_files()
+    assert undo(ended)["outcome"] == Outcome.DONE
+    repair(uri, copy=copy)
+    assert content(uri) == content(copy)
+
+
+def test_the_only_manifest_that_a_cleanup_has_left_is_not_damaged_again(uri):
+    append(uri, 1000)
+    harm(manifests(uri)[0], "empty")
+    ended = repair(uri)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0))
+    assert_refused(ended, "no whole manifest would be left")
+
+
 def test_a_lost_commit_is_not_undone_over_an_index_of_the_application(uri):
     append(uri, 1000)
     lose(manifests(uri)[0])
