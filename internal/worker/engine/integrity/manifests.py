@@ -25,6 +25,7 @@ from engine.safety import flags
 
 UNDONE = b"lancemaster has undone the repair that made this version\n"  # in place of its manifest
 SLACK = 1  # seconds; object stores round their times
+COPIED = 10  # seconds after its commit, from which on a manifest was written by a copy
 COMMITTING = 0.1  # seconds in which files of the next write can have the same time as a manifest
 
 
@@ -60,19 +61,23 @@ class Manifests:
         self.lost: list[int] = []  # versions whose commits are given up
         self.orphans: list[Orphan] = []  # that are not committed again
         self.last_whole = max(history.whole, default=0)
+        self._taken: Collection[str] = ()
+        self._named = b""  # the transactions of the damaged versions at hand, which name their data files
 
     def plan(self, taken: Collection[str]) -> None:
-        """Plan from the oldest on. The taken transaction files are those of whole versions, or were given up before."""
+        """Plan from the oldest on. The taken files are those of whole versions, or were given up before."""
+        self._taken = taken
         damaged = sorted(self.history.manifests.keys() - set(self.history.whole))
         for _, run in itertools.groupby(enumerate(damaged), lambda pair: pair[1] - pair[0]):
             numbers = [number for _, number in run]
-            orphans = self._orphans(numbers, taken)
+            orphans = self._orphans(numbers)
+            self._named = b"".join(orphan.content for orphan in orphans)
             exact = True
             for number in numbers:
                 exact = self._rewrite(number, orphans, numbers[-1] - number + 1, exact)
             self.orphans += orphans
 
-    def _orphans(self, numbers: list[int], taken: Collection[str]) -> list[Orphan]:
+    def _orphans(self, numbers: list[int]) -> list[Orphan]:
         """List the transactions that can have made consecutive versions, the oldest first."""
         history = self.history
         base = next(history.before(numbers[0]), None)
@@ -84,7 +89,7 @@ class Manifests:
         found = []
         for path in self.store.under(f"{history.prefix}_transactions"):
             name = transactions.parse_name(path)
-            if not name or path in taken or path.rpartition("/")[2] in used:
+            if not name or path in self._taken or path.rpartition("/")[2] in used:
                 continue
             read, uid = name
             if read >= numbers[-1] or uid == staging.placeholder_id(read + 1):
@@ -107,7 +112,7 @@ class Manifests:
                 return True
             exact = exact and number - 1 == (previous.number if previous else 0)
             orphan = maker(number, remains or b"", orphans, left)
-            if orphan and (orphan.id.encode() in (remains or b"") or not self._is_overtaken(orphan, orphans, number)):
+            if orphan and (orphan.id.encode() in (remains or b"") or not self._is_overtaken(orphan, number)):
                 orphans.remove(orphan)
                 if self._replay(number, previous, orphan, exact):
                     return exact
@@ -118,7 +123,7 @@ class Manifests:
             self.adopt(Rewritten(stored, transaction=transaction))
         return False
 
-    def _is_overtaken(self, orphan: Orphan, orphans: list[Orphan], number: int) -> bool:
+    def _is_overtaken(self, orphan: Orphan, number: int) -> bool:
         """Say whether a write without a transaction file came between a transaction and the manifest, and made that."""
         history = self.history
         whole = history.at(self.last_whole)
@@ -127,15 +132,14 @@ class Manifests:
         path = history.manifests[number].path
         entries = history.table.files.listing(whole.ds, DATA, "_versions/*")
         times = {history.prefix + entry.path: entry.modified for entry in entries}
+        if times.get(history.manifests[whole.number].path, 0) > whole.manifest.committed + COPIED:
+            return False  # the times are those of a copy, and tell nothing
         committed = times.get(path, 0)
         if isinstance(self.store, LocalStore):
             committed = min(committed, self.store.created(path))
-        for file, modified in times.items():
-            if "_versions/" in file or not orphan.modified + COMMITTING < modified <= committed:
-                continue
-            if not any(file.rpartition("/")[2].encode() in other.content for other in orphans):
-                return True
-        return False
+        between = [file for file, modified in times.items() if orphan.modified + COMMITTING < modified <= committed]
+        unknown = [file.rpartition("/")[2] for file in between if file.endswith(".lance") and file not in self._taken]
+        return any(name.encode() not in self._named for name in unknown)
 
     def _from_backup(self, number: int, previous: Version | None) -> ManifestFile | None:
         """Take a backup, unless it is of another history: of a copy that went its own way, or of an earlier table."""
