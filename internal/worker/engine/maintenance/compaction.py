@@ -26,7 +26,7 @@ from engine.lancelib import disk, pages, remap, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.table import Table
-from engine.maintenance import copying, deferred, tiers
+from engine.maintenance import copying, deferred, purge, tiers
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome
@@ -48,13 +48,24 @@ def compact(job: Job) -> Result:
     if caught_up:
         ds = job.table.open()
     blobs = Blobs(job.table, ds)
-    fragments = describe(ds, blobs, own_bases(job.table, ds))
-    run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(fragments)])
+    bases = own_bases(job.table, ds)
+    fragments = describe(ds, blobs, bases)
+    wanted = {f.id for group in tiers.compaction(fragments) for f in group}
+    if purged := purge.merge(job, ds, wanted):
+        caught_up += purged
+        ds = job.table.open()
+        fragments = describe(ds, blobs, bases)
+    stale = purge.stale(job, ds)
+    held = set().union(*stale.values())
+    movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
+    run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(movable)])
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
     while run.groups:
         run.step()
+        for ids in purge.stale(job, run.ds).values() if run.groups else ():  # others have deleted rows meanwhile
+            run.leave_out(ids & set().union(*run.groups))
     if run.postponed and not run.removed:
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
     if run.busy and not run.removed:
@@ -67,14 +78,26 @@ def compact(job: Job) -> Result:
         done.append(f"left out {len(run.busy):,} that others were changing")
     if run.postponed:
         done.append(run.postponed)
-    if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen for f in fragments)):
+    if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)):
         done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
-    idle = IDLE
+    stay = why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted))
+    idle = f"nothing to compact: {'; '.join(stay)}" if stay else IDLE
+    done = caught_up + done
+    return report(job, run.ds, done + stay if done else [], idle, run.written)
+
+
+def why_some_stay(fragments: list[tiers.Fragment], stale: list[str]) -> list[str]:
+    reasons = []
     if placed := sum(f.placed for f in fragments):
-        stay = f"{placed:,} fragments stay in the table's other bases, since Lance would move their rows to its root"
-        idle = f"nothing to compact: {stay}"
-        done += [stay] if done else []
-    return report(job, run.ds, caught_up + done, idle, run.written)
+        reasons.append(
+            f"{placed:,} fragments stay in the table's other bases, since Lance would move their rows to its root"
+        )
+    if stale:
+        reasons.append(
+            f"fragments with deleted rows stay until the next optimize or rebuild of {', '.join(stale)}, since with "
+            "stable row ids, searches of a Lance before 15 would lose hits"
+        )
+    return reasons
 
 
 class Run:

@@ -23,7 +23,7 @@ class Fragment:
     deleted: int
     size: float  # bytes of the remaining rows
     segments: frozenset[str]  # that cover it; Lance merges only neighbours that have the same
-    placed: bool = False  # its owner has put it in another base, so it is never rewritten
+    placed: bool = False  # it must stay as it is, as where its owner has put it in another base
 
 
 @dataclass(frozen=True)
