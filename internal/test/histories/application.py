@@ -84,6 +84,9 @@ class Application:
         else:
             table.create_scalar_index(column, index_type=INDEX_TYPES[column])
 
+    def drop_index(self, path: Path, column: str) -> None:
+        opened(path).drop_index(f"{column}_idx")
+
     def optimize(self, path: Path, cleanup: bool) -> None:
         opened(path).optimize(cleanup_older_than=timedelta(0) if cleanup else None)
 

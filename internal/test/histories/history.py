@@ -31,6 +31,7 @@ APPLICATION = by_name(
     writes.restore,
     writes.tag,
     writes.index,
+    writes.drop_index,
     writes.optimize,
     writes.defer,
     writes.hold,

@@ -8,9 +8,11 @@ from pathlib import Path
 
 from client import Client
 from history import APPLICATION, History
+from values import INDEX_TYPES
 
 # What an application would do without us. A text search needs an index, so it would build that one itself.
 EQUIVALENTS = {"maintain optimize": "optimize", "build text": "index text"}
+DROPS = {f"drop {column}": f"drop-index {column}" for column in INDEX_TYPES}
 
 
 class Stop(BaseException):
@@ -60,19 +62,15 @@ class Runner:
         """Say whether a step of the application fails alike on a twin that has met neither us nor damage."""
         if history.steps[-1].split()[0] not in APPLICATION:
             return False
+        return self.twin_fails(history) or self.twin_fails(self.shrunk(history))
+
+    def twin_fails(self, history: History) -> bool:
         first, *steps = history.steps
         maintained = [EQUIVALENTS.get(step, step) for step in steps]
-        dropped = {
-            f"index {column}"
-            for column in ("id", "kind", "text", "vector")
-            if column not in history.table.model.indexed
-        }
+        dropped = {f"index {column}" for column in INDEX_TYPES if column not in history.table.model.indexed}
         undropped = [step for step in maintained if step not in dropped]
-        twins = [steps, maintained, undropped, without_crashed(steps), without_crashed(undropped)]
-        if any(job.lost or job.returned for job in history.table.model.undoable):  # a repair has taken a write back
-            writes = [i for i, step in enumerate(steps[:-1]) if i and step.split()[0] in APPLICATION]
-            twins += [steps[:i] + steps[i + 1 :] for i in writes]
-        for twin in twins:
+        own_drops = [DROPS.get(step, step) for step in maintained]
+        for twin in (steps, maintained, undropped, own_drops, without_crashed(steps), without_crashed(undropped)):
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
                 return True

@@ -90,6 +90,14 @@ def index(table: Table, column: str) -> None:
     table.call("index", column)
 
 
+def drop_index(table: Table, column: str) -> None:
+    """Drop the index that our job would drop. Only twins do this."""
+    indexed = table.model.indexed
+    if not indexed:
+        raise Skip
+    table.call("drop_index", column if column in indexed else min(indexed))
+
+
 def optimize(table: Table, retention: str = "") -> None:
     """Call optimize(). Its cleanup cannot know of a tag that a repair has set aside."""
     try:
