@@ -121,6 +121,9 @@ class Scenario:
         repaired = self._run("REPAIR", integrity_json=json.dumps(options | {"accept": plan["id"]}))
         if not repaired:
             raise Failed("a plan without an obstacle is refused")
+        if repaired["outcome"] == Outcome.STALE:  # as for an index that the application's own optimize has broken
+            self.notes.append(repaired["message"])
+            return self._repair()
         for step in plan["steps"]:
             if step["action"] == "drop_index":
                 self._create_again(step["text"])
@@ -153,7 +156,8 @@ class Scenario:
         if result["outcome"] == Outcome.REFUSED:
             self.notes.append(f"{mutation} refused: {result['message']}")
             return {}
-        if result["outcome"] != Outcome.DONE:
+        asks_again = result["outcome"] == Outcome.STALE and result.get("integrity", {}).get("repaired")
+        if result["outcome"] != Outcome.DONE and not asks_again:
             raise Failed(f"{mutation}: {result['message']}")
         return dict(request | result)
 

@@ -24,6 +24,7 @@ from engine.safety import compatibility
 
 ROLLBACK, DROP = "rollback", "drop-fragments"
 TRIES = 64  # older versions, each without the damage that is known so far
+SETTLED_WEIGHT = 100  # rows of the last writes before a crash that one older row is worth
 
 
 @dataclass
@@ -66,18 +67,20 @@ class Rows:
             return []
         found = [] if self._all_gone() else [self._drop(base)]
         found += [self._rollback(base)] if base else []
-        # After a crash an application expects to lose its damaged writes, but neither older rows nor whole writes.
+        # After a crash an application expects to lose its last writes, but no older rows.
         empty = all(self.survey.damages[file].problem == "empty" for file in self.lost_files)
         after_crash = self.crashed or (empty and self._unsynced())
         # A lost manifest may hide a compaction. Then the rows that seem to go are those that seem to come back.
         same_rows = base is not None and self._has_gap(base)
+        far_back = base is not None and base.number + 1 not in self.head.history.manifests  # as a tag after a cleanup
 
         def cost(way: Way) -> tuple[int, int, int]:
             lost = way.loss.rows_lost - (way.loss.rows_returned if same_rows else 0)
-            unexpected = way.settled_rows if way.strategy == DROP else way.loss.readable_rows_lost
-            if same_rows and way.strategy == ROLLBACK:
-                unexpected = min(unexpected, max(lost, 0))
-            return unexpected if after_crash else 0, lost, way.settled_rows
+            if way.strategy == DROP:
+                harm = way.settled_rows * SETTLED_WEIGHT
+            else:
+                harm = min(way.loss.readable_rows_lost, max(lost, 0)) * (SETTLED_WEIGHT if far_back else 1)
+            return harm if after_crash else 0, lost, way.settled_rows
 
         return sorted(found, key=cost)
 

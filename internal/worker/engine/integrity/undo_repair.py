@@ -211,7 +211,8 @@ def reverse(
     made = after.transaction()
     if made and isinstance(made.operation, LanceOperation.Restore):
         later = history.since(number, head.number)
-        if later is not None and all(map(maintains, later)):
+        same_indexes = {s.name for s in head.segments} <= {s.name for s in after.segments}
+        if later is not None and same_indexes and all(map(maintains, later)):
             return LanceOperation.Restore(before.number)
         if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:
             raise refused("it restored a version, and the table was written since")
@@ -223,14 +224,23 @@ def reverse(
         raise refused("the columns of the table have changed since")
     change = swap.towards(before, after, indexed_alike=indexed_alike(before, head, record))
     renamed = any(fragment.deletion_file or fragment.row_id_meta for _, fragment in change.added)
-    if head.number == number and renamed:
-        return LanceOperation.Restore(before.number)  # rows keep their ids, and files the names that a backup has
+    if (renamed or (change.added and head.segments)) and only_own_commits(after, head, record):
+        # Rows keep their ids and their places in the indexes, and files the names that a backup has.
+        return LanceOperation.Restore(before.number)
     for changed in (*change.removed, *(fragment.id for fragment in change.changed)):
         if head.fragments.get(changed) != after.fragments[changed]:
             raise refused(f"rows of fragment {changed}, which it changed, were deleted, updated or compacted since")
     if record.get("dropped"):
         check_only_appended(after, head)
     return change
+
+
+def only_own_commits(after: Version, head: Version, record: Record) -> bool:
+    """Say whether nothing was committed since but the repair's work on indexes, and the undo of that."""
+    ids = [entry["transaction"] for entry in record.get("commits")]
+    own = {*ids, *(derive(uid, "undo") for uid in ids)}
+    later = head.history.since(after.number, head.number)
+    return later is not None and all((tx := version.transaction()) and tx.uuid in own for version in later)
 
 
 def indexed_alike(before: Version, head: Version, record: Record) -> bool:

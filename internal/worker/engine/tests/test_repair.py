@@ -236,7 +236,7 @@ def test_a_compaction_whose_manifest_is_lost_is_not_taken_for_an_append(uri, way
 
 
 def test_older_rows_survive_a_crash_that_spared_the_last_write(uri):
-    upsert(uri, 10, 50)
+    upsert(uri, 10, 5)
     unsynced = data_file(uri)
     append(uri, 1000)
     harm(unsynced, "empty")
@@ -246,9 +246,18 @@ def test_older_rows_survive_a_crash_that_spared_the_last_write(uri):
 def test_many_whole_rows_are_not_given_up_for_a_few_older_ones(uri):
     upsert(uri, 10, 5)
     unsynced = data_file(uri)
-    append(uri, 1000, 500)
+    append(uri, 1000, 5000)
     harm(unsynced, "empty")
     assert (loss(verify(uri)), unasked(uri)) == ((5, 0), Outcome.DAMAGED)
+
+
+def test_an_old_tag_is_no_better_than_to_drop_the_last_upsert(uri):
+    lance.dataset(uri).tags.create("first", 1)
+    append(uri, 1000, 200)
+    upsert(uri, 1000, 50)
+    lance.dataset(uri).cleanup_old_versions(timedelta(0), error_if_tagged_old_versions=False)
+    harm(data_file(uri), "empty")
+    assert loss(verify(uri)) == (50, 0)
 
 
 @pytest.mark.parametrize(("reader", "restores"), [("7.0.0", True), (lance.__version__, False)])
