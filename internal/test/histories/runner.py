@@ -70,7 +70,10 @@ class Runner:
         dropped = {f"index {column}" for column in INDEX_TYPES if column not in history.table.model.indexed}
         undropped = [step for step in maintained if step not in dropped]
         own_drops = [DROPS.get(step, step) for step in maintained]
-        for twin in (steps, maintained, undropped, own_drops, without_crashed(steps), without_crashed(undropped)):
+        twins = [steps, maintained, undropped, own_drops, without_crashed(steps), without_crashed(undropped)]
+        if any(outcome.endswith("rebuild_index") for outcome in history.table.outcomes):  # that indexes new rows too
+            twins.append(["optimize" if step.startswith("repair") else step for step in maintained])
+        for twin in twins:
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
                 return True

@@ -133,7 +133,11 @@ def landed(roots: Roots, entry: dict[str, Any]) -> int:
     history = History(roots, entry["branch"])
     if entry["after"] not in history.whole:
         raise refused(f"version {entry['after']} is no longer there, as after a cleanup")
-    return made_by(history, entry["after"], entry["transaction"])
+    number = made_by(history, entry["after"], entry["transaction"])
+    later = range(entry["after"] + 1, max(history.manifests))
+    if not number and any(version not in history.manifests for version in later):  # a tag has kept the one before
+        raise refused(f"the versions after {entry['after']} are no longer there, as after a cleanup")
+    return number
 
 
 def made_by(history: History, after: int, transaction: str) -> int:

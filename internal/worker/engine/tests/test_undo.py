@@ -149,6 +149,14 @@ def test_the_only_manifest_that_a_cleanup_has_left_is_not_damaged_again(uri):
     assert_refused(ended, "no whole manifest would be left")
 
 
+def test_a_commit_that_was_cleaned_up_does_not_count_as_undone(uri):
+    lance.dataset(uri).tags.create("first", 1)
+    harm(data_file(uri))
+    ended = repair(uri)
+    append(uri, 1000).cleanup_old_versions(timedelta(0), error_if_tagged_old_versions=False)
+    assert_refused(ended, "cleanup")
+
+
 def test_a_lost_commit_is_not_undone_over_an_index_of_the_application(uri):
     append(uri, 1000)
     lose(manifests(uri)[0])
