@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
@@ -41,6 +43,9 @@ def check(ds: LanceDataset, name: str) -> None:
         index = next((d for d in ds.describe_indices() if d.name == name and d.fields), None)
     if index and any(fragment.count_rows() for fragment in columns.covered(ds, index)):
         ask(ds, index)
+    elif index and type_of(index) == "INVERTED" and any(segment.fragment_ids for segment in index.segments):
+        with decoding(), refusal_ignored():  # all of its rows are deleted, but an older Lance still opens its files
+            ds.prewarm_index(name)
 
 
 def ask(ds: LanceDataset, index: IndexDescription) -> None:
@@ -65,16 +70,21 @@ def ask(ds: LanceDataset, index: IndexDescription) -> None:
                 search(ds, full_text_query=MatchQuery(words[: text.SHOWN], index.field_names[0]), limit=HITS)
 
 
-def search(ds: LanceDataset, **asked: Any) -> None:
+@contextlib.contextmanager
+def refusal_ignored() -> Iterator[None]:
     """An index may refuse a query for what it is, or lack its dictionary here. That does not count."""
     try:
-        hits = ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
+        yield
     except (TypeError, ValueError, OSError) as error:
         if not isinstance(error, TypeError) and not errors.says(error, errors.BAD_QUERY):
             raise
-        return
-    distinct = len(hits["_rowid"].unique())
-    if distinct < len(hits):
+
+
+def search(ds: LanceDataset, **asked: Any) -> None:
+    hits = None
+    with refusal_ignored():
+        hits = ds.scanner(columns=[], with_row_id=True, disable_scoring_autoprojection=True, **asked).to_table()
+    if hits is not None and (distinct := len(hits["_rowid"].unique())) < len(hits):
         raise CorruptError(f"a search finds {distinct} distinct rows among {len(hits)} hits")
 
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import lance
 import pytest
 
-from engine.integrity import crash, swap, undo_index
+from engine.damage.structure import CorruptError
+from engine.integrity import crash, probes, swap, undo_index
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import ManifestFile
 from engine.outcome import Outcome
@@ -169,3 +170,13 @@ def test_a_crash_does_not_excuse_damage_from_before_it(uri, monkeypatch):
     append(uri, 1000)
     harm(data_file(uri), "empty")
     assert unasked(uri) == Outcome.DAMAGED
+
+
+def test_a_text_index_without_live_rows_needs_its_files(uri):
+    lance.dataset(uri).create_scalar_index("text", "INVERTED")
+    tokens = next(Path(uri).glob("_indices/*/*tokens*"))
+    lance.dataset(uri).delete("id >= 0")
+    probes.check(lance.dataset(uri), "text_idx")
+    tokens.unlink()
+    with pytest.raises(CorruptError):
+        probes.check(lance.dataset(uri), "text_idx")
