@@ -280,7 +280,8 @@ class Survey:
     def _query_doubtful(self, head: Version) -> None:
         """Query the indexes of a new manifest, those that failed in a preview, and those without a list of files."""
         new = head.number in head.history.staged
-        self._probe(head, {s.name for s in head.segments if new or not s.listed or s.id in self.past.wrong})
+        unlisted = self._listings  # in any version: a later commit lists only the files that it finds
+        self._probe(head, {s.name for s in head.segments if new or s.folder in unlisted or s.id in self.past.wrong})
 
     def _readable(self, head: Version) -> list[FragmentMetadata]:
         return [f for f in head.fragments.values() if not self.damaged(self.files_of(head, f))]
