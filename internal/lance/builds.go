@@ -1,12 +1,14 @@
 package lance
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // segment is an index segment in an outline.
@@ -14,16 +16,30 @@ type segment struct {
 	uuid, name string
 	builtFrom  int64 // the version of the table
 	empty      bool
-	fullText   bool // the one type whose optimize never notes the present version, as a build does
+	fullText   bool     // the one type whose optimize by a worker never notes the present version, as a build does
+	partitions []string // of a full-text index: the name and size of each one's file of documents
 }
 
 func (o *outliner) segment(f fields) segment {
 	details := Index{TypeURL: o.fields(f.last(6)).text(1)}
 	id, _ := uuid(f.last(1), "") // the index section is checked where it is read
-	return segment{
+	s := segment{
 		uuid: id, name: f.text(3), builtFrom: signed(f.number(4)), empty: len(f.last(5).bytes) == emptyBitmap,
 		fullText: indextype.OfDetails(details.details()) == indextype.Inverted,
 	}
+	for _, v := range f[10] {
+		if file := o.fields(v); strings.HasSuffix(file.text(1), "_docs.lance") {
+			s.partitions = append(s.partitions, fmt.Sprint(file.text(1), " ", file.number(2)))
+		}
+	}
+	return s
+}
+
+// extends reports whether a segment is an old one with new rows. Lance 4 to 9 note the present version for that, too, but
+// keep the partitions of a full-text index.
+func (s segment) extends(old segment) bool {
+	kept := slices.ContainsFunc(old.partitions, func(p string) bool { return slices.Contains(s.partitions, p) })
+	return old.name == s.name && (old.builtFrom == s.builtFrom || kept && len(s.partitions) > len(old.partitions))
 }
 
 // createIndex takes in the operation of that name.
@@ -43,14 +59,24 @@ func (o *outline) guarded() bool {
 	return id != "" && id[versionDigit] == '5'
 }
 
+func (o *outline) adds(s segment) bool {
+	return slices.ContainsFunc(o.added, func(added segment) bool { return added.uuid == s.uuid })
+}
+
+// onlyOptimizeCan reports whether no create_index makes such a commit: it writes one index, and before Lance 4 it does not
+// list the segments that it replaces.
+func (o *outline) onlyOptimizeCan() bool {
+	several := slices.ContainsFunc(o.added, func(s segment) bool { return s.name != o.added[0].name })
+	return several || len(o.removed) > 0 && o.writer.Before(readers.Lance(4, 0))
+}
+
 // built returns a segment of each index that the commit has built from all rows. After an optimize an old segment remains, or
-// the new one has the version of the segment that it replaces.
+// the new one extends the segment that it replaces.
 func (o *outline) built() []segment {
 	found := map[string]segment{}
 	for _, s := range o.added {
-		remains := slices.ContainsFunc(o.segments, func(old segment) bool { return old.name == s.name && !slices.Contains(o.added, old) })
-		merged := slices.ContainsFunc(o.removed, func(old segment) bool { return old.name == s.name && old.builtFrom == s.builtFrom })
-		if !s.empty && !remains && !merged && !strings.HasPrefix(s.name, indextype.ReservedPrefix) {
+		remains := slices.ContainsFunc(o.segments, func(old segment) bool { return old.name == s.name && !o.adds(old) })
+		if !s.empty && !remains && !slices.ContainsFunc(o.removed, s.extends) && !strings.HasPrefix(s.name, indextype.ReservedPrefix) {
 			found[s.name] = s
 		}
 	}
@@ -92,11 +118,17 @@ func (b *buildFinder) skipped(list []manifest) []manifest {
 
 // builds returns those that are the application's, and those that may be an optimize of ours.
 func (b *buildFinder) builds() (certain, doubtful []job.AppBuild) {
+	isOptimize := func(o *outline) bool { return b.compacted[o.version-1] || o.onlyOptimizeCan() }
+	optimizes := slices.ContainsFunc(b.candidates, func(o *outline) bool { return isOptimize(o) && !o.mayBeOurs() })
 	for _, o := range b.candidates {
-		if b.compacted[o.version-1] { // LanceDB's optimize(), which before Lance 13 looks like a build for all types
+		if isOptimize(o) {
 			continue
 		}
 		for _, s := range o.built() {
+			// Nothing tells the optimize of a scalar index from its replacement, so the application's other calls decide.
+			if optimizes && !s.fullText && len(o.removed) > 0 {
+				continue
+			}
 			build := job.AppBuild{Key: indextype.NormalizeName(s.name), At: o.millis()}
 			if !s.fullText && o.mayBeOurs() {
 				doubtful = append(doubtful, build)

@@ -20,7 +20,8 @@ def new(name: str, count: int = 50) -> lance.LanceDataset:
 
 
 def maintain(ds: lance.LanceDataset) -> None:
-    ds.optimize.optimize_indices(num_indices_to_merge=1)
+    for name in ("text_idx", "id_idx"):
+        ds.optimize.optimize_indices(num_indices_to_merge=1, index_names=[name])
     ds.optimize.compact_files()
 
 
