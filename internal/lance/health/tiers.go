@@ -32,12 +32,8 @@ func NextCompaction(d *lance.Dataset) Compaction {
 	runs := runsOf(all, func(f fragment) bool { return f.Rows < fullRows && f.size < fullBytes })
 	groups := tier(runs, leastGrowth)
 	most := saved(groups)
-	for growth := 2 * leastGrowth; most > 0; growth *= 2 {
-		lower := tier(runs, growth)
-		if 2*saved(lower) < most {
-			break
-		}
-		groups = lower
+	if lowest := lowestTier(runs, groups); 2*total(slices.Concat(lowest...)) <= total(slices.Concat(groups...)) {
+		groups = lowest
 	}
 	merged, mergedSize := map[uint32]bool{}, 0.0
 	for _, f := range slices.Concat(groups...) {
@@ -51,6 +47,20 @@ func NextCompaction(d *lance.Dataset) Compaction {
 		}
 	}
 	return Compaction{Saves: most, Bytes: written(d, groups)}
+}
+
+// lowestTier returns that of the highest growth which saves half of what the widest saves, and leaves no crowd.
+func lowestTier(runs, widest [][]fragment) [][]fragment {
+	groups := widest
+	most := saved(widest)
+	for growth := 2 * leastGrowth; most > 0; growth *= 2 {
+		lower := tier(runs, growth)
+		if 2*saved(lower) < most || most-saved(lower) >= crowd {
+			break
+		}
+		groups = lower
+	}
+	return groups
 }
 
 // LiveBytes estimates the size of a fragment without its deleted rows.

@@ -49,7 +49,7 @@ func (p *planner) compact() []Chore {
 		return []Chore{c}
 	}
 	if !p.worseThan(p.status.Compaction.Left) {
-		c.notBefore(p.Written.Add(interval), "the last compaction left them, and the table is not quiet yet")
+		c.notBefore(p.appWrote().Add(interval), "the last compaction left them, and the table is not quiet yet")
 	}
 	if p.Record != nil && p.Record.Lost > 0 {
 		// A table that is quiet since then is tried sooner.
@@ -63,6 +63,14 @@ func (p *planner) compact() []Chore {
 	}
 	c.notBefore(p.roomToCompact(), waitsForSpace)
 	return []Chore{c}
+}
+
+// appWrote is when somebody else last wrote the table. Unless its history is read to the end, any commit counts.
+func (p *planner) appWrote() time.Time {
+	if last := p.History.LastWrite(); last != 0 && p.History.Version == p.Manifest.Version {
+		return times.Earlier(last.Time(), p.Written)
+	}
+	return p.Written
 }
 
 // stopFutile stops a compaction that would achieve nothing. It stays in the plan, so that reports can say why.

@@ -38,22 +38,37 @@ Group = list[Fragment]
 def compaction(fragments: list[Fragment]) -> list[Group]:
     """Return the groups to rewrite: the lowest tier, and the fragments with many deleted rows.
 
-    The lowest tier is that of the highest growth which still saves half of the fragments that can be saved.
+    All tiers are merged at once if that writes less than twice as much.
     """
     runs = [list(run) for (done, _), run in groupby(fragments, lambda f: (full(f), f.segments)) if not done]
-    growth = LEAST_GROWTH
-    groups = list(tier(runs, growth))
+    groups = list(tier(runs, LEAST_GROWTH))
     most = saved(groups)
-    while (lower := list(tier(runs, 2 * growth))) and 2 * saved(lower) >= most:
-        groups, growth = lower, 2 * growth
+    lowest = lowest_tier(runs, groups)
+    if 2 * written(lowest) <= written(groups):
+        groups = lowest
     merged = {f.id for group in groups for f in group}
-    size = sum(f.size for group in groups for f in group)
+    size = written(groups)
     for f in fragments:
         # A large rewrite that frees little gets a job of its own, or the merges would wait for space along with it.
         waits = most >= CROWD and f.size > size and 2 * f.deleted < f.rows
         if f.id not in merged and sparse(f) and not waits:
             groups.append([f])
     return groups
+
+
+def lowest_tier(runs: list[Group], widest: list[Group]) -> list[Group]:
+    """Return the groups of the highest growth that saves half of what the widest save, and leaves no crowd."""
+    groups = widest
+    most = saved(widest)
+    growth = 2 * LEAST_GROWTH
+    while (lower := list(tier(runs, growth))) and 2 * saved(lower) >= most and most - saved(lower) < CROWD:
+        groups = lower
+        growth *= 2
+    return groups
+
+
+def written(groups: list[Group]) -> float:
+    return sum(f.size for group in groups for f in group)
 
 
 def full(f: Fragment) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import random
 import shutil
 from pathlib import Path
 
@@ -32,6 +33,15 @@ def test_compaction_is_what_the_master_predicts(case):
         for i, r in enumerate(runs)
     ]
     assert sum(f.size for group in tiers.compaction(fragments) for f in group) == case["bytes"]
+
+
+@pytest.mark.parametrize("spread", [0.5, 1, 2, 4])
+def test_one_compaction_leaves_no_crowd_of_uneven_fragments(spread):
+    for seed in range(50):
+        dice = random.Random(seed)
+        sizes = [1000 * dice.lognormvariate(0, spread) for _ in range(392)]
+        groups = tiers.compaction([tiers.Fragment(i, 10, 0, size, frozenset()) for i, size in enumerate(sizes)])
+        assert len(sizes) - tiers.saved(groups) < 2 * tiers.CROWD
 
 
 @pytest.mark.parametrize(("overhead", "most"), [(0, tiers.MAX_SEGMENTS), (400_000, 3)])
