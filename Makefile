@@ -245,21 +245,33 @@ hypothesis: pytest
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
 MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))
+# The Node clients that common applications pin. Of the others, only their Lance is found out, so that users can name them.
+MEASURED += $(addprefix $(BIN)/twins/,vectordb-0.4.20 node-0.15.0 node-0.22.3 node-0.26.2 node-$(LANCEDB_NODE))
+IDENTIFIED := $(addprefix $(BIN)/twins/node-,0.18.2 0.21.3 0.23.0 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0)
 
 .PHONY: compatibility
-compatibility: pylance $(MEASURED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1
-	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
+compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)
+	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 
 # Some old releases hang at random, so only a sample must give the shipped findings every time.
 .PHONY: compatibility-sample
-compatibility-sample: ## Check that one release still gives the findings of that table, and that repair and undo do it no harm
-	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1' ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo)'
+compatibility-sample: ## Check that two releases still give the findings of that table, and that repair and undo do no harm (npm)
+	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1 $(BIN)/twins/node-0.15.0' IDENTIFIED= \
+		ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo)|0.15.0 (TABLE|IVF_FLAT)$$$$'
 	git diff --exit-code -- '*/compatibility.json'
 
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
+	touch '$@'
+
+NPM_INSTALL = npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)'
+$(BIN)/twins/node-%/done:
+	$(NPM_INSTALL) @lancedb/lancedb@$*
+	touch '$@'
+$(BIN)/twins/vectordb-%/done:
+	$(NPM_INSTALL) vectordb@$*
 	touch '$@'
 
 # Each library has an environment of its own, since they need different versions of LanceDB.

@@ -87,6 +87,11 @@ struct TLanceIndexJobDispatch {
   20018: optional string integrity_json
   /** UNDO: the job to take back, as a JSON object like intent.undoes in the API. */
   20019: optional string undoes_json
+  /**
+   * A person has asked for this job, and no rule. Faults that the oldest reader's
+   * own create_index or optimize has, too, get a warning in place of a refusal.
+   */
+  20020: optional bool by_name
 }
 
 /**

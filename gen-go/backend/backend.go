@@ -74,6 +74,9 @@ var _ = shared.GoUnusedProtection__
 // min_recall under such filters, and a CHECK measures them.
 //   - IntegrityJSON: VERIFY and REPAIR: a JSON object, as intent.integrity in the API.
 //   - UndoesJSON: UNDO: the job to take back, as a JSON object like intent.undoes in the API.
+//   - ByName: A person has asked for this job, and no rule. Faults that the oldest reader's
+//
+// own create_index or optimize has, too, get a warning in place of a refusal.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -114,6 +117,7 @@ type TLanceIndexJobDispatch struct {
 	FilterColumns        []string          `thrift:"filter_columns,20017" db:"filter_columns" json:"filter_columns,omitempty"`
 	IntegrityJSON        *string           `thrift:"integrity_json,20018" db:"integrity_json" json:"integrity_json,omitempty"`
 	UndoesJSON           *string           `thrift:"undoes_json,20019" db:"undoes_json" json:"undoes_json,omitempty"`
+	ByName               *bool             `thrift:"by_name,20020" db:"by_name" json:"by_name,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -389,6 +393,15 @@ func (p *TLanceIndexJobDispatch) GetUndoesJSON() string {
 	}
 	return *p.UndoesJSON
 }
+
+var TLanceIndexJobDispatch_ByName_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetByName() bool {
+	if !p.IsSetByName() {
+		return TLanceIndexJobDispatch_ByName_DEFAULT
+	}
+	return *p.ByName
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -491,6 +504,10 @@ func (p *TLanceIndexJobDispatch) IsSetIntegrityJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetUndoesJSON() bool {
 	return p.UndoesJSON != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetByName() bool {
+	return p.ByName != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -905,6 +922,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20019:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20019(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20020:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20020(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1370,6 +1397,15 @@ func (p *TLanceIndexJobDispatch) ReadField20019(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20020(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20020: ", err)
+	} else {
+		p.ByName = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1487,6 +1523,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20019(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20020(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2083,6 +2122,21 @@ func (p *TLanceIndexJobDispatch) writeField20019(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20020(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetByName() {
+		if err := oprot.WriteFieldBegin(ctx, "by_name", thrift.BOOL, 20020); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20020:by_name: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.ByName)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.by_name (20020) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20020:by_name: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2334,6 +2388,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.UndoesJSON) != (*other.UndoesJSON) {
+			return false
+		}
+	}
+	if p.ByName != other.ByName {
+		if p.ByName == nil || other.ByName == nil {
+			return false
+		}
+		if (*p.ByName) != (*other.ByName) {
 			return false
 		}
 	}

@@ -24,7 +24,8 @@ func TestCompatibilityPage(t *testing.T) {
 	}
 	b.WriteString(compatibilityFlags)
 	for _, r := range table.Releases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", r.LanceDB, r.Lance.Version().Number(), bitRanges(r.Flags.Reader), bitRanges(r.Flags.Writer))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
+			map[bool]string{true: "bypasses it", false: "gets its distances"}[r.ChecksMetric], bitRanges(r.Flags.Reader), bitRanges(r.Flags.Writer))
 	}
 	b.WriteString(compatibilityMethod)
 	if *rewrite {
@@ -43,15 +44,16 @@ func writeFindings(b *strings.Builder, findings []readers.Finding) {
 		b.WriteString("No release is worse off.\n")
 		return
 	}
-	b.WriteString("| index | only with | oldest Lance | faults before that |\n|---|---|---|---|\n")
+	b.WriteString("| index | only with | oldest Lance | faults before that | shared from Lance |\n|---|---|---|---|---|\n")
 	for i, f := range findings {
 		lacks := func(feature string) bool { return !slices.Contains(f.Features, feature) }
 		covers := func(g readers.Finding) bool {
-			return (g.Type == "" || g.Type == f.Type) && g.Since() >= f.Since() && !slices.ContainsFunc(g.Features, lacks)
+			return (g.Type == "" || g.Type == f.Type) && g.Since() >= f.Since() && (g.SharedFrom == "" || g.SharedFrom == f.SharedFrom) && !slices.ContainsFunc(g.Features, lacks)
 		}
 		if !slices.ContainsFunc(findings[:i], covers) {
 			since := strings.TrimPrefix(f.Since().String(), "Lance ")
-			fmt.Fprintf(b, "| %s | %s | %s | %s |\n", cmp.Or(string(f.Type), "any table"), f.Features, since, strings.Join(f.Symptoms, ", "))
+			shared := strings.TrimPrefix(string(f.SharedFrom), "lance-")
+			fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", cmp.Or(string(f.Type), "any table"), f.Features, since, strings.Join(f.Symptoms, ", "), shared)
 		}
 	}
 }
@@ -82,22 +84,27 @@ all older releases, since an application may run any Lance from its oldest reade
 
 - Without ` + "`--type`" + `, the worker chooses among the types that are left.
 - An optimize skips the affected index. Where only several segments are at fault, it merges them instead.
+- A rule rebuilds a vector index that it cannot optimize as a safe type, if it has a recall target and names no type.
 - A full-text index gets format 1 where format 2 is at fault.
+- Only a [recognized application](rules.md#recognized-applications) is known to send no distance ranges.
 - NULLs and partial upserts count as the table shows them at the time of the job. If later writes could make a row apply, the build
   warns of it. Only workers of this release look for them. A column also comes "before" the key if a partial upsert
   lists it first. For such NULLs in a later column, a worker with a choice avoids the type, and one that you name gets a warning.
 
-"Faults" are the probes that were right on the twin, and failed or gave wrong results after the job.
+"Faults" are the probes that were right on the untouched twin, and failed or gave wrong results after the job. They are "shared" if
+the application's own ` + "`create_index` or `optimize()`" + ` has them, too. A rule still refuses such a job. **One that you submit goes
+ahead with a warning.**
 `
 
 const compatibilityFlags = `
-## Feature flags
+## Releases
 
 No commit may add a feature flag that the oldest reader or a later release rejects. The worker tries each on a private clone first.
-These are the bits that each release accepts; where all are, it does not check them.
+The last columns have the bits that each release accepts; where all are, it does not check them. The Node client is
+` + "`@lancedb/lancedb`, or `vectordb`" + `, which has the same version numbers.
 
-| lancedb | Lance | to read | to append |
-|---|---|---|---|
+| Lance | lancedb for Python | Node client | a cosine query on an l2 index | flags to read | flags to append |
+|---|---|---|---|---|---|
 `
 
 const compatibilityMethod = `
@@ -112,15 +119,19 @@ Workers change tables only with the measured major version of pylance. With anot
 
 ## Method
 
-` + "`internal/test/compatibility`" + ` runs each release of Python's lancedb as an application, on local tables of about 500 rows in
+` + "`internal/test/compatibility`" + ` runs each of these releases for Python as an application, and the Node clients 0.4.20, 0.15.0, 0.22.3,
+0.26.2 and 0.40.0. Of the other Node clients it finds out only the row above. The tables are local, and have about 500 rows in
 three fragments with deleted rows. Its probes filter (AND, OR, NOT, IN, ranges and NULLs, with limits and offsets, on up to three
 indexes), count, search vectors and text with prefilters, compare distances and distance ranges, append, update, delete, upsert
 whole and partial rows, and optimize. Each answer is judged by the rows of a plain scan.
 
-| job | twin |
-|---|---|
-| build | the table without the index; for text search, with the application's own |
-| optimize, compaction, cleanup | the table with the application's own index and unindexed rows, before the job |
+| job | untouched twin | second twin |
+|---|---|---|
+| build | the table without the index; for text search, with the application's own | with the application's own index |
+| optimize, compaction, cleanup | the table with the application's own index and unindexed rows, before the job | the same after its own ` + "`optimize()`" + ` |
+
+Two kinds of faults of maintenance do not count if the second twin has them, too: right rows with distances of another scale, and
+what happens only after the application has called ` + "`optimize()`" + ` itself.
 
 Compaction by binary copy is tried on tables without indexes and deleted rows.
 
@@ -128,16 +139,16 @@ If a release cannot build a type itself, our index stands in. If that is unsafe,
 
 To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other
 column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
-plain build. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
+plain build and shared faults. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
 
-Repair and undo are tried with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
+Repair and undo are tried with the Python clients, and with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
 table has the application's BTREE, BITMAP, full-text and vector indexes, with and without stable row ids. The cases drop a fragment,
 roll back an upsert, recover a compaction, replace a manifest with and without its transaction, rebuild the indexes, and undo a drop,
 a build and a repair. ` + "`ONLY='repair|undo'`" + ` runs only these.
 
 Not measured:
 
-- clients in other languages, and Lance versions that no LanceDB release contains;
+- clients in languages other than Python and JavaScript, and Lance versions that no LanceDB release contains;
 - searches of MINHASHLSH, which no LanceDB client can send; the other probes do run on its table;
 - faults that need a large table, and recall, for which each [build is tested](builds.md#how-an-index-is-tested).
 `

@@ -115,7 +115,20 @@ func (s Snapshot) column() (c indextype.Column) {
 
 // UnreadableTypes returns the types of the indexes that a job must not write, and which Lance each needs.
 func (s *Spec) UnreadableTypes(snapshot Snapshot) map[string]string {
-	return s.Features(snapshot).UnreadableTypes(s.OldestReader, s.Mutation)
+	return s.Judged(snapshot).UnreadableTypes(s.OldestReader, s.Mutation)
+}
+
+// ByName reports whether a person has asked for a build, an optimize or a compaction, and no rule.
+func (s *Spec) ByName() bool {
+	return s.Origin.Rule == "" && (s.Mutation.Builds() || s.Mutation == mutation.Optimize || s.Mutation == mutation.Compact)
+}
+
+// Judged returns the features by which the job is refused for an old reader.
+func (s *Spec) Judged(snapshot Snapshot) readers.Features {
+	if s.ByName() {
+		return append(s.Features(snapshot), readers.ByName)
+	}
+	return s.Features(snapshot)
 }
 
 // NeedsOldTextFormat reports whether the job builds a full-text index for a reader that lacks the default format.

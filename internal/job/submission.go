@@ -39,7 +39,7 @@ type Submission struct {
 	ExecuteDeadline times.Duration       `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
 	OlderThan       times.Duration       `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
 	FreshHandles    bool                 `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
-	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says"`
+	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says"`
 	DryRun          bool                 `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 
 	Integrity integrity.Options `json:"integrity,omitzero" doc:"of VERIFY and REPAIR"`

@@ -91,6 +91,9 @@ func (q Quality) Newest() *Sample {
 	return &q.History[len(q.History)-1]
 }
 
+// Built reports whether a job has built the index.
+func (q Quality) Built() bool { return q.Set != "" }
+
 // Builds returns the samples of the builds since a time. The newest is among them also when checks have displaced it from
 // the history.
 func (q Quality) Builds(since times.Millis) []Sample {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
@@ -114,9 +115,10 @@ func (c *child) start(w *Worker, dir string, how launch) (err error) {
 	if err := errors.Join(os.CopyFS(dir, engine), os.Mkdir(c.temp, 0o700)); err != nil {
 		return err
 	}
-	findings := filepath.Join(dir, "engine", "safety", "compatibility.json")
-	if err := os.WriteFile(findings, []byte(readers.CompatibilityJSON), 0o600); err != nil {
-		return err
+	for name, content := range map[string]string{"compatibility.json": readers.CompatibilityJSON, "applications.json": application.FactsJSON} {
+		if err := os.WriteFile(filepath.Join(dir, "engine", "safety", name), []byte(content), 0o600); err != nil {
+			return err
+		}
 	}
 	if c.group, err = w.limits.group(); err != nil {
 		return err

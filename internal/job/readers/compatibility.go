@@ -23,11 +23,13 @@ type Compatibility struct {
 	Findings []Finding
 }
 
-// LanceDBRelease is a release of Python's lancedb.
+// LanceDBRelease is a version of Lance, with the releases of LanceDB that have it. One of the two may be missing.
 type LanceDBRelease struct {
-	LanceDB string
-	Lance   measuredVersion
-	Flags   struct{ Reader, Writer uint64 } // the feature flags that it accepts
+	LanceDB      string // for Python
+	Node         string // @lancedb/lancedb, or vectordb, which has the same numbers
+	Lance        measuredVersion
+	Flags        struct{ Reader, Writer uint64 } // the feature flags that it accepts
+	ChecksMetric bool                            `json:"checks_metric"` // a query for another metric does not use an index
 }
 
 // Finding says that a job harms applications up to a version of Lance, on tables that have all of the features.
@@ -37,6 +39,13 @@ type Finding struct {
 	Features Features
 	UpTo     measuredVersion `json:"up_to"`
 	Symptoms []string
+	// SharedFrom is the oldest Lance whose own create_index or optimize() has the same faults. Empty: none is known to.
+	SharedFrom measuredVersion `json:"shared_from"`
+}
+
+// sharedBy reports whether a reader's own call would do no better than the job.
+func (f Finding) sharedBy(reader LanceVersion) bool {
+	return f.SharedFrom != "" && reader >= f.SharedFrom.Version()
 }
 
 // measuredVersion is a version as the table spells it. LanceVersion reads its text with the help of the table.

@@ -12,11 +12,16 @@ import (
 func TestEachMeasuredReleaseCanBeNamed(t *testing.T) {
 	var previous readers.LanceVersion
 	for _, r := range readers.Measured().Releases {
-		var named readers.LanceVersion
-		if err := named.UnmarshalText([]byte("lancedb-" + r.LanceDB)); err != nil || named != r.Lance.Version() || named <= previous {
-			t.Errorf("lancedb %s is %s, after %s: %v", r.LanceDB, named, previous, err)
+		for _, name := range []string{"lancedb-" + r.LanceDB, "node-" + r.Node, "vectordb-" + r.Node, "@lancedb/lancedb@" + r.Node} {
+			if strings.TrimRight(name, "-@") != name { // no release for that language has this Lance
+				continue
+			}
+			var named readers.LanceVersion
+			if err := named.UnmarshalText([]byte(name)); err != nil || named != r.Lance.Version() || named <= previous {
+				t.Errorf("%s is %s, after %s: %v", name, named, previous, err)
+			}
 		}
-		previous = named
+		previous = r.Lance.Version()
 	}
 	if previous != readers.CurrentLance {
 		t.Errorf("the newest release has %s, and workers write with %s", previous, readers.CurrentLance)
@@ -31,6 +36,9 @@ func TestEachMeasuredReleaseCanBeNamed(t *testing.T) {
 // A type without measurements would pass as harmless to every reader.
 func TestEachIndexTypeIsMeasured(t *testing.T) {
 	for _, r := range readers.Measured().Releases {
+		if r.LanceDB == "" {
+			continue
+		}
 		results, err := os.ReadFile("../../test/compatibility/measured/lancedb-" + r.LanceDB + ".json")
 		if err != nil {
 			t.Fatal(err)

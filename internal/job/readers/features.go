@@ -16,6 +16,13 @@ import (
 // show, such as NULLs, are for the worker to find.
 type Features []string
 
+// ByName is the feature of a job that a person has asked for, and no rule. It is not refused for faults that the
+// application's own call has, too. The worker warns of those.
+const ByName = "by_name"
+
+// DistanceRanges is the feature of a column unless its application is known to send no such queries.
+const DistanceRanges = "distance_ranges"
+
 const (
 	stableRowIDs   = "stable_row_ids"
 	manySegments   = "segments"
@@ -28,6 +35,7 @@ var (
 	featureWords = map[string]string{
 		stableRowIDs: "stable row ids", manySegments: "several segments", "nulls": "NULLs in the column",
 		"leading_nulls": "NULLs in a column before it", "rewritten_columns": "partial upserts of the column",
+		DistanceRanges: "an application that may send distance ranges",
 	}
 	measuredJobs = map[mutation.Kind]string{
 		mutation.Create: "build", mutation.Replace: "build", mutation.Optimize: "optimize", mutation.Compact: "compact", mutation.Cleanup: "cleanup",
@@ -75,6 +83,9 @@ func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indexty
 	}
 	lacks := func(feature string) bool { return feature != format && !slices.Contains(have, feature) }
 	n := worst(func(f Finding) bool {
+		if f.sharedBy(reader) && slices.Contains(have, ByName) {
+			return false
+		}
 		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && !slices.ContainsFunc(f.Features, lacks)
 	})
 	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && measuredJobs[m] != "" {

@@ -9,6 +9,27 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
+func TestNothingIsRefusedThatTheApplicationsOwnCallDoesNoBetter(t *testing.T) {
+	byName := readers.Features{readers.ByName}
+	for why, refusal := range map[string]*refuse.Refusal{
+		"a compaction for vectordb":        readers.Check(readers.Lance(0, 10), mutation.Compact),
+		"a compaction for Node 0.15":       readers.Check(readers.Lance(0, 22), mutation.Compact),
+		"a compaction with its BTREE":      readers.Check(readers.Lance(1, 0), mutation.Compact, indextype.BTree),
+		"an optimize of its cosine IVF_PQ": readers.Features{"metric=cosine"}.Check(readers.Lance(0, 39), mutation.Optimize, indextype.IVFPQ),
+		"a BTREE that a person asks for":   byName.Check(readers.Lance(0, 39), mutation.Create, indextype.BTree),
+	} {
+		if refusal != nil {
+			t.Errorf("%s is refused: %v", why, refusal)
+		}
+	}
+	if byName.Check(readers.Lance(7, 0), mutation.Create, indextype.IVFRQ) == nil {
+		t.Error("a person gets an IVF_RQ that only we write wrongly")
+	}
+	if !readers.Lance(1, 0).IgnoresMetric() || readers.Lance(2, 0).IgnoresMetric() || readers.LanceVersion(0).IgnoresMetric() {
+		t.Errorf("queries for another metric bypass an index from %s on", readers.ChecksMetricSince())
+	}
+}
+
 // Each of these faults was first seen in an application, so a suite that no longer finds one has gone blind.
 func TestKnownFaultsAreRefusedAndNothingBeyond(t *testing.T) {
 	stable, cosine := readers.TableFeatures(2), readers.Features{"metric=cosine"}

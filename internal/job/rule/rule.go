@@ -33,7 +33,7 @@ type Rule struct {
 	KeepVersions times.Duration       `cbor:"5,keyasint,omitzero" json:"keep_versions,omitzero" doc:"how long old versions are kept; default: 7d"`
 	Hours        string               `cbor:"6,keyasint,omitzero" json:"hours,omitzero" doc:"when work may begin, as 22:00-06:00 in UTC, or 22:00-06:00 Europe/Berlin; default: always"`
 	Never        []string             `cbor:"7,keyasint,omitzero" json:"never,omitzero" doc:"what is not done by itself: OPTIMIZE, REPLACE, COMPACT, CLEANUP, CHECK or VERIFY"`
-	OldestReader readers.LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0 or lance-3.0; older writers count, too"`
+	OldestReader readers.LanceVersion `cbor:"10,keyasint,omitzero" json:"oldest_reader,omitzero" level:"2" doc:"the oldest library that reads the tables, as lancedb-0.30.0, node-0.26.2 or lance-3.0; older writers count, too"`
 	FreshHandles bool                 `cbor:"12,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"applications refresh their open handles, so cleanup need not keep the last version that they wrote"`
 
 	Verify      times.Duration `cbor:"13,keyasint,omitzero" json:"verify,omitzero" level:"3" doc:"how often each table is checked for damaged files; default: 7d"`

@@ -56,9 +56,11 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 
 // checkFindings refuses what is measured to harm the reader. A worker with a choice needs only one safe type.
 func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refuse.Refusal {
-	have := p.spec.Features(p.snapshot)
+	spec := p.spec
+	spec.Origin = p.sub.Origin // the journal may have no field for it yet
+	have := spec.Judged(p.snapshot)
 	if d != nil {
-		have = append(have, readers.TableFeatures(d.ReaderFlags)...)
+		have = append(have, d.Features()...)
 	}
 	if slices.ContainsFunc(p.choices, func(t indextype.Type) bool { return have.Check(reader, p.spec.Mutation, t) == nil }) {
 		return nil

@@ -9,10 +9,9 @@ import warnings
 from pathlib import Path
 from typing import Any
 
-import lancedb.index
-
 import rows
 from cases import COMMON, STABLE, VECTORS, Case
+from library import lancedb
 from probes import Probes
 
 FRAGMENT = 170  # rows
@@ -78,9 +77,8 @@ def delete_second_fragment(path: Path, _: Case) -> None:
     opened(path).delete(f"id >= {FRAGMENT} AND id < {2 * FRAGMENT}")
 
 
-def optimize(path: Path, _: Case) -> None:
-    table = opened(path)
-    (getattr(table, "optimize", None) or table.compact_files)()
+def optimize(path: Path, case: Case) -> None:
+    Probes(case, opened(path)).optimize()
 
 
 def grow(path: Path, case: Case) -> None:
@@ -89,6 +87,14 @@ def grow(path: Path, case: Case) -> None:
 
 def probe(path: Path, case: Case) -> dict[str, str]:
     return Probes(case, opened(path)).run()
+
+
+def checks_metric(path: Path, case: Case) -> bool:
+    """Say whether a cosine query gets cosine distances, although the table's index is for another metric."""
+    probes = Probes(case, opened(path))
+    probes.metric = "cosine"
+    probes.scan()
+    return probes.measures()
 
 
 def read(path: Path, _: Case) -> None:
@@ -101,8 +107,8 @@ def append(path: Path, case: Case) -> None:
 
 def main() -> None:
     warnings.simplefilter("ignore")
-    offered = (fill, create, index, common_index, upsert, delete_second_fragment, optimize, grow, probe, read, append)
-    functions = {function.__name__: function for function in offered}
+    writes = (fill, create, index, common_index, upsert, delete_second_fragment, optimize, grow, append)
+    functions = {function.__name__: function for function in (*writes, probe, checks_metric, read)}
     for line in sys.stdin:
         name, path, case = json.loads(line)
         try:

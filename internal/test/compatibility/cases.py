@@ -11,6 +11,9 @@ NO_INDEX = ""
 STABLE, NULLS, LEADING = "stable_row_ids", "nulls", "leading_nulls"
 REWRITTEN, SEGMENTS, POSITIONS = "rewritten_columns", "segments", "with_position=true"
 TEXT_SEARCH, FIRST = "text search", "at first"  # a symptom, and the stage before the application writes
+OPTIMIZED = "after its own optimize"  # the last stage
+RANGE = "distance range"  # a symptom that only applications with such queries can have
+SCORES = ("_distance", RANGE)  # symptoms of right rows with distances of another scale
 
 ORDERED = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER")
 VECTORS = ("IVF_FLAT", "IVF_SQ", "IVF_RQ", "IVF_PQ", "IVF_HNSW_FLAT", "IVF_HNSW_SQ", "IVF_HNSW_RQ", "IVF_HNSW_PQ")

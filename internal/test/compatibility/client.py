@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import select
+import signal
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -19,13 +22,18 @@ class Failed(Exception):
 
 class Client:
     def __init__(self, environment: Path) -> None:
-        self.command = [environment / "bin/python3", Path(__file__).with_name("application.py")]
+        script = Path(__file__).with_name("application.py")
+        self.command: list[str | Path] = [environment / "bin/python3", script]
+        if (environment / "node_modules").exists():
+            self.command = [sys.executable, script, environment]
         self.process: subprocess.Popen[str] | None = None
 
     def call(self, function: str, table: Path, case: Case) -> Any:
         if not self.process:
             pipe = subprocess.PIPE
-            self.process = subprocess.Popen(self.command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, text=True)
+            self.process = subprocess.Popen(
+                self.command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, text=True, start_new_session=True
+            )
         assert self.process.stdout
         print(json.dumps([function, str(table), str(case)]), file=self.process.stdin, flush=True)
         answered = select.select([self.process.stdout], [], [], PATIENCE)[0]
@@ -41,5 +49,5 @@ class Client:
     def close(self) -> None:
         if self.process:
             with self.process:
-                self.process.kill()
+                os.killpg(self.process.pid, signal.SIGKILL)  # with its Node
             self.process = None

@@ -23,51 +23,93 @@ from cases import CASES, Case
 from client import Client
 from engine.lancelib import manifest
 from findings import Measured, Results
-from release import Release, Wrong
+from release import Release, Wrong, is_shared
+
+UNSUPPORTED = {"no such table", "cannot build it itself"}
 
 
-def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
-    """Measure some cases again, and keep what is known of the others."""
-    name = findings.version(environment.name)
-    known = {n: m for n, m in findings.measured().items() if m["pylance"] == lance.__version__}
-    results = known[name]["cases"] if name in known else {}
-    newer = [m["cases"] for n, m in known.items() if findings.order(n) > findings.order(name)]
-    for case in cases:
-        results.pop(str(case), None)
+class Measurement:
+    """Measures some cases of a release again, and keeps what is known of the others."""
 
-    def open_jobs(case: Case) -> list[str]:
-        """A finding refuses its case for all older releases, so there only the plain build is still tried."""
-        jobs = [job for job in case.jobs if not findings.covered([results, *newer], case, job)]
+    def __init__(self, name: str, release: Release, verbose: bool) -> None:
+        self.name = name
+        self.release = release
+        self.verbose = verbose
+        known = {n: m for n, m in findings.measured().items() if m["pylance"] == lance.__version__}
+        before = known.get(name)
+        self.results: Results = dict(before["cases"]) if before else {}
+        self.shared = dict(before["shared"]) if before else {}
+        rank = findings.rank(name, release.lance)
+        self.newer = [m for n, m in known.items() if findings.rank(n, m["lance"]) > rank]
+        self.has_sibling = findings.has_sibling(known, name, release.lance)
+
+    def run(self, cases: list[Case]) -> Measured:
+        for case in cases:
+            self.results.pop(str(case), None)
+            self.shared.pop(str(case), None)
+        for case in cases:
+            started = time.monotonic()
+            self.try_pack(case, cases)
+            if str(case) not in self.results:
+                self.try_case(case)
+            outcome = {job: seen for job, seen in self.results[str(case)].items() if seen}
+            shared = f", shared: {self.shared[str(case)]}" if str(case) in self.shared else ""
+            took = time.monotonic() - started
+            print(f"{self.name} {case}: {outcome or 'no finding'}{shared} ({took:.1f} s)", flush=True)
+        return {
+            "pylance": lance.__version__,
+            "lance": self.release.lance,
+            "reader_flags": self.release.known_flags(manifest.READER_FLAGS),
+            "writer_flags": self.release.known_flags(manifest.WRITER_FLAGS),
+            "checks_metric": self.release.checks_metric(),
+            "cases": {str(case): self.results[str(case)] for case in CASES if str(case) in self.results},
+            "shared": {str(case): self.shared[str(case)] for case in CASES if str(case) in self.shared},
+        }
+
+    def known(self) -> list[Results]:
+        return [self.results, *(m["cases"] for m in self.newer)]
+
+    def try_pack(self, case: Case, cases: list[Case]) -> None:
+        pack = [c for c in cases if c.pack == case.pack and str(c) not in self.results and is_open(c, self.known())]
+        features = tuple(dict.fromkeys(feature for member in pack for feature in member.features))
+        if len(pack) > 1 and pack[0] == case and self.release.harmless(Case(case.type, features)):
+            self.results |= {str(member): {} for member in pack}
+
+    def try_case(self, case: Case) -> None:
+        wanted = self.open_jobs(case)
+        found = self.release.measure(case, wanted) if wanted else {}
+        seen = symptoms(found)
+        if self.has_sibling:  # what only its API lacks says nothing of its Lance
+            seen = {job: [] if UNSUPPORTED.intersection(names) else names for job, names in seen.items()}
+        self.results[str(case)] = {job: [] for job in case.jobs if job not in wanted} | seen
+        if shared := [job for job, wrong in found.items() if is_shared(wrong)]:
+            self.shared[str(case)] = shared
+        for job, wrong in found.items() if self.verbose else ():
+            print(*(f"    {job}: {probe} {error}\n" for probe, error in wrong.items()), sep="", end="")
+
+    def open_jobs(self, case: Case) -> list[str]:
+        """A finding refuses its case for all older releases, so there only the plain build is still tried.
+
+        One that the application's own call shares does not refuse everything, so it is followed further.
+        """
+        jobs = [job for job in case.jobs if not findings.covered(self.known(), case, job) or self.is_shared(case, job)]
         if not case.features and case.type and "build" not in jobs:
             return ["build", *jobs]
         return [] if case.minor and "build" not in jobs else jobs
 
+    def is_shared(self, case: Case, job: str) -> bool:
+        affected = [m for m in self.newer if m["cases"].get(str(case), {}).get(job)]
+        return bool(affected) and all(job in m["shared"].get(str(case), []) for m in affected)
+
+
+def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
     with tempfile.TemporaryDirectory(prefix="compatibility-") as folder, closing(Client(environment)) as client:
-        release = Release(client, Path(folder))
-        for case in cases:
-            started = time.monotonic()
-            pack = [c for c in cases if c.pack == case.pack and str(c) not in results and is_open(c, [results, *newer])]
-            features = tuple(dict.fromkeys(feature for member in pack for feature in member.features))
-            if len(pack) > 1 and pack[0] == case and release.harmless(Case(case.type, features)):
-                results |= {str(member): {} for member in pack}
-            if str(case) not in results:
-                wanted = open_jobs(case)
-                found = release.measure(case, wanted) if wanted else {}
-                results[str(case)] = {job: [] for job in case.jobs if job not in wanted} | symptoms(found)
-                for job, wrong in found.items() if verbose else ():
-                    print(*(f"    {job}: {probe} {error}\n" for probe, error in wrong.items()), sep="", end="")
-            outcome = {job: seen for job, seen in results[str(case)].items() if seen}
-            print(
-                f"{environment.name} {case}: {outcome or 'no finding'} ({time.monotonic() - started:.1f} s)", flush=True
-            )
-        measured: Measured = {
-            "pylance": lance.__version__,
-            "lance": release.lance,
-            "reader_flags": release.known_flags(manifest.READER_FLAGS),
-            "writer_flags": release.known_flags(manifest.WRITER_FLAGS),
-            "cases": {str(case): results[str(case)] for case in CASES if str(case) in results},
-        }
+        measured = Measurement(environment.name, Release(client, Path(folder)), verbose).run(cases)
     findings.write(findings.MEASURED / f"{environment.name}.json", measured)
+
+
+def age(environment: Path) -> tuple[bool, list[int]]:
+    return findings.is_python(environment.name), findings.numbers(findings.version(environment.name))
 
 
 def is_open(case: Case, known: list[Results]) -> bool:
@@ -80,18 +122,26 @@ def symptoms(found: dict[str, Wrong]) -> dict[str, list[str]]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("environments", type=Path, nargs="*", help="virtual environments named lancedb-VERSION")
+    parser.add_argument("environments", type=Path, nargs="*", help="folders named like lancedb-0.30.0 or node-0.15.0")
+    parser.add_argument("--identify", type=Path, nargs="*", default=[], help="releases for which no case is run")
     parser.add_argument("--only", default="", help="a regular expression for names like 'lancedb-0.36.0 BTREE nulls'")
     parser.add_argument("--verbose", action="store_true", help="print each probe that gets worse")
     args = parser.parse_args()
-    newest_first = sorted(args.environments, key=lambda e: findings.order(findings.version(e.name)), reverse=True)
+    newest_first = sorted(args.environments, key=age, reverse=True)
     work = {e: [case for case in CASES if re.search(args.only, f"{e.name} {case}")] for e in newest_first}
-    scenarios = {(e, case): repairs.selected(e, case, args.only) for e in newest_first for case in repairs.TABLES}
-    if work and not any(work.values()) and not any(scenarios.values()):
+    pythons = [e for e in newest_first if findings.is_python(e.name)]
+    scenarios = {(e, case): repairs.selected(e, case, args.only) for e in pythons for case in repairs.TABLES}
+    identified = [e for e in args.identify if re.search(args.only, e.name)]
+    if work and not any(work.values()) and not any(scenarios.values()) and not identified:
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
             measure(environment, cases, args.verbose)
+        # A finding that is gone uncovers cases which it had ruled out.
+        if uncovered := [case for name, case in findings.gaps(findings.measured()) if name == environment.name]:
+            measure(environment, uncovered, args.verbose)
+    for environment in identified:
+        measure(environment, [], args.verbose)
     findings.write(findings.TABLE, findings.table())
     harmful = 0
     for (environment, case), names in scenarios.items():

@@ -9,11 +9,11 @@ import statistics
 from collections.abc import Callable, Iterator
 from typing import Any
 
-import lancedb.query
 import numpy as np
 
 import rows
-from cases import FIRST, LEADING, NULLS, TEXT_SEARCH, VECTORS, Case
+from cases import FIRST, LEADING, NULLS, OPTIMIZED, RANGE, TEXT_SEARCH, VECTORS, Case
+from library import lancedb
 from rows import GROUPS, Filter, Row, on
 
 ALL = 10_000  # as a limit
@@ -46,8 +46,8 @@ class Probes:
         self.write()
         self.stage = "after writes"
         self.read()
-        self.stage = "after its own optimize"
-        self.change("optimize", "optimize()", self.table.optimize, {})
+        self.stage = OPTIMIZED
+        self.change("optimize", "optimize()", self.optimize, {})
         self.read()
         self.upsert(range(200, 212), 4000)
         return self.wrong
@@ -123,7 +123,7 @@ class Probes:
         self.check("vector search", "changed rows", self.finds_once)
         if self.case.column not in ("uint8", "multivector"):
             self.check("_distance", "far rows", self.measures)
-            self.check("distance range", "one group", self.bounds)
+            self.check(RANGE, "one group", self.bounds)
 
     def group(self, seed: int) -> set[int]:
         members = (r for r in self.rows.values() if r["seed"] % GROUPS == seed % GROUPS)
@@ -221,6 +221,9 @@ class Probes:
         """Change the indexed columns with a partial upsert, which leaves the rows where they are."""
         moved = [rows.row(self.case, r["id"], r["seed"] + 6005) | {"note": r["note"]} for r in self.some(start)]
         self.partial_upsert("id", ["id", "value", "kind", "seed", "vector"], moved)
+
+    def optimize(self) -> None:
+        (getattr(self.table, "optimize", None) or self.table.compact_files)()
 
     def add(self, new: list[Row]) -> None:
         self.table.add(rows.arrow(self.case, new), **self.options)

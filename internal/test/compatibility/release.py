@@ -1,4 +1,7 @@
-"""Measures one LanceDB release: which probes are right on the twin, and wrong after a job."""
+"""Measures one LanceDB release: which probes are right on the untouched twin, and wrong after a job.
+
+A second twin gets the application's own create_index or optimize(), to see which of those faults come with that, too.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +16,15 @@ import lance
 
 import flags
 import jobs
-from cases import FIRST, JOBS, NO_INDEX, NULLS, SEGMENTS, STABLE, TEXT_SEARCH, Case
+from cases import FIRST, JOBS, NO_INDEX, NULLS, OPTIMIZED, RANGE, SCORES, SEGMENTS, STABLE, TEXT_SEARCH, VECTORS, Case
 from client import Client, Failed
 from engine.lancelib import manifest
 from engine.lancelib.errors import brief
 from engine.lancelib.table import Table
 
 Wrong = dict[str, str]  # "symptom: probe", and the error if there was one
+SHARED = "as with its own call. "  # begins the error of a probe that is wrong on the second twin, too
+UNUSABLE = "table unusable: any use"
 MAINTENANCE = JOBS[1:]
 COPIED = ("LABEL_LIST", "NGRAM", "IVF_FLAT")  # for their columns: lists, texts and vectors
 MISSING = r"(?i)not ?found|no such file"
@@ -32,7 +37,10 @@ class Release:
         self.numbers = itertools.count()
         self.tables: dict[str, Path] = {}
         self.twins: dict[str, Wrong] = {}
-        self.lance = flags.writer(self.plain(Case(NO_INDEX)))
+        plain = self.plain(Case(NO_INDEX))
+        self.lance = flags.writer(plain)
+        if error := self.probe(plain, Case(NO_INDEX)).get(UNUSABLE):
+            raise Failed(f"the probes do not run on an untouched table, so they would excuse any fault: {error}")
 
     def place(self) -> Path:
         """Each table has a path of its own, since Lance caches by path."""
@@ -55,12 +63,21 @@ class Release:
         table = self.plain(Case(NO_INDEX))
         return [bit for bit in range(flags.BITS) if flags.accepts(self.client, self.copy(table), field, bit)]
 
+    def checks_metric(self) -> bool:
+        case = Case("IVF_FLAT")
+        table = self.copy(self.plain(case))
+        jobs.index(table, case)
+        try:
+            return bool(self.client.call("checks_metric", table, case))
+        except Failed:
+            return False
+
     def probe(self, table: Path, case: Case, tries: int = TRIES) -> Wrong:
         used = self.copy(table)
         try:
             wrong: Wrong = self.client.call("probe", used, case)
         except Failed as failure:
-            return self.probe(table, case, tries - 1) if tries > 1 else {"table unusable: any use": str(failure)}
+            return self.probe(table, case, tries - 1) if tries > 1 else {UNUSABLE: str(failure)}
         if index_names(table) - index_names(used):
             wrong["index erased: by its writes"] = ""
         return wrong
@@ -84,7 +101,7 @@ class Release:
             own = functools.cache(lambda: self.own_index(case, plain))
             if attempt(lambda: jobs.index(ours, case)) or self.after_build(case, plain, ours, own):
                 return False
-            return not self.trial(case, own() or ours)(*MAINTENANCE)
+            return not self.after_maintenance(case, own() or ours, list(MAINTENANCE))
         except Failed:
             return False
 
@@ -102,7 +119,7 @@ class Release:
         found: dict[str, Wrong] = {}
         if "build" in wanted:
             found["build"] = failed or self.after_build(case, plain, ours, own)
-        built = found.get("build")
+        built = [probe for probe in found.get("build", ()) if not probe.startswith(RANGE)]
         maintenance = [job for job in MAINTENANCE if job in wanted]
         if case.minor and not built:
             return found
@@ -111,9 +128,7 @@ class Release:
             return found | self.after_maintenance(case, indexed, maintenance)
         # Another program may have built the index in an older format, which a rewrite would turn into ours.
         if (built or "build" not in wanted) and self.lance != lance.__version__:
-            return found | {
-                job: built or {"cannot build it itself: create": ""} for job in maintenance if job != "cleanup"
-            }
+            return found | {job: {"cannot build it itself: create": ""} for job in maintenance if job != "cleanup"}
         return found | self.after_maintenance(case, ours, maintenance)
 
     def own_index(self, case: Case, plain: Path) -> Path | None:
@@ -127,10 +142,19 @@ class Release:
         if wrong and case.twin not in self.twins:
             self.twins[case.twin] = self.probe(plain, case)
         excused = {probe for probe in self.twins.get(case.twin, ()) if not probe.startswith(TEXT_SEARCH)}
-        # A text search needs an index, so there the twin has the application's own.
-        if any(probe.startswith(TEXT_SEARCH) for probe in wrong) and (indexed := own()):
-            excused.update(probe for probe in self.probe(indexed, case) if probe.startswith(TEXT_SEARCH))
-        return {probe: error for probe, error in wrong.items() if probe not in excused}
+        wrong = {probe: error for probe, error in wrong.items() if probe not in excused}
+        indexed = own() if wrong else None
+        if wrong and not indexed and case.type in VECTORS:  # every release has a vector index of this type
+            indexed = self.own_index(Case("IVF_PQ", case.features), plain)
+        if not indexed:
+            return wrong
+        theirs = self.probe(indexed, case)
+        # A text search needs an index, so there the only twin has the application's own.
+        return {
+            probe: error if is_new(probe, theirs) else SHARED + error
+            for probe, error in wrong.items()
+            if not (probe.startswith(TEXT_SEARCH) and probe in theirs)
+        }
 
     def trial(self, case: Case, indexed: Path) -> Callable[..., Wrong]:
         """Return a function that runs jobs in a row on a table with new rows, and says what they make worse."""
@@ -139,12 +163,18 @@ class Release:
         excused = functools.cache(lambda: self.probe(twin, case))
 
         @functools.cache
+        def after_cron() -> Wrong:
+            table = self.copy(twin)
+            return {} if attempt(lambda: self.client.call("optimize", table, case)) else self.probe(table, case)
+
+        @functools.cache
         def worse(*row: str, split: bool = False) -> Wrong:
             table = self.copy(twin)
             for job in row:
                 if failed := attempt(functools.partial(jobs.maintain, table, job, split)):
                     return failed
-            return {probe: error for probe, error in self.probe(table, case).items() if is_new(probe, excused())}
+            wrong = {probe: error for probe, error in self.probe(table, case).items() if is_new(probe, excused())}
+            return beside_cron(wrong, after_cron()) if wrong else {}
 
         return worse
 
@@ -166,11 +196,11 @@ class Release:
         return self.trial(case, indexed)("optimize", split=True)
 
     def after_maintenance(self, case: Case, indexed: Path, wanted: list[str]) -> dict[str, Wrong]:
-        """Run the jobs in a row. Only if that does harm, find out which of them does."""
+        """Run the jobs in a row, and the first alone. Only if that does harm, find out which of them does."""
         if not wanted:
             return {}
         worse = self.trial(case, indexed)
-        if not worse(*wanted):
+        if not worse(*wanted) and not worse(wanted[0]):  # a compaction rewrites what an optimize has written
             return {}
         found: dict[str, Wrong] = {}
         harmless: list[str] = []
@@ -181,6 +211,21 @@ class Release:
             if not found[job]:
                 harmless.append(job)
         return found
+
+
+def beside_cron(wrong: Wrong, cron: Wrong) -> Wrong:
+    """Mark the faults that optimize() causes, too. Leave out those that cost no rows, or follow its next call."""
+    left = {}
+    for probe, error in wrong.items():
+        if is_new(probe, cron):
+            left[probe] = error
+        elif not (probe.partition(":")[0] in SCORES and not error) and not probe.endswith(OPTIMIZED):
+            left[probe] = SHARED + error
+    return left
+
+
+def is_shared(wrong: Wrong) -> bool:
+    return bool(wrong) and all(error.startswith(SHARED) for error in wrong.values())
 
 
 def is_new(probe: str, twin: Wrong) -> bool:

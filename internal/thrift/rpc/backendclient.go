@@ -221,6 +221,9 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	if spec.OldestReader != 0 {
 		d.OldestReader, d.UnreadableIndexTypes = new(spec.OldestReader.Number()+".0"), spec.UnreadableTypes(inv.Record.Snapshot)
 	}
+	if spec.OldestReader != 0 && spec.ByName() {
+		d.ByName = new(true)
+	}
 	if spec.KeepSince != 0 {
 		d.KeepSinceMs = new(int64(spec.KeepSince))
 	}

@@ -45,6 +45,7 @@ class Request(TypedDict, total=False):
     text_format_version: int
     oldest_reader: str
     unreadable_index_types: dict[str, str]
+    by_name: bool
     older_than_ms: int
     keep_from_version: int
     keep_versions: list[int]

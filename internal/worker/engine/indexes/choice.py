@@ -17,6 +17,7 @@ from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
 from engine.indexes.trials import Sample, Trial, unless_refused
 from engine.job import Job
+from engine.lancelib.descriptions import Parameters
 from engine.outcome import Failure, Outcome, size
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
@@ -183,11 +184,14 @@ class Chooser:
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
-        return not self.objection(candidate)
+        return self.readers.flawless(candidate.type, self.parameters(candidate))
 
     def objection(self, candidate: Candidate) -> str:
+        return self.readers.objection(candidate.type, self.parameters(candidate))
+
+    def parameters(self, candidate: Candidate) -> Parameters:
         bits = {"num_bits": candidate.bits} if candidate.type == "IVF_RQ" else {}
-        return self.readers.objection(candidate.type, {"metric": self.space.metric, **bits})
+        return {"metric": self.space.metric, **bits}
 
     def fits(self, candidate: Candidate) -> bool:
         most = self.job.request.get("max_index_bytes")

@@ -15,6 +15,7 @@ from engine.lancelib import descriptions, errors, fieldpaths
 from engine.quality import scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
+from engine.safety import applications
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -26,15 +27,17 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
     column = fieldpaths.spelled(ds, job.request["column_name"])
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
-    if space.metric != metric:
+    if space.metric != metric and applications.searching(ds, column).get("metric") != metric:
         default = unindexed(Space(ds, column, "l2")).metric
         cure = f"if your application sends none, rebuild with --metric {default}"
         yield (
             f"queries that name no metric now get {metric} distances in place of {space.metric}, so their scores "
             f"change, and perhaps their rows; {cure if space.metric == default else 'check thresholds on _distance'}"
         )
-    elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
+    elif space.metric == metric and old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
         yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
+    if descriptions.optimize_ruins(recipe.type, metric):
+        yield f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
     if scores.doubled(recipe.type, replace(space, metric=metric)) and not was_doubled:
         yield "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"

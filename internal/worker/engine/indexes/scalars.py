@@ -38,7 +38,8 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     if fits_bloom_filter(kind):  # slower, and only for equality, but safe for more of the older readers
         ranked.append("BLOOMFILTER")
     build = readers.Build(job, ds)
-    return next((found for found in ranked if not build.objection(found, {})), ranked[0]), hints
+    ranked.sort(key=lambda found: (bool(build.objection(found, {})), not build.flawless(found, {})))
+    return ranked[0], hints
 
 
 def fits_bloom_filter(kind: pa.DataType) -> bool:

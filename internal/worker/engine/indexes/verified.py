@@ -21,7 +21,7 @@ from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, widths
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
-from engine.quality import options, preview, vectors
+from engine.quality import options, preview, scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
@@ -109,6 +109,10 @@ class Verifier:
         with self.exam.timed(), previewed as (ds, index):
             found = self.exam.measure(ds, index)
             warnings = list(self.job.warnings)
+            cosine = str(recipe.settings.get("metric")).lower() == "cosine"
+            if "distance_scale" in found and cosine and scores.doubling_tolerated(self.job.request, recipe.type):
+                del found["distance_scale"]
+                warnings.append(found.pop("wrong"))
             if vectors.is_vector(index):
                 warnings = [*rescoring.warnings(self.job, self.exam, recipe), *warnings]
             if "recall" in found and "wrong" not in found:

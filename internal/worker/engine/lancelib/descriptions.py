@@ -49,8 +49,12 @@ def flattened(details: Parameters, prefix: str = "") -> Parameters:
 def spoiled(ds: LanceDataset) -> dict[str, str]:
     """Return the indexes that Lance's optimize ruins: it encodes their new rows so that they crowd out the others."""
     why = "Lance's optimize ruins the recall of PQ with the metric dot; rebuild it with --recall 0.95, as another type"
-    quantized = [d for d in ds.describe_indices() if str(d.index_type).endswith("_PQ")]
-    return {d.name: why for d in quantized if (d.details or {}).get("metric_type") == "DOT"}
+    indexes = ds.describe_indices()
+    return {d.name: why for d in indexes if optimize_ruins(str(d.index_type), (d.details or {}).get("metric_type", ""))}
+
+
+def optimize_ruins(index_type: str, metric: str) -> bool:
+    return index_type.endswith("_PQ") and metric.lower() == "dot"
 
 
 def parameters_of(index: IndexDescription) -> Parameters:

@@ -80,6 +80,8 @@ def compact(job: Job) -> Result:
         done.append(run.postponed)
     if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)):
         done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
+    if run.removed:
+        done += readers.warnings(job.request, ds, [d.name for d in ds.describe_indices()])
     stay = why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted))
     idle = f"nothing to compact: {'; '.join(stay)}" if stay else IDLE
     done = caught_up + done

@@ -53,7 +53,7 @@ def optimize(job: Job) -> Result:
         raise Failure(Outcome.REFUSED, "; ".join(skipped))
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
-    return {"outcome": Outcome.DONE, "message": "; ".join(done + skipped)}
+    return {"outcome": Outcome.DONE, "message": "; ".join(done + readers.warnings(job.request, ds, names) + skipped)}
 
 
 def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:

@@ -39,9 +39,17 @@ def correction(request: Request, space: Space, index: IndexDescription) -> float
     index_type = type_of(index)
     # Beside unindexed rows, Lance computes all distances exactly.
     estimates = len(columns.covered(space.ds, index)) == len(space.ds.get_fragments())
+    return 0.5 if estimates and doubled(index_type, space) and not uncorrected(request, index_type) else 1
+
+
+def uncorrected(request: Request, index_type: str) -> list[compatibility.Finding]:
+    """Return the findings by which the application's LanceDB passes doubled distances on."""
     findings = compatibility.findings(request, "build", index_type)
-    uncorrected = any("metric=cosine" in found.features and "_distance" in found.symptoms for found in findings)
-    return 0.5 if estimates and doubled(index_type, space) and not uncorrected else 1
+    return [found for found in findings if "metric=cosine" in found.features and "_distance" in found.symptoms]
+
+
+def doubling_tolerated(request: Request, index_type: str) -> bool:
+    return any(found.tolerated(request) for found in uncorrected(request, index_type))
 
 
 def pairs(graded: Sequence[Graded], factor: float) -> list[tuple[float, float]]:

@@ -26,6 +26,11 @@ class Finding:
     features: list[str]
     up_to: str
     symptoms: list[str]
+    shared_from: str = ""  # the oldest Lance whose own create_index or optimize() has the same faults
+
+    def tolerated(self, request: Request) -> bool:
+        """Say whether a person has asked for the job, and the application's own call would do no better."""
+        return bool(request.get("by_name") and self.shared_from) and reader(request) >= version(self.shared_from)
 
     def fixed_in(self) -> dict[str, Any] | None:
         """Return the first release that is known to be free of it."""
@@ -43,7 +48,10 @@ def version(text: str) -> Version:
 
 
 def name(release: dict[str, Any]) -> str:
-    return f"Lance {release['lance'].removeprefix('lance-')} (lancedb {release['lancedb']})"
+    clients = [f"lancedb {release['lancedb']}"] if "lancedb" in release else []
+    if release.get("node", release.get("lancedb")) != release.get("lancedb"):
+        clients.append(f"Node client {release['node']}")
+    return f"Lance {release['lance'].removeprefix('lance-')} ({', '.join(clients)})"
 
 
 def pylance() -> str:

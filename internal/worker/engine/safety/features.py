@@ -11,6 +11,7 @@ from lance import LanceDataset
 from engine.lancelib import descriptions, fieldpaths
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.pages import STREAMED
+from engine.safety import applications
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -21,6 +22,7 @@ WORDS = {
     "nulls": "NULLs in the column",
     "leading_nulls": "NULLs in a column before it",
     "rewritten_columns": "partial upserts of the column",
+    "distance_ranges": "an application that may send distance ranges",
 }
 
 
@@ -71,6 +73,11 @@ class Features:
     @property
     def stable_row_ids(self) -> bool:
         return self.ds.has_stable_row_ids
+
+    @functools.cached_property
+    def distance_ranges(self) -> bool:
+        facts = applications.searching(self.ds, self.column)
+        return not facts or bool(facts.get("distance_ranges"))
 
     @functools.cached_property
     def nulls(self) -> bool:

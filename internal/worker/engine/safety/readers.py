@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterator
 
 import lance
 from lance import LanceDataset
@@ -32,6 +33,13 @@ class Build:
     def objection(self, index_type: str, parameters: Parameters) -> str:
         return objection(self.request, "build", index_type, self.features, parameters)
 
+    def tolerated(self, index_type: str, parameters: Parameters) -> list[str]:
+        return tolerated(self.request, "build", index_type, self.features, parameters)
+
+    def flawless(self, index_type: str, parameters: Parameters) -> bool:
+        """Say whether a type has no known fault, not even one that a person may accept."""
+        return not self.objection(index_type, parameters) and not self.tolerated(index_type, parameters)
+
     def risks(self, index_type: str, parameters: Parameters) -> list[str]:
         """Return the findings that do not apply today, but would after some writes of the application."""
         found = []
@@ -51,7 +59,7 @@ def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Paramet
         return
     if why := build.objection(index_type, parameters):
         raise Failure(Outcome.REFUSED, why)
-    job.warnings += build.risks(index_type, parameters)
+    job.warnings += build.tolerated(index_type, parameters) + build.risks(index_type, parameters)
 
 
 def check_maintenance(job: Job, ds: LanceDataset) -> None:
@@ -99,6 +107,14 @@ def unreadable(request: Request, ds: LanceDataset) -> dict[str, str]:
     return {name: why for name, why in reasons.items() if why}
 
 
+def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list[str]:
+    """Return the tolerated faults of an optimize or a compaction that rewrites these indexes."""
+    job = JOBS[request["mutation_type"]]
+    indexes = [d for d in ds.describe_indices() if d.name in names]
+    found = [why for d in indexes for why in tolerated(request, job, type_of(d), Features.of(ds, d), {})]
+    return [f"warning: {why}" for why in dict.fromkeys(found)]
+
+
 def handle_segments(request: Request, index_type: str) -> bool:
     """Say whether the application handles an index of several segments."""
     return not any("segments" in found.features for found in compatibility.findings(request, "optimize", index_type))
@@ -109,8 +125,8 @@ def objection(request: Request, job: str, index_type: str, features: Features, p
     used = f"the table is used with Lance {'.'.join(map(str, compatibility.reader(request)))}"
     if needed := request.get("unreadable_index_types", {}).get(index_type):
         return f"{used}, and the {index_type} index that this writes needs {needed} or newer; upgrade the application"
-    for finding in compatibility.findings(request, job, index_type):
-        if all(features.has(feature, **parameters) for feature in finding.features):
+    for finding in applying(request, job, index_type, features, parameters):
+        if not finding.tolerated(request):
             what = f"{WORK[job]} {index_type or 'it'}{described(finding.features)}"
             cure = "upgrade the application" if finding.fixed_in() else "use another type of index"
             if job != "build" and index_type and finding.fixed_in():
@@ -118,6 +134,25 @@ def objection(request: Request, job: str, index_type: str, features: Features, p
                 cure += " --recall 0.95" if index_type.startswith("IVF") else " --type TYPE"
             return f"{used}, and {what} needs {need(finding)}; {cure}"
     return ""
+
+
+def tolerated(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> list[str]:
+    """Return a warning for each finding despite which the job is done."""
+    call = "create_index" if job == "build" else "optimize()"
+    return [
+        f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}, "
+        f"but the application's own {call} has the same faults"
+        for finding in applying(request, job, index_type, features, parameters)
+        if finding.tolerated(request)
+    ]
+
+
+def applying(
+    request: Request, job: str, index_type: str, features: Features, parameters: Parameters
+) -> Iterator[Finding]:
+    for finding in compatibility.findings(request, job, index_type):
+        if all(features.has(feature, **parameters) for feature in finding.features):
+            yield finding
 
 
 def need(finding: Finding) -> str:

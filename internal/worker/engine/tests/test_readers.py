@@ -11,7 +11,7 @@ import pytest
 
 from engine import operations, selftest
 from engine.outcome import Outcome
-from engine.safety import compatibility
+from engine.safety import applications, compatibility
 from engine.safety.features import Features
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import request, run
@@ -59,9 +59,35 @@ def stable(tmp_path) -> str:
 def test_a_finding_holds_for_every_reader_that_may_meet_an_affected_release(uri, findings):
     findings.append(finding("build", "BTREE", up_to="lance-4.0"))
     for reader in ("0.19.0", "4.0.0", "5.0.0"):  # no LanceDB has Lance 5, so it is not known to be free of it
-        assert "needs Lance 6.0 (lancedb 0.32.0) or newer" in refusal(uri, "CREATE", reader)
+        assert "needs Lance 6.0 (lancedb 0.32.0, Node client 0.29.0) or newer" in refusal(uri, "CREATE", reader)
     done(uri, "CREATE", "4.0.0", kind="BITMAP", index_name="other")
     done(uri, "CREATE", "6.0.0")
+
+
+def test_a_person_gets_a_warning_where_the_applications_own_call_does_no_better(uri, findings):
+    findings += [finding(name, "BTREE") | {"shared_from": "lance-1.0"} for name in ("build", "optimize", "compact")]
+    refusal(uri, "CREATE", "4.0.0")
+    refusal(uri, "CREATE", "0.39.0", by_name=True)
+    chosen = done(uri, "CREATE", "4.0.0", by_name=True, choose=True)["measurements"][0]
+    assert chosen["type"] == "BLOOMFILTER"
+    done(uri, "DROP", "4.0.0")
+    assert "own create_index" in done(uri, "CREATE", "4.0.0", by_name=True)["measurements"][0]["warnings"][0]
+    lance.write_dataset(rows(50, ROWS), uri, mode="append")
+    for mutation in ("OPTIMIZE", "COMPACT"):
+        refusal(uri, mutation, "4.0.0", index_name="")
+        assert "own optimize()" in done(uri, mutation, "4.0.0", index_name="", by_name=True)["message"]
+
+
+@pytest.mark.parametrize("facts", applications.known(), ids=lambda facts: facts["name"])
+def test_only_a_recognized_application_is_known_to_send_no_distance_ranges(tmp_path, facts):
+    row: dict = {}
+    for path in facts["columns"]:
+        name, _, child = path.partition(".")
+        row[name] = row.get(name, {}) | {child: 1} if child else 1
+    ds = lance.write_dataset(pa.Table.from_pylist([row]), tmp_path)
+    assert applications.searching(ds, facts["vector"]) == facts
+    assert Features(ds, facts["vector"]).has("distance_ranges") == facts.get("distance_ranges", False)
+    assert Features(ds, "other").has("distance_ranges")
 
 
 def test_a_fault_of_the_newest_release_holds_for_every_table(uri, findings):

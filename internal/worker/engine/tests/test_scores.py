@@ -69,6 +69,17 @@ def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     assert (rebuilt["distance_error"], "adjust thresholds" in rebuilt["warnings"][0]) == (0, True)
 
 
+def test_a_person_may_ask_for_the_doubled_distances_of_the_applications_own_index(uri):
+    assert named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0")["outcome"] == Outcome.REFUSED
+    found = measured(named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0", by_name=True))
+    assert ("wrong" in found, any("2.0 times the exact" in warning for warning in found["warnings"])) == (False, True)
+
+
+def test_a_build_of_pq_with_dot_warns_of_optimize(uri):
+    found = measured(named(uri, "IVF_PQ", properties={"metric": "dot", "num_sub_vectors": 8}))
+    assert any("any optimize() ruins" in warning for warning in found["warnings"])
+
+
 def test_unindexed_rows_make_distances_exact(uri):
     measured(named(uri, "IVF_SQ", properties=COSINE))
     table(uri, embeddings(10, 2), mode="append")

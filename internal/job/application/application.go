@@ -1,0 +1,86 @@
+// Package application recognizes common applications by the columns of their tables. applications.json has what their
+// source code says of their queries, which no table shows.
+package application
+
+import (
+	_ "embed"
+	"encoding/json"
+	"slices"
+	"strings"
+)
+
+// FactsJSON is that file. The worker's engine reads it, too.
+//
+//go:embed applications.json
+var FactsJSON string
+
+// Application describes one kind of table, and how its owner uses it. The zero value is an unknown application.
+type Application struct {
+	Name   string `json:"name"`
+	Source string `json:"source"` // where the facts were read
+
+	Columns []string `json:"columns"` // that every such table has
+	Only    bool     `json:"only"`    // the table has no other top-level column
+
+	Vector  string   `json:"vector"`  // the column that it searches
+	Metric  string   `json:"metric"`  // that its queries name, or NoMetric
+	Filters []string `json:"filters"` // the columns by which they commonly prefilter
+
+	DistanceRanges bool `json:"distance_ranges"` // its queries have bounds on the distance
+
+	Handles           string `json:"handles"`             // "fresh" if each call sees the newest version, else "open"
+	ReplacesTextIndex bool   `json:"replaces_text_index"` // within a search
+}
+
+// NoMetric is the metric of an application whose queries name none, and so adopt the index's.
+const NoMetric = "none"
+
+var known = read()
+
+func read() []Application {
+	var facts struct{ Applications []Application }
+	decoder := json.NewDecoder(strings.NewReader(FactsJSON))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&facts); err != nil {
+		panic("applications.json: " + err.Error())
+	}
+	return facts.Applications
+}
+
+// All returns the known applications, the most specific first.
+func All() []Application { return slices.Clone(known) }
+
+// Recognize returns the application of a table that has so many top-level columns. has reports whether it has a path.
+func Recognize(columns int, has func(path string) bool) Application {
+	lacks := func(path string) bool { return !has(path) }
+	for _, a := range known {
+		if (!a.Only || a.topLevel() == columns) && !slices.ContainsFunc(a.Columns, lacks) {
+			return a
+		}
+	}
+	return Application{}
+}
+
+func (a Application) topLevel() int {
+	var names []string
+	for _, path := range a.Columns {
+		if name, _, _ := strings.Cut(path, "."); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return len(names)
+}
+
+// Searches reports whether its vector queries go to a column, so that their metric is known.
+func (a Application) Searches(column string) bool { return a.Name != "" && column == a.Vector }
+
+// SentMetric returns the metric that its queries on a column name, or nothing.
+func (a Application) SentMetric(column string) string {
+	if !a.Searches(column) || a.Metric == NoMetric {
+		return ""
+	}
+	return a.Metric
+}
+
+// FreshHandles reports whether it sees the commits of others without a restart.
+func (a Application) FreshHandles() bool { return a.Handles == "fresh" }

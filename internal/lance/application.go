@@ -1,0 +1,29 @@
+package lance
+
+import (
+	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+)
+
+// Application returns the one that the table's columns show, or the zero value.
+func (d *Dataset) Application() application.Application {
+	columns := 0
+	for _, f := range d.Fields {
+		if f.ParentID == TopLevel {
+			columns++
+		}
+	}
+	return application.Recognize(columns, func(path string) bool {
+		column, err := d.Column(path)
+		return err == nil && column.Path == path
+	})
+}
+
+// Features returns what the manifest shows of the table and its application, for the findings on older readers.
+func (d *Dataset) Features() readers.Features {
+	have := readers.TableFeatures(d.ReaderFlags)
+	if app := d.Application(); app.Name == "" || app.DistanceRanges {
+		have = append(have, readers.DistanceRanges)
+	}
+	return have
+}
