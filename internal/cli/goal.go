@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -76,9 +77,9 @@ func (s *submission) aim(g rule.IndexGoal) error {
 }
 
 // metricNote says for which queries an index is, if it has a metric.
-func metricNote(out *page, metric string) {
-	if metric != "" {
-		fmt.Fprintf(out, "The index is for the metric %s: %s.\n", metric, text.MetricEffect)
+func metricNote(out *page, spec *job.Spec) {
+	if metric := spec.Properties()["metric"]; metric != "" {
+		fmt.Fprintf(out, "The index is for the metric %s: %s.\n", metric, text.MetricEffect(spec.OldestReader))
 	}
 }
 

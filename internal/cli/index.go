@@ -226,11 +226,11 @@ func submitted(out *page, s api.Submitted) {
 		if s.Detail != "" {
 			fmt.Fprintln(out, s.Detail)
 		}
-		metricNote(out, s.Job.Spec.Properties()["metric"])
+		metricNote(out, &s.Job.Spec)
 		fmt.Fprintf(out, "next: lancemaster job wait %d\n", s.Job.ID)
 	default:
 		fmt.Fprintf(out, "%s\n", text.Change(*s.Job))
-		metricNote(out, s.Job.Spec.Properties()["metric"])
+		metricNote(out, &s.Job.Spec)
 		if s.Estimate != nil {
 			for line := range strings.Lines(text.Estimate(*s.Estimate, s.Job.Spec.Goal.Choose) + "\n") {
 				fmt.Fprint(out, line)

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -57,7 +58,7 @@ rebuilt when its recall under filters is below the target; a table without that 
 			}, dryRun)
 		})
 		if metric := flags.goal.Metric; err == nil && metric != nil && *metric != "" {
-			a.note("the metric of these indexes is %s: %s", *metric, text.MetricEffect)
+			a.note("the metric of these indexes is %s: %s, from Lance %s on", *metric, text.MetricEffect(0), readers.ChecksMetricSince().Number())
 		}
 		return err
 	})

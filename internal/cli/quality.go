@@ -1,13 +1,8 @@
 package cli
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -27,26 +22,5 @@ func qualityLines(out *page, c *card, q planner.IndexQuality) {
 func caveatsText(out *page, j api.Job) {
 	for _, line := range text.Caveats(j) {
 		out.item("%s: %s", line.Name, line.Value)
-	}
-}
-
-// builtMetricsText says for which queries the vector indexes are that some jobs have built, in one line for each metric.
-func builtMetricsText(out *page, jobs []api.Job) {
-	built := map[string][]api.Job{}
-	for _, j := range jobs {
-		if metric := text.Metric(j); metric != "" && j.Spec.Mutation.Builds() && j.State == job.StateCommitted {
-			built[metric] = append(built[metric], j)
-		}
-	}
-	if len(built) > 0 {
-		fmt.Fprintln(out)
-	}
-	for _, metric := range slices.Sorted(maps.Keys(built)) {
-		first := built[metric][0].Target
-		verb := "is"
-		if more := len(built[metric]) - 1; more > 0 {
-			verb = fmt.Sprintf("and %d more are", more)
-		}
-		out.printf("Index %s of %s %s for the metric %s: %s.\n", first.IndexName, text.TableName(first), verb, metric, text.MetricEffect)
 	}
 }

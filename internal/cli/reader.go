@@ -28,5 +28,5 @@ func (f readerFlag) Set(text string) error {
 // readerFlag adds --oldest-reader to a command that writes indexes.
 func (s *submission) readerFlag(cmd *cobra.Command) {
 	cmd.Flags().Var(readerFlag{&s.OldestReader}, "oldest-reader",
-		"the oldest library that uses the table, as lancedb-0.30.0 or lance-3.0; default: its oldest recent writer, or what its rule says")
+		"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says")
 }

@@ -250,7 +250,7 @@ func (r *runner) resultText(out *page) {
 		gainsText(out, gains)
 	}
 	lossesText(out, res.Jobs)
-	builtMetricsText(out, res.Jobs)
+	metricsText(out, res.Jobs, res.Applications)
 	undoneText(out, "Deferred", deferred)
 	undoneText(out, "Refused", refused)
 	r.troubleText(out)
@@ -307,7 +307,7 @@ func (r *runner) advise() {
 	res := &r.result
 	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
 	refreshed := !slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
-	if res.Tables > 0 && (r.first || built) && !refreshed {
+	if res.Tables > res.Applications.FreshTables() && (r.first || built) && !refreshed {
 		res.Advice = text.OpenHandles
 	}
 }

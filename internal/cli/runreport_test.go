@@ -30,7 +30,7 @@ func firstRunText(jobs ...api.Job) string {
 func TestARunNamesTheMetricOfNewIndexesOnce(t *testing.T) {
 	vector := committedJob(mutation.Create, job.OutcomeDone, "metric=l2")
 	said := firstRunText(vector, vector, committedJob(mutation.Create, job.OutcomeDone), committedJob(mutation.Check, job.OutcomeDone, "metric=dot"))
-	if strings.Count(said, text.MetricEffect) != 1 || !strings.Contains(said, "and 1 more are for the metric l2: ") {
+	if strings.Count(said, text.MetricEffect(0)) != 1 || !strings.Contains(said, "and 1 more are for the metric l2: ") {
 		t.Errorf("it says:\n%s", said)
 	}
 }

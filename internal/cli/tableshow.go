@@ -56,12 +56,16 @@ func tableHealth(out *page, v report.TableHealth) {
 		}
 		qualityLines(out, c, v.QualityOf(x.Name))
 	}
+	c.add("application", v.Application)
 	if v.OldestReader != 0 {
 		c.add("oldest reader", v.OldestReader.String())
 	}
 	c.add("verified", verifiedText(out, v))
 	for _, p := range v.Problems {
 		c.add("problem", p)
+	}
+	for _, w := range v.Warnings {
+		c.add("warning", w)
 	}
 	nextLines(out, c, v)
 	for _, n := range v.Notes {

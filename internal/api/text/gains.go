@@ -36,6 +36,9 @@ func BestIndexes(g report.Gains) (shown []report.IndexGain, more int) {
 
 func indexGain(x report.IndexGain) string {
 	text := fmt.Sprintf("%s with %s of %s", timed(x.FetchesRows), x.Index, x.Table)
+	if x.Metric != "" {
+		text += ", for the metric " + x.Metric
+	}
 	if x.Bytes > 0 {
 		text += "; it adds " + Bytes(x.Bytes)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -85,7 +86,7 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	l.add(m.BuildSeconds > 0, "build time", "%.1f s, and %.1f s to verify", m.BuildSeconds, m.VerifySeconds)
 	for _, pair := range m.Set {
 		metric, is := strings.CutPrefix(pair, "metric=")
-		l.add(is, "metric", "%s; %s", metric, MetricEffect)
+		l.add(is, "metric", "%s; %s", metric, MetricEffect(j.Spec.OldestReader))
 	}
 	for _, warning := range m.Warnings {
 		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
@@ -103,8 +104,10 @@ func Metric(j api.Job) string {
 	return cmp.Or(measured, j.Spec.Properties()["metric"])
 }
 
-// MetricEffect says what an index's metric means for queries.
-const MetricEffect = "queries that name no metric adopt it, and those that name another bypass the index"
+// MetricEffect says what an index's metric means for the queries of a table's oldest reader.
+func MetricEffect(reader readers.LanceVersion) string {
+	return "queries that name no metric adopt it, and those that name another " + reader.OtherMetricEffect()
+}
 
 // Caveats are the lines of Measured that an application must know of, but for the warnings.
 func Caveats(j api.Job) []Line {

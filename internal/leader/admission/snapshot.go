@@ -72,6 +72,7 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		if err != nil {
 			return "", DatasetRefusal(err)
 		}
+		p.takeSentMetric(d, column)
 		if err := s.defineOver(p, d, column, contract); err != nil {
 			return "", err
 		}

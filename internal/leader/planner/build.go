@@ -39,7 +39,7 @@ func (p *planner) create(m missing) Chore {
 	name := m.index.Name
 	c := Chore{
 		Mutation: mutation.Create, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column),
-		Reason: "the rule asks for an index on " + m.index.Column, Waits: m.waits, Stuck: m.waits != "", Wrong: m.wrong,
+		Reason: "the rule asks for an index on " + m.index.Column, Waits: m.waits, Stuck: m.waits != "", Wrong: m.wrong, Refused: m.refused,
 		Rows: max(p.report.Rows, 0), build: &m.index, kind: m.kind,
 	}
 	if m.former != "" {
@@ -48,7 +48,7 @@ func (p *planner) create(m missing) Chore {
 	if m.instead == "" {
 		return c
 	}
-	c.Mutation, c.Reason, c.build = mutation.Replace, "the rule says "+m.instead, new(p.aimed(m.index))
+	c.Mutation, c.Reason, c.build = mutation.Replace, m.because+m.instead, new(p.aimed(m.index))
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", name, c.Reason)
 	if p.index(name).Rebuilt {
 		c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and still differs; change the rule, or drop the index"
@@ -76,6 +76,9 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	case holdsVectors(p.Manifest, want.Column):
 		if short, c.Reason = p.retraining(st); p.escapes(want) && p.stale(x) {
 			short, c.Reason = "it cannot take new rows", ruinedByOptimize
+			if !p.unoptimizable(x) {
+				c.Reason = fmt.Sprintf("an optimize of %s would harm %s", x.Type, p.reader)
+			}
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
 			c.Stuck, c.Wrong = true, true

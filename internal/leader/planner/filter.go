@@ -69,13 +69,14 @@ func usableFilters(d *lance.Dataset, columns []string) (usable, ignored []string
 	return usable, ignored
 }
 
-// filtersOf returns the filter columns of an index: those of the rule, else a person's.
-func filtersOf(d *lance.Dataset, ofRule, remembered []string) []string {
-	usable, _ := usableFilters(d, ofRule)
-	if len(usable) == 0 {
-		usable, _ = usableFilters(d, remembered)
+// filtersOf returns the filter columns of an index from the first list that has any: the rule's, a person's, the application's.
+func filtersOf(d *lance.Dataset, lists ...[]string) []string {
+	for _, columns := range lists {
+		if usable, _ := usableFilters(d, columns); len(usable) > 0 {
+			return usable
+		}
 	}
-	return usable
+	return nil
 }
 
 // ignoredFilters says which filter columns of an index its table lacks, or nothing.

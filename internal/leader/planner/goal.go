@@ -48,7 +48,7 @@ func targetOf(x rule.Index, remembered indextype.Goal) float64 {
 // escapes reports whether a rebuild turns an index that cannot be optimized into one that can: the worker chooses no such type.
 func (p *planner) escapes(x rule.Index) bool {
 	has, _ := p.health(x.Name)
-	return p.unoptimizable(has) && p.measures() && p.quality(x.Name).Target != 0 && indextype.LeavesChoice(string(x.Type), x.Properties())
+	return (p.unoptimizable(has) || p.needsOtherType(has)) && p.measures() && p.quality(x.Name).Target != 0 && indextype.LeavesChoice(string(x.Type), x.Properties())
 }
 
 // Retarget says how a person gets an index whose type the worker chooses. A rule that names the type would undo a command.
@@ -96,5 +96,8 @@ func (p *planner) aimed(x rule.Index) rule.Index {
 	}
 	x.Recall, x.MaxSize = targetOf(x, goal), cmp.Or(x.MaxSize, goal.MaxSize)
 	x.Filters = filtersOf(p.Manifest, x.Filters, goal.Filters)
+	if len(x.Filters) == 0 && p.Level >= indextype.FilterLevel {
+		x.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, x, goal))
+	}
 	return x
 }

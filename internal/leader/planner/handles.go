@@ -31,45 +31,50 @@ func (p *planner) appBuilds() []job.AppBuild {
 	return p.History.AppBuilds(p.Record.SafetyFacts().AppBuilds, optimized.Add(clockSkew))
 }
 
+// freshHandles reports whether the rule says that the application refreshes its handles, or that is known of it.
+func (p *planner) freshHandles() bool { return p.Rule.FreshHandles || p.app.FreshHandles() }
+
 // appManaged returns the indexes that the application keeps replacing.
 func (p *planner) appManaged(builds []job.AppBuild) (names []string) {
 	for _, x := range p.report.Indexes {
-		if job.KeepsReplacing(builds, x.Name, x.Type) || !p.Rule.FreshHandles && p.libraryReplaces(x) {
+		if job.KeepsReplacing(builds, x.Name, x.Type) || !p.freshHandles() && p.replacedInSearches(x) {
 			names = append(names, x.Name)
 		}
 	}
 	return names
 }
 
-// replacingLibraries replace a full-text index within their hybrid search. The history would show that only after a search
-// has failed, so their tables are known by their columns.
-var replacingLibraries = [][]string{
-	{"id", "metadata._node_content"}, // llama-index
-	{"id", "vector", "payload"},      // agno
-}
-
-// libraryReplaces reports whether an index is that of such a library. One that the rule asks for is ours.
-func (p *planner) libraryReplaces(x health.IndexHealth) bool {
-	if x.Type != indextype.Inverted || !slices.Contains(p.extra, x.Name) {
-		return false
-	}
-	lacks := func(path string) bool {
-		_, err := p.Manifest.Column(path)
-		return err != nil
-	}
-	return slices.ContainsFunc(replacingLibraries, func(columns []string) bool { return !slices.ContainsFunc(columns, lacks) })
+// replacedInSearches reports whether a recognized application replaces an index within its searches. The history would show
+// that only after one has failed. An index that the rule asks for is ours.
+func (p *planner) replacedInSearches(x health.IndexHealth) bool {
+	return p.app.ReplacesTextIndex && x.Type == indextype.Inverted && slices.Contains(p.extra, x.Name)
 }
 
 // leaveAlone stops a task that would make the application's next replacement of an index lose its commit. Lance does not
-// retry that, so the handle fails until it is reopened.
+// retry that, so the handle fails until it is reopened. A fresh handle can only lose a race, as it can against optimize().
 func (p *planner) leaveAlone(c *Chore) {
-	switch {
-	case len(p.managed) == 0, c.Mutation.Def().ReadOnly:
-	case slices.Contains(p.managed, c.Index):
-		c.refuse("the application keeps replacing this index, and would lose that commit against ours;" +
-			" leave it to the application, or have that build it only once")
-	case c.Mutation == mutation.Compact && !p.Rule.FreshHandles:
-		c.refuse("the application keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction;" +
-			" have it refresh its handles, then give the rule --fresh-handles")
+	if len(p.managed) == 0 || c.Mutation.Def().ReadOnly {
+		return
 	}
+	owner := cmp.Or(p.app.Name, "the application")
+	const cure = "; once it refreshes its handles, give the rule --fresh-handles"
+	switch managed := slices.Contains(p.managed, c.Index); {
+	case managed && c.Mutation != mutation.Optimize:
+		c.refuse(owner + " keeps replacing this index, and would lose that commit against ours;" +
+			" leave it to the application, or have that build it only once")
+	case p.freshHandles():
+	case managed:
+		c.refuse(owner + " keeps replacing this index, which fails on an open handle after an optimize" + cure)
+	case c.Mutation == mutation.Compact:
+		c.refuse(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction" + cure)
+	}
+}
+
+// withoutRepeatedAdvice leaves out the optimize of a replaced index beside a compaction that is refused for the same index.
+func (p *planner) withoutRepeatedAdvice(tasks []Chore) []Chore {
+	leftAlone := func(c Chore) bool { return c.Refused && !c.Wrong && len(p.managed) > 0 && !p.freshHandles() }
+	if !slices.ContainsFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Compact && leftAlone(c) }) {
+		return tasks
+	}
+	return slices.DeleteFunc(tasks, func(c Chore) bool { return c.Mutation == mutation.Optimize && c.Index == p.managed[0] && leftAlone(c) })
 }

@@ -22,14 +22,21 @@ type missing struct {
 	former  string         // the name under which the table had it before
 	waits   string         // why it cannot be built yet
 	wrong   bool           // and never will be
+	refused bool           // until a person has chosen, but nothing fails meanwhile
+	because string         // who asks for the difference
 }
 
 // compare finds the indexes of the rule that the table does not have, and those that only the table has.
 func (p *planner) compare() {
 	asked := map[string]bool{}
 	for _, x := range p.Rule.Indexes {
-		m, found := seek(forColumn(x, p.Manifest), p.Manifest, asked)
+		x = forColumn(x, p.Manifest)
+		m, found := seek(p.withSentMetric(x), p.Manifest, asked)
 		if !found {
+			m.because = "the rule says "
+			if isMetric(m.instead) && !sets(x.Set, indextype.Metric) {
+				m.because = "the queries of " + p.app.Name + " send "
+			}
 			p.define(&m)
 			p.missing = append(p.missing, m)
 		}
@@ -125,6 +132,13 @@ func (p *planner) define(m *missing) {
 		m.waits = cmp.Or(m.waits, refusal.Message)
 	} else {
 		m.kind = kind
+	}
+	if m.waits == "" && m.instead == "" && p.guessesMetric(m.index) && p.checkReader(mutation.Create, m.kind) == nil {
+		m.waits = p.metricChoice()
+		m.refused = true
+	}
+	if len(m.index.Filters) == 0 && p.Level >= indextype.FilterLevel && p.measures() {
+		m.index.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, m.index, indextype.Goal{Choose: true}))
 	}
 }
 

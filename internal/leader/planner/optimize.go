@@ -36,6 +36,9 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 			}
 			continue
 		}
+		if p.needsOtherType(x) && p.rebuilds(builds, x.Name) {
+			continue
+		}
 		last := st.OptimizedAt.Time()
 		if together {
 			c.scope, last = joinable, p.last(mutation.Optimize)

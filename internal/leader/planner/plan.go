@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -71,6 +72,10 @@ type Plan struct {
 	OldestReader readers.LanceVersion
 	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
 	VerifyAt time.Time
+	// Application is the one that the table's columns show, or the zero value.
+	Application application.Application
+	// Warnings say what a person should know of its indexes, and fail nothing.
+	Warnings []string
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -90,6 +95,7 @@ type planner struct {
 	report  health.Report
 	status  *job.PlannerStatus
 	reader  readers.LanceVersion
+	app     application.Application
 	wanted  []rule.Index // of the rule, with the names that they have in the table
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
@@ -103,6 +109,7 @@ func For(in Input) Plan {
 	in.Written = times.Earlier(cmp.Or(in.Written, in.Manifest.Timestamp), in.Now)
 	p := &planner{Input: in, report: health.Of(in.Manifest), status: in.Status.Clone()}
 	p.reader = job.OldestReader(in.History.Recent(in.Record.SafetyFacts().Writers, in.Now), in.Rule)
+	p.app = in.Manifest.Application()
 	p.compare()
 	appBuilds := p.appBuilds()
 	p.managed = p.appManaged(appBuilds)
@@ -116,6 +123,8 @@ func For(in Input) Plan {
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
 	}
+	out.Application = p.app
+	out.Warnings = append(p.metricWarnings(), p.scaleWarnings()...)
 	out.Damage = p.damage()
 	out.VerifyAt = p.nextVerification()
 	out.Status, out.Transition = p.nextStatus()
@@ -167,7 +176,7 @@ func (p *planner) tasks() []Chore {
 	for i := range first {
 		p.schedule(&first[i])
 	}
-	list = slices.Concat(first, list)
+	list = slices.Concat(first, p.withoutRepeatedAdvice(list))
 	for i, c := range list {
 		list[i].Refused = c.Refused || c.Wrong
 	}

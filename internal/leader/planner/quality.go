@@ -30,6 +30,7 @@ type IndexQuality struct {
 	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
 	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, also under its filters, or clearly below what it had"`
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows or distances differ from a scan's"`
+	OwnScale   string       `json:"own_scale,omitzero" doc:"how the distances of an index that the application has built differ from a scan's; it gets the same without maintenance"`
 
 	// Goal is what a rebuild has to achieve: the target, the filters, a person's size bound, and whether the worker may choose.
 	Goal indextype.Goal `json:"-"`
@@ -89,7 +90,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 		}
 		if holdsVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
-			q.Filters = filtersOf(d, wanted[st.Name].Filters, st.Quality.Goal.Filters)
+			q.Filters = filtersOf(d, wanted[st.Name].Filters, st.Quality.Goal.Filters, appFilters(d, wanted[st.Name], st.Quality.Goal))
 			q.Ignored = ignoredFilters(d, slices.Concat(askedFor(r, st.Column, st.Name).Filters, st.Quality.Goal.Filters))
 			q.Goal = indextype.Goal{
 				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize, Filters: q.Filters,
@@ -102,6 +103,10 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 		if newest := st.Quality.Newest(); !q.Empty && describes(newest, d, st.Name) {
 			q.Current = newest
 			q.Wrong = st.Quality.Wrong
+			if q.WrongScale() && !st.Quality.Built() {
+				q.OwnScale = q.Wrong
+				q.Wrong = ""
+			}
 			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters())
 		}
 		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil || q.Ignored != "" {
@@ -168,6 +173,16 @@ func (q IndexQuality) lowUnderFilters() string {
 func fallen(s, baseline *job.Sample) bool {
 	return baseline != nil && baseline.Recall != nil && baseline.FetchesRows == s.FetchesRows &&
 		*baseline.Recall-*s.Recall > clearFall+math.Hypot(s.RecallError, baseline.RecallError)
+}
+
+// scaleWarnings names the application's own indexes whose distances have another scale.
+func (p *planner) scaleWarnings() (list []string) {
+	for _, q := range p.qualities {
+		if q.OwnScale != "" {
+			list = append(list, fmt.Sprintf("the application's own index %s gives right rows, but %s, as without maintenance", q.Index, q.OwnScale))
+		}
+	}
+	return list
 }
 
 // qualityProblems ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.

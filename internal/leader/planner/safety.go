@@ -9,7 +9,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -71,17 +70,24 @@ func (p *planner) check(c *Chore) {
 			types = append(types, x.Type)
 		}
 	}
+	chooses := c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
+	if chooses && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker has that to fall back on
+		types = nil
+	}
 	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind}
 	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
-	have := readers.TableFeatures(p.Manifest.ReaderFlags)
+	have := p.Manifest.Features()
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
 	if refusal := have.Check(p.reader, c.Mutation, types...); refusal != nil {
 		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
 		stop(refusal.Message + "; " + cure + p.otherCure(c))
+		if chooses && c.Mutation == mutation.Create { // no type is safe, and a cron job would build none either
+			c.refuse(c.Waits)
+		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
 			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index))
@@ -108,7 +114,16 @@ func (p *planner) otherCure(c *Chore) string {
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.
 func (p *planner) checkReader(m mutation.Kind, types ...indextype.Type) *refuse.Refusal {
-	return readers.TableFeatures(p.Manifest.ReaderFlags).Check(p.reader, m, types...)
+	return p.Manifest.Features().Check(p.reader, m, types...)
+}
+
+// needsOtherType reports whether an optimize of a vector index would harm the application, while an exact one is safe.
+func (p *planner) needsOtherType(x health.IndexHealth) bool {
+	st := p.index(x.Name)
+	have := append(p.Manifest.Features(), st.Set...)
+	safe := func(m mutation.Kind, t indextype.Type) bool { return have.Check(p.reader, m, t) == nil }
+	return !safe(mutation.Optimize, cmp.Or(indextype.Type(st.Type), x.Type)) && holdsVectors(p.Manifest, st.Column) &&
+		safe(mutation.Replace, indextype.IVFFlat) && safe(mutation.Optimize, indextype.IVFFlat)
 }
 
 // nameable says why no job can name an index.

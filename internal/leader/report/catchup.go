@@ -45,9 +45,11 @@ type Remainder struct {
 	Later     []PlannedJob  `json:"later" doc:"tasks that are put off, and why; at most 100"`
 	Refused   []PlannedJob  `json:"refused,omitzero" doc:"the tasks of both lists that waiting does not get done; at most 100"`
 	More      int           `json:"more,omitzero" doc:"entries that are left out of both"`
-	Warnings  []string      `json:"warnings,omitzero" doc:"poor recall, missing columns, and rules that count for no table"`
+	Warnings  []string      `json:"warnings,omitzero" doc:"poor recall, unexpected distances, missing columns, and rules that count for no table"`
 	Skipped   []Skipped     `json:"skipped,omitzero"`
 	IndexAdvice
+
+	Applications Applications `json:"applications,omitzero" doc:"those that the tables' columns show"`
 }
 
 // Progress is how far a catch-up has come with a table.
@@ -58,6 +60,10 @@ type Progress struct {
 
 // Add notes what is left of a table.
 func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
+	m.Applications.Add(t.Name, t.Outlook.Application)
+	for _, warning := range t.Outlook.Warnings {
+		m.Warnings = append(m.Warnings, t.Name+": "+warning)
+	}
 	poor := t.poorRecall()
 	var trouble string
 	switch {

@@ -37,6 +37,7 @@ type IndexGain struct {
 	Locator string `json:"locator"`
 	Index   string `json:"index"`
 	Type    string `json:"type,omitzero"`
+	Metric  string `json:"metric,omitzero" doc:"the gain holds for queries that send it, or name none"`
 
 	ScanMillis  float64 `json:"scan_ms" doc:"the median time of a query without the index"`
 	QueryMillis float64 `json:"query_ms" doc:"the same with it"`
@@ -175,7 +176,7 @@ func (t *Tally) note(table, locator, index string, s job.Sample) {
 		t.newest = map[indexKey]IndexGain{}
 	}
 	t.newest[indexKey{locator, index}] = IndexGain{
-		Table: table, Locator: locator, Index: index, Type: s.Type,
+		Table: table, Locator: locator, Index: index, Type: s.Type, Metric: s.Metric,
 		ScanMillis: s.ScanMillis, QueryMillis: s.QueryMillis, FetchesRows: s.FetchesRows, Bytes: s.Bytes, ColdBytes: s.ColdBytes,
 		Recall: s.Recall, FilteredRecall: s.FilteredRecall,
 	}

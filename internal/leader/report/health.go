@@ -31,6 +31,8 @@ type TableHealth struct {
 	Halted       string                  `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	Notes        []string                `json:"notes,omitzero" doc:"what others were seen to do, and what the rule does not redo after an undo"`
 	OldestReader readers.LanceVersion    `json:"oldest_reader,omitzero" doc:"the oldest Lance that is known to use it; missing: a current one"`
+	Application  string                  `json:"application,omitzero" doc:"the one that its columns show"`
+	Warnings     []string                `json:"warnings,omitzero" doc:"of indexes whose distances the application may not expect"`
 	Done         *job.TableRecord        `json:"done,omitempty" doc:"what maintenance has done"`
 	Status       *job.PlannerStatus      `json:"status,omitempty" doc:"what the journal keeps of its indexes, and of tasks that failed"`
 	LookedAt     times.Millis            `json:"looked_at,omitzero"`
@@ -113,7 +115,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	v := TableHealth{
 		Name: t.Name, Locator: t.Locator, Health: o.Report, Problems: []string{}, Next: append([]planner.Chore{}, o.Tasks...), Blocked: o.Blocked,
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), Error: t.Failed, Halted: d.Halted,
-		LookAt:    times.MillisOf(d.NextPoll),
+		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: o.Warnings,
 		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
 	}
 	if d.Record != nil && len(d.Record.Days) > 0 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -33,6 +34,8 @@ type Outlook struct {
 	Damage       string
 	VerifyAt     time.Time
 	OldestReader readers.LanceVersion
+	Application  application.Application
+	Warnings     []string
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
 }
@@ -41,7 +44,7 @@ type Outlook struct {
 func OutlookOf(p planner.Plan) Outlook {
 	o := Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
-		Damage: p.Damage, VerifyAt: p.VerifyAt,
+		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
 	}
 	for _, x := range p.Status.Clone().Indexes {
 		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(p.AppManaged, x.Name) && (o.StaleSince.IsZero() || x.StaleSince.Time().Before(o.StaleSince)) {

@@ -3,6 +3,7 @@ package upkeep
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -67,7 +68,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 			return rec, nil
 		}
 		return rec, []job.Measurement{m}
-	case !rec.Spec.Mutation.Builds() || rec.Spec.Column != "vec":
+	case !rec.Spec.Mutation.Builds() || !strings.HasPrefix(rec.Spec.Column, "vec"):
 		return rec, nil
 	}
 	rec, goal := rec.Clone(), rec.Spec.Goal

@@ -91,11 +91,11 @@ func TestAnIndexIsLeftAloneUntilTheApplicationStopsReplacingIt(t *testing.T) {
 	})
 }
 
-func TestWithFreshHandlesSuchATableIsCompacted(t *testing.T) {
+func TestWithFreshHandlesSuchATableIsMaintained(t *testing.T) {
 	play(t, func(w *world) {
 		w.withAppIndex(indextype.Inverted, 2, false)
 		w.keep(rule.Rule{Tables: "lake/t", FreshHandles: true})
-		w.expectMaintenance(3*hour, true, false)
+		w.expectMaintenance(3*hour, true, true)
 	})
 }
 
@@ -109,6 +109,9 @@ func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
 			})
 			w.keep(rule.Rule{Tables: "lake/t", FreshHandles: fresh})
 			w.expectMaintenance(3*hour, fresh, fresh)
+			if lines := w.show("t").Refusals(); !fresh && (len(lines) != 1 || !strings.Contains(lines[0], "Agno") || !strings.Contains(lines[0], "--fresh-handles")) {
+				t.Errorf("the refusals are %q", lines)
+			}
 		})
 	}
 }
@@ -140,7 +143,7 @@ func TestOptimizesFromBeforeTheJournalAreNoBuildsOfTheApplication(t *testing.T) 
 	})
 }
 
-func TestAnOptimizeThatWouldDoubleDistancesIsNotTried(t *testing.T) {
+func TestAnOptimizeDoublesDistancesAsTheApplicationsOwnDoes(t *testing.T) {
 	play(t, func(w *world) {
 		w.write("t", 1000)
 		w.index(lance.Index{Name: "vec_idx", Type: indextype.IVFPQ, Metric: lance.Cosine, FieldIDs: []int32{1}, Covers: roaring.BitmapOf(0)})
@@ -149,8 +152,8 @@ func TestAnOptimizeThatWouldDoubleDistancesIsNotTried(t *testing.T) {
 		})
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/t", OldestReader: readers.Lance(9, 0)})
-		w.expect(hour, "optimize t", 0)
-		if why := w.show("t").Undone(); !strings.HasSuffix(why, "--replace --recall 0.95") {
+		w.expect(hour, "optimize t", 1)
+		if why := w.show("t").Undone(); why != "" {
 			t.Errorf("the table says %q", why)
 		}
 	})

@@ -25,19 +25,37 @@ func (w *world) oldCosine(kind indextype.Type, r rule.Rule) {
 	w.wait(day)
 }
 
+// ourOldCosine is oldCosine with an index that a job has built, as earlier releases did for such a reader.
+func (w *world) ourOldCosine(r rule.Rule) {
+	measuring(w).scale = 2
+	w.fill(20)
+	w.ask(job.Submission{Column: "vec", IndexType: string(indextype.IVFSQ), Properties: map[string]string{"metric": "cosine"}})
+	w.ask(job.Submission{Mutation: mutation.Check, IndexName: "vec_idx"})
+	r.OldestReader = readers.Lance(13, 0)
+	w.keep(r)
+	w.wait(day)
+}
+
+func TestTheScaleOfTheApplicationsOwnIndexIsOnlyAWarning(t *testing.T) {
+	play(t, func(w *world) {
+		w.oldCosine(indextype.IVFSQ, aiming(0.96, "vec"))
+		v := w.show("t")
+		if len(w.builds()) > 0 || v.Condition != report.Healthy || len(v.Warnings) != 1 || !strings.Contains(v.Warnings[0], "2.0 times") {
+			t.Errorf("after %d builds the table is %s: %q", len(w.builds()), v.Condition, v.Warnings)
+		}
+	})
+}
+
 // The application may have tuned its thresholds to those distances, so they alone lead to no rebuild.
 func TestDistancesOfAnotherScaleAreLeftToAPerson(t *testing.T) {
 	play(t, func(w *world) {
-		w.oldCosine(indextype.IVFSQ, aiming(0.96, "vec"))
+		w.ourOldCosine(aiming(0.96, "vec"))
 		v := w.show("t")
 		if q := w.quality(); len(w.builds()) > 0 || v.Condition != report.Attention || strings.Contains(q.Problem(), "wrong rows") {
 			t.Errorf("after %d builds the table is %s: %+v", len(w.builds()), v.Condition, q)
 		}
 		advice, flags, _ := strings.Cut(v.Undone(), "run: lancemaster index create lake/t vec ")
 		printed := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace}
-		if _, err := w.submit(w.t.Context(), printed); err == nil {
-			w.t.Fatal("a plain rebuild is admitted")
-		}
 		_, err := fmt.Sscanf(flags, "--replace --recall %g", &printed.Recall)
 		if err != nil || printed.Recall != 0.96 || !strings.Contains(advice, "changes the application's scores") || !strings.Contains(advice, "upgrade LanceDB") {
 			w.t.Fatalf("the table says %q", v.Undone())
@@ -50,7 +68,7 @@ func TestDistancesOfAnotherScaleAreLeftToAPerson(t *testing.T) {
 
 func TestAnotherScaleOfATypeThatTheRuleNames(t *testing.T) {
 	play(t, func(w *world) {
-		w.oldCosine(indextype.IVFSQ, rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFSQ}}})
+		w.ourOldCosine(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFSQ}}})
 		if why := w.show("t").Undone(); !strings.Contains(why, "take its type and parameters out of the rule") {
 			t.Errorf("the table says %q", why)
 		}

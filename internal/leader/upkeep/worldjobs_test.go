@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -168,10 +169,10 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 		if rec.Spec.Mutation.Builds() {
 			d.Indexes = slices.DeleteFunc(d.Indexes, func(x lance.Index) bool { return x.Name == name })
 			x := lance.Index{Name: name, Type: rec.Spec.IndexType, FieldIDs: []int32{0}, DatasetVersion: before.Version}
-			if rec.Spec.Column == "vec" {
+			if strings.HasPrefix(rec.Spec.Column, "vec") {
 				x.FieldIDs, x.Metric = []int32{1}, lance.L2
 			}
-			if rec.Spec.Column == "vec" && w.engine != nil {
+			if strings.HasPrefix(rec.Spec.Column, "vec") && w.engine != nil {
 				x.Metric, x.TypeURL = metricOf(rec), "/lance.table.VectorIndexDetails"
 			}
 			d.Indexes = append(d.Indexes, x)

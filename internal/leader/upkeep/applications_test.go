@@ -1,0 +1,183 @@
+package upkeep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+var (
+	anythingLLM = []string{"text", "docSource", "docAuthor"}
+	memoryPro   = []string{"text", "category", "scope", "importance", "timestamp", "metadata"}
+)
+
+// withColumns calls the table's vector column as applications do, and adds others.
+func (w *world) withColumns(names ...string) {
+	w.edit(func(d *lance.Dataset) {
+		d.Fields[1].Name = "vector"
+		for _, name := range names {
+			d.Fields = append(d.Fields, lance.Field{ID: int32(len(d.Fields)), ParentID: lance.TopLevel, Name: name, LogicalType: "string"})
+		}
+	})
+}
+
+func (w *world) writtenBy(v readers.LanceVersion) {
+	w.locked(func() { w.history.Writers = []job.Writer{{Version: v, At: times.MillisOf(time.Now())}} })
+}
+
+func vectorRule(set ...string) rule.Rule {
+	return rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vector", Recall: 0.95, Set: set}}}
+}
+
+func (w *world) expectMetrics(want ...string) {
+	w.t.Helper()
+	var got []string
+	w.locked(func() {
+		for _, r := range w.done {
+			if r.Spec.Mutation.Builds() {
+				got = append(got, r.Spec.Properties()["metric"])
+			}
+		}
+	})
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("the builds have the metrics %q, want %q; next are %+v", got, want, w.show("t").Next)
+	}
+}
+
+func TestARecognizedApplicationGetsItsMetricAndItsFilters(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns(memoryPro...)
+		w.keep(vectorRule())
+		_, b := w.catchUp("s3://lake", nil)
+		w.wait(day)
+		w.expectMetrics("cosine")
+		if filters := w.builds()[0].Goal.Filters; !slices.Equal(filters, []string{"scope"}) || w.engine.checks > 0 {
+			t.Errorf("the index is for the filters %q, and was checked %d times", filters, w.engine.checks)
+		}
+		if apps := b.Report.Applications; len(apps) != 1 || apps[0].Name != "memory-lancedb-pro" || len(b.Report.Warnings) > 0 {
+			t.Errorf("the run reports %+v", b.Report)
+		}
+
+		w.keep(vectorRule("metric=dot"))
+		w.wait(day)
+		w.expectMetrics("cosine", "dot")
+		if warnings := w.show("t").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "send cosine and bypass the index") {
+			t.Errorf("the warnings are %q", warnings)
+		}
+	})
+}
+
+func TestOnlyOurIndexIsRebuiltForTheApplicationsMetric(t *testing.T) {
+	for _, ours := range []bool{true, false} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.withColumns()
+			if !ours {
+				w.foreign(indextype.IVFSQ)
+			}
+			w.keep(vectorRule())
+			w.wait(day)
+			w.withColumns(anythingLLM...)
+			w.wait(day)
+			if ours {
+				w.expectMetrics("l2", "cosine")
+			} else {
+				w.expectMetrics()
+			}
+		})
+	}
+}
+
+func TestACommandBuildsForTheApplicationsMetric(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns(anythingLLM...)
+		w.ask(job.Submission{Column: "vector"})
+		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vector", Properties: map[string]string{"metric": "l2"}})
+		w.expectMetrics("cosine", "l2")
+	})
+}
+
+func TestARuleGuessesNoMetricForALanceThatIgnoresIt(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(60)
+		w.withColumns()
+		w.writtenBy(readers.Lance(1, 0))
+		w.keep(vectorRule())
+		left := w.expectRun("s3://lake", map[string]int{"compact t": 1}).Report
+		if len(left.Attention) > 0 || len(left.Refused) != 1 || !strings.Contains(left.Refused[0].Waits, "--metric cosine") {
+			t.Fatalf("the run reports %+v", left)
+		}
+		w.keep(vectorRule("metric=l2"))
+		w.wait(day)
+		w.expectMetrics("l2")
+		if v := w.show("t"); v.Condition != report.Healthy || len(v.Warnings) > 0 {
+			t.Errorf("the table is %s: %q", v.Condition, v.Warnings)
+		}
+
+		w.keep(vectorRule()) // as earlier releases have left it
+		if warnings := w.show("t").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "--metric cosine") {
+			t.Errorf("the warnings are %q", warnings)
+		}
+	})
+}
+
+// With any vector index and unindexed rows, a query with a distance range fails in this Lance.
+func TestOnlyAnApplicationWithoutDistanceRangesGetsAnIndexOnNode015(t *testing.T) {
+	for _, c := range []struct{ columns, metrics []string }{{anythingLLM, []string{"cosine"}}, {}} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.withColumns(c.columns...)
+			w.writtenBy(readers.Lance(0, 22))
+			w.keep(vectorRule("metric=cosine"))
+			w.wait(day)
+			w.expectMetrics(c.metrics...)
+		})
+	}
+}
+
+func TestARunDoesNotFailForAnIndexThatTheApplicationCannotHave(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(60)
+		w.withColumns()
+		w.writtenBy(readers.Lance(0, 10))
+		w.keep(vectorRule("metric=l2"))
+		left := w.expectRun("s3://lake", map[string]int{"compact t": 1}).Report
+		if len(left.Attention) > 0 || len(left.Refused) != 1 {
+			t.Errorf("the run reports %+v", left)
+		}
+	})
+}
+
+func TestAnIndexThatCannotBeOptimizedIsRebuiltAsASafeType(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns()
+		w.foreign(indextype.IVFHNSWSQ)
+		w.write("t", 1000)
+		w.writtenBy(readers.Lance(0, 25))
+		w.keep(vectorRule())
+		left := w.expectRun("s3://lake", map[string]int{"replace t": 1}).Report
+		if len(left.Attention)+len(left.Refused) > 0 || !w.builds()[0].Goal.Choose {
+			t.Errorf("after %+v the run reports %+v", w.builds(), left)
+		}
+	})
+}
