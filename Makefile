@@ -275,17 +275,21 @@ $(BIN)/twins/vectordb-%/done:
 	touch '$@'
 
 # Each library has an environment of its own, since they need different versions of LanceDB.
-APPLICATIONS := typescript $(basename $(notdir $(wildcard internal/test/applications/requirements/*.txt)))
+APPLICATIONS := vectordb-0.4.20 $(addprefix node-,0.15.0 0.22.3 0.26.2 $(LANCEDB_NODE))
+APPLICATIONS += $(basename $(notdir $(wildcard internal/test/applications/requirements/*.txt)))
 
 .PHONY: applications
-applications: build pylance $(APPLICATIONS:%=$(BIN)/applications/%/done) ## LlamaIndex, LangChain, Agno and others on maintained tables; ONLY=regexp (npm)
-	'$(LANCEMASTER_PYTHON)' -B internal/test/applications/applications.py '$(BIN)/lancemaster' '$(BIN)/applications' --only '$(ONLY)'
+applications: build pylance $(APPLICATIONS:%=$(BIN)/applications/%/done) ## Real applications on maintained tables, beside untouched ones and a cron job; ONLY=regexp (npm)
+	LANCE_LOG=error '$(LANCEMASTER_PYTHON)' -B internal/test/applications/applications.py '$(BIN)/lancemaster' '$(BIN)/applications' --only '$(ONLY)'
 $(BIN)/applications/%/done: internal/test/applications/requirements/%.txt
 	python3 -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile --requirement '$<'
 	touch '$@'
-$(BIN)/applications/typescript/done:
-	npm install --silent --no-audit --no-fund --prefix '$(@D)' @lancedb/lancedb@$(LANCEDB_NODE)
+$(BIN)/applications/node-%/done:
+	npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)' @lancedb/lancedb@$*
+	touch '$@'
+$(BIN)/applications/vectordb-%/done:
+	npm install --silent --no-audit --no-fund --ignore-scripts --prefix '$(@D)' vectordb@$*
 	touch '$@'
 
 # The releases whose programs must keep working. They are built from the history, so a shallow clone will not do.

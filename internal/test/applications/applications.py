@@ -1,4 +1,4 @@
-"""Runs real libraries on maintained tables, each beside an untouched twin; see docs/contributing/testing.md."""
+"""Runs applications on maintained tables, beside untouched ones and a cron job; see docs/contributing/testing.md."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
@@ -21,6 +22,7 @@ from cases import CASES, LIBRARIES, RETENTION, Case
 from processes import PATIENCE, Failed, application
 from story import Story
 
+AT_ONCE = 3  # runs of lancemaster
 QUIET = {
     "AGNO_TELEMETRY": "false",
     "ANONYMIZED_TELEMETRY": "false",
@@ -40,10 +42,15 @@ def maintain(program: Path, folder: Path, case: Case, stories: list[Story]) -> N
     """Run the README's line. Where versions are to go, run it again once those that it replaced have expired."""
     for pause in [0, RETENTION + 1] if case.cleans else [0]:
         time.sleep(pause)
-        command = [program, "run", folder, *case.flags(), "--python", sys.executable, "-o", "json"]
+        command = [program, "run", folder, *case.flags(), "--python", sys.executable]
+        command += stories[0].flags if case.cron else ["-o", "json"]
         ran = subprocess.run(command, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
-        with folder.with_name("run.log").open("a") as log:
+        with folder.with_suffix(".log").open("a") as log:
             print(ran.stderr, ran.stdout, file=log)
+        if case.cron:
+            stories[0].status = ran.returncode
+            stories[0].output = (ran.stderr + ran.stdout).replace(str(folder), "FOLDER")
+            return
         if ran.returncode:
             raise Failed(f"lancemaster run has the exit status {ran.returncode}: {ran.stderr}")
         for job in json.loads(ran.stdout)["jobs"]:
@@ -60,13 +67,14 @@ def advance(story: Story, steps: Iterator[None]) -> str:
         print(f"ok   {story.name}: {story.summary()}", flush=True)
         return "passed"
     except Failed as failure:
-        print(f"FAIL {story.name}, after {dict(story.jobs)}: {failure}", flush=True)
+        print(f"FAIL {story.name}, after run {story.runs}: {failure}{story.complaints()}", flush=True)
         return "failed"
     return ""
 
 
-def play(program: Path, folder: Path, case: Case, stories: list[Story]) -> int:
+def play(program: Path, case: Case, stories: list[Story]) -> int:
     """Play stories in step, so that one run maintains all their tables. Return how many have passed."""
+    folder = stories[0].kept.parents[0 if case.cron else 1]
     playing = [(story, story.play()) for story in stories]
     passed = 0
     with ThreadPoolExecutor() as pool:
@@ -78,7 +86,7 @@ def play(program: Path, folder: Path, case: Case, stories: list[Story]) -> int:
                 if playing:
                     maintain(program, folder, case, stories)
             except Failed as failure:
-                print(f"FAIL {case.name}: {failure}", flush=True)
+                print(f"FAIL {stories[0].name if case.cron else case.name}: {failure}", flush=True)
                 break
     return passed
 
@@ -99,17 +107,14 @@ def main() -> None:
     passed = 0
     with ExitStack() as stack:
         apps = {
-            lib: stack.enter_context(application(root / f"{lib.name}.log", *lib.command(args.environments / lib.name)))
+            lib: stack.enter_context(application(root / f"{lib.name}.log", *lib.command(args.environments)))
             for lib in dict.fromkeys(lib for _, lib in chosen)
         }
         for case in CASES:
-            kept, twins = (root / case.name / side for side in ("kept", "twins"))
-            stories = [
-                Story(lib, case, kept / lib.name / "items.lance", twins / lib.name / "items.lance", apps[lib])
-                for c, lib in chosen
-                if c == case
-            ]
-            passed += play(args.program, kept, case, stories)
+            stories = [Story(lib, case, root / case.name, apps[lib]) for c, lib in chosen if c == case]
+            groups = [[story] for story in stories] if case.cron else [stories] * bool(stories)
+            with ThreadPoolExecutor(AT_ONCE) as pool:
+                passed += sum(pool.map(partial(play, args.program, case), groups))
     print(f"applications: {passed} passed, {len(chosen) - passed} failed")
     if passed < len(chosen):
         sys.exit(f"tables and logs are in {root}")

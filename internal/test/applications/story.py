@@ -1,82 +1,129 @@
-"""What one application does with two copies of a table: one that is maintained, and its untouched twin."""
+"""What one application does with the copies of a table: ours, its untouched twin, and one under a cron job."""
 
 from __future__ import annotations
 
+import shutil
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
-from statistics import mean
+from textwrap import indent
 from typing import Any
 
 from cases import Case, Library
-from libraries.embedding import embed
+from layout import Layout
+from libraries.embedding import vector
 from processes import Failed
+from quality import Hits, Quality
 
 ADDS = 55  # of one row between two runs: a compaction is due at 50 fragments
-QUERIES = 5  # of each kind after each run
+QUERIES = 5  # of each kind in a measurement
+VAGUE_QUERIES = 10  # from unrelated to a good match
 LIMIT = 10
 KINDS = 20
 WORDS = 700
-RECALL = 0.9  # the target of 0.95, less the error of some 200 neighbours
-SCORE_ERROR = 0.05  # on average, as a share of the twin's score; quantized indexes estimate distances
 
 
 @dataclass
 class Story:
     library: Library
     case: Case
-    kept: Path
-    twin: Path
+    folder: Path
     app: Callable[..., Any]
 
     def __post_init__(self) -> None:
         self.name = f"{self.case.name}-{self.library.name}"
+        self.profile = self.library.profile
+        self.kept, self.twin, self.cron = (
+            self.folder / side / self.library.name / "items.lance" for side in ("kept", "twins", "cron")
+        )
+        self.copies = [self.twin, self.kept, *[self.cron] * self.case.cron]
+        self.quality: dict[str, Quality] = defaultdict(Quality)  # by the names that measure() gets
         self.dice = Random(self.name)
         self.texts: dict[str, str] = {}  # what the table must hold, by id
         self.written = 0
-        self.jobs: Counter[str] = Counter()  # committed, by kind
-        self.found: dict[str, list[bool]] = defaultdict(list)  # for each hit on the twin, by kind of search
-        self.score_errors: list[float] = []
+        self.runs = 0
+        self.jobs: Counter[str] = Counter()  # committed, by kind; only without a cron job
+        self.status = 0  # of the last run; only with a cron job
+        self.output = ""
+        self.faults: dict[str, list[str]] = {}  # that let the story go on, by the output of their run
+        self.flags: list[str] = []  # that a run has asked for
+        self.cron_failures = 0
         self.searches_text = self.library.hybrid and self.case.hybrid
 
     def play(self) -> Iterator[None]:
         """Use the tables, and yield whenever maintenance is to run."""
-        self.both("create", documents=[self.document() for _ in range(self.case.rows)])
+        self.create()
         if self.case.recipe:
-            self.both("follow", recipe=self.library.recipe(), who="reader")
+            self.everywhere("follow", recipe=self.library.recipe(), who="reader")
         else:  # the recipe must also cure a first hybrid search that comes after a compaction
             self.hybrid()
             self.compare()
         # A write moves the handle to the newest version, so each kind of write has to come first once.
         writes = [self.hybrid] * self.searches_text + [self.delete, self.upsert, self.add]
         for turn, first in enumerate(writes):
-            if first == self.hybrid or turn == 0:
-                self.restart()  # some libraries build their full-text index once after a start
+            if turn % 2 == 0:
+                self.restart()  # some applications build their full-text index once after a start, or optimize
             for _ in range(ADDS):
                 self.add()
             yield
-            self.check_handles(first_run=turn == 0)
+            self.runs += 1
+            needs_flag = False
+            if self.case.cron:
+                needs_flag = self.compare_with_cron()
+                self.measure_restarted()
+            self.check_handles()
             self.compare()
             for write in [first, *writes]:
                 write()
-            self.compare_searches(measure=True)  # now with the index
+            self.measure(ours=self.kept, **{"cron": self.cron} if self.case.cron else {})  # now with the index
+            if needs_flag:
+                self.flags = [self.library.flag]
+                self.restart()
         self.compare()
         self.check_quality()
-        self.check_jobs()
+        self.check_indexes()
+        if not self.case.cron:
+            self.check_jobs()
+        if self.faults:
+            raise Failed(f"no harm was done ({self.summary()}), but")
 
     def summary(self) -> str:
-        recall = ", ".join(f"{mean(found):.2f} {name}" for name, found in self.found.items())
-        return f"recall {recall}; scores off by {mean(self.score_errors or [0]):.1%}; jobs {dict(self.jobs)}"
+        ours = self.quality["ours"]
+        if not self.case.cron:
+            return f"{ours}; jobs {dict(self.jobs)}"
+        failures = f" and {self.cron_failures} failed calls" * bool(self.cron_failures)
+        flags = "".join(f"; needs {flag}" for flag in self.flags)
+        cron = f"cron has a recall of {self.quality['cron'].recall():.2f}{failures}"
+        return f"{self.quality['restarted']}; after writes, recall {ours.recall():.2f}{flags}; {cron}"
 
-    def both(self, method: str, **arguments: Any) -> tuple[Any, Any]:
-        return self.call(method, self.twin, **arguments), self.call(method, self.kept, **arguments)
+    def complaints(self) -> str:
+        """List the faults of all runs, and what the first of those runs has printed."""
+        faults = [f"\n  {fault}" for found in self.faults.values() for fault in found]
+        return "".join(faults) + "".join(
+            f"\n{indent(output.strip(), '  | ', bool)}" for output in list(self.faults)[:1]
+        )
+
+    def fault(self, what: str) -> None:
+        self.faults.setdefault(self.output, []).append(f"run {self.runs} {what}")
 
     def call(self, method: str, table: Path, **arguments: Any) -> Any:
-        if self.library.name == "typescript" and method in ("search", "hybrid", "uses_index"):
-            arguments["vector"] = embed(arguments.get("text", ""))
+        """Call the application. The cron job may break its handle, which is no fault of ours: it restarts then."""
+        if self.profile and method in ("search", "hybrid", "uses_index"):
+            text = arguments["text"] if method == "hybrid" else arguments.pop("text", "")
+            arguments["vector"] = vector(text, self.profile.unit, arguments.pop("relevance", 1))
+        try:
+            return self.app(method, table, **arguments)
+        except Failed:
+            if table != self.cron:
+                raise
+        self.cron_failures += 1
+        self.app("open", table)
         return self.app(method, table, **arguments)
+
+    def everywhere(self, method: str, **arguments: Any) -> list[Any]:
+        return [self.call(method, table, **arguments) for table in self.copies]
 
     def document(self, key: str = "") -> dict[str, Any]:
         self.written += 1
@@ -84,37 +131,44 @@ class Story:
         kind = f"k{self.written % KINDS:02}"
         self.texts[key] = f"{key} {kind} w{self.written % WORDS} v{self.written}"
         document: dict[str, Any] = {"id": key, "kind": kind, "text": self.texts[key]}
-        if self.library.name == "typescript":
-            document["vector"] = embed(self.texts[key])
+        if self.profile:
+            document["vector"] = vector(self.texts[key], self.profile.unit)
         return document
 
+    def create(self) -> None:
+        """Create one table and copy it, so that the application's own indexes are trained alike."""
+        self.call("create", self.twin, documents=[self.document() for _ in range(self.library.rows or self.case.rows)])
+        for table in self.copies[1:]:
+            shutil.copytree(self.twin, table)
+        self.everywhere("open")
+
     def restart(self) -> None:
-        if self.case.recipe:
-            self.both("follow", recipe=self.library.recipe())
+        if self.case.recipe or self.flags:
+            self.everywhere("follow", recipe=self.library.recipe())
         else:
-            self.both("open")
+            self.everywhere("open")
 
     def add(self) -> None:
-        self.both("add", documents=[self.document()])
+        self.everywhere("add", documents=[self.document()])
 
     def recent_key(self) -> str:
         """Choose a row of the small fragments that the last run could compact."""
         return self.dice.choice(list(self.texts)[-ADDS // 2 :])
 
     def upsert(self) -> None:
-        self.both("upsert", document=self.document(self.recent_key()))
+        self.everywhere("upsert", document=self.document(self.recent_key()))
 
     def delete(self) -> None:
         for key in self.recent_key(), next(iter(self.texts)):
             del self.texts[key]
-            self.both("delete", key=key)
+            self.everywhere("delete", key=key)
 
     def hybrid(self) -> None:
         """Search for a word that only one row has. Ranks are fused, so the other hits may differ."""
         if not self.searches_text:
             return
         for text in next(iter(self.texts.values())), next(reversed(self.texts.values())):
-            twin, kept = self.both("hybrid", text=text.split()[-1], limit=LIMIT)
+            twin, kept, *_ = self.everywhere("hybrid", text=text.split()[-1], limit=LIMIT)
             self.check_hits("hybrid", twin, kept)
             if text not in dict(kept):
                 raise Failed(f"a hybrid search misses {text!r}: {kept}, and {twin} on the twin")
@@ -125,44 +179,98 @@ class Story:
                 raise Failed(f"the {'fresh' if fresh else 'open'} handle has other rows than were written")
         self.compare_searches()
 
-    def compare_searches(self, measure: bool = False, who: str = "") -> None:
-        for _ in range(QUERIES if measure else 1):
-            for name, kind in ("unfiltered", ""), ("filtered", f"k{self.dice.randrange(KINDS):02}"):
-                twin, kept = self.both("search", text=str(self.dice.random()), limit=LIMIT, kind=kind, who=who)
-                self.check_hits(name, twin, kept, kind)
-                if measure:
-                    scores = dict(kept)
-                    self.found[name] += [text in scores for text, _ in twin]
-                    self.score_errors += [abs(scores[text] / score - 1) for text, score in twin if scores.get(text)]
+    def queries(self) -> Iterator[tuple[str, dict[str, Any]]]:
+        yield "unfiltered", self.query()
+        if not self.profile or self.profile.filter:
+            yield "filtered", self.query(kind=f"k{self.dice.randrange(KINDS):02}")
+
+    def query(self, **options: Any) -> dict[str, Any]:
+        return {"text": str(self.dice.random()), "limit": LIMIT, "kind": "", **options}
+
+    def compare_searches(self, who: str = "") -> None:
+        for name, query in self.queries():
+            twin, kept = (self.call("search", table, who=who, **query) for table in (self.twin, self.kept))
+            self.check_hits(name, twin, kept, query["kind"])
+
+    def measure_restarted(self) -> None:
+        """Search a copy that has no new rows. Beside unindexed rows, Lance computes all distances again."""
+        copy = self.folder / f"after-run-{self.runs}" / self.library.name / self.kept.name
+        shutil.copytree(self.kept, copy)
+        self.call("open", copy)
+        self.measure(restarted=copy)
+        shutil.rmtree(copy)
+
+    def measure(self, **tables: Path) -> None:
+        queries = [query for _ in range(QUERIES) for query in self.queries()]
+        if self.profile and self.profile.threshold:
+            queries += [("vague", self.query(relevance=(n + 0.5) / VAGUE_QUERIES)) for n in range(VAGUE_QUERIES)]
+        for name, query in queries:
+            twin = self.call("search", self.twin, **query)
+            approximate = self.profile and self.profile.has_vector_index()
+            exact = self.call("search", self.twin, exact=True, **query) if approximate else twin
+            self.quality["twin"].add(name, exact, twin)
+            for side, table in tables.items():
+                hits = self.call("search", table, **query)
+                self.quality[side].add(name, exact, hits)
+                if table != self.cron:
+                    self.check_hits(name, twin, hits, query["kind"])
 
     def check_quality(self) -> None:
-        if min(map(mean, self.found.values())) < RECALL or mean(self.score_errors or [0]) > SCORE_ERROR:
-            raise Failed(f"searches are worse than on the twin: {self.summary()}")
+        twin = self.quality["twin"]
+        for side in ["ours", *["restarted"] * self.case.cron]:
+            if not self.quality[side].is_as_good_as(twin):
+                raise Failed(f"searches are not good enough ({side}): {self.quality[side]}. The twin has {twin}")
 
-    def check_hits(self, name: str, twin: list[Any], kept: list[Any], kind: str = "") -> None:
+    def check_hits(self, name: str, twin: Hits, kept: Hits, kind: str = "") -> None:
         texts = [text for text, _ in kept]
         wrong = [text for text in texts if self.texts.get(text.split()[0]) != text or kind not in text]
-        postfiltered = kind and self.library.name == "agno"
-        if wrong or len(set(texts)) != len(texts) or (len(kept) < len(twin) and not postfiltered):
+        postfiltered = kind and (self.profile.postfilter_limit if self.profile else self.library.name == "agno")
+        too_few = len(kept) < len(twin) and not postfiltered and name != "vague"
+        if wrong or len(set(texts)) != len(texts) or too_few:
             raise Failed(f"a {name} search finds {kept}, and {twin} on the twin")
 
-    def check_handles(self, first_run: bool) -> None:
+    def compare_with_cron(self) -> bool:
+        """Run the cron job, and check that our run has done as much. Return whether it needs a flag for that."""
+        if self.status:
+            self.fault(f"has the exit status {self.status}")
+        if self.runs == 1 and self.library.known and self.library.title not in self.output:
+            self.fault(f"does not recognize {self.library.title}")
+        self.call("cron", self.cron)
+        shortfalls = Layout.of(self.kept).shortfalls(Layout.of(self.cron), self.runs, self.library.optimizes)
+        if shortfalls and self.library.flag and not self.flags:
+            # The advice for open handles names the flag after any run, so it has to stand beside the task.
+            if not any(self.library.flag in line and "compact" in line for line in self.output.splitlines()):
+                self.fault(f"does not name {self.library.flag}")
+            return True
+        if shortfalls:
+            self.fault(f"does less than the cron job: {', '.join(shortfalls)}")
+        return False
+
+    def check_handles(self) -> None:
         """Only with the recipe does an open handle get the new index, also one that never writes."""
         if self.case.recipe:
             for who in "", "reader":
                 if not self.call("uses_index", self.kept, who=who):
                     raise Failed(f"the {who or 'writer'} does not use the index, though it follows the recipe")
             self.compare_searches(who="reader")
-        elif first_run and self.library.stale and self.call("uses_index", self.kept):
+        elif self.runs == 1 and self.library.stale and self.call("uses_index", self.kept):
             raise Failed("the open handle uses the index without the recipe, so the manual is out of date")
+
+    def check_indexes(self) -> None:
+        """The line asks for one vector index, which the application's own query must use."""
+        kept, twin = Layout.of(self.kept), Layout.of(self.twin)
+        built = kept.vector_indexes()
+        same_others = kept.indexes.keys() - built == twin.indexes.keys() - twin.vector_indexes()
+        if len(built) > 1 or (self.library.indexable and not built) or not same_others:
+            raise Failed(f"the table has the indexes {list(kept.indexes)}, and its twin {list(twin.indexes)}")
+        if built and not self.call("uses_index", self.kept):
+            raise Failed("the application does not use the index, even after its writes")
 
     def check_jobs(self) -> None:
         replaced = self.library.replaces_index and self.searches_text
         due = {"OPTIMIZE": True, "COMPACT": not replaced or self.case.recipe, "CLEANUP": self.case.cleans}
         if idle := [kind for kind, needed in due.items() if needed and not self.jobs[kind]]:
             raise Failed(f"the story proves nothing: no {', '.join(idle)} among {dict(self.jobs)}")
-        if not self.call("uses_index", self.kept):
-            raise Failed("the application does not use the index, even after its writes")
         if self.case.cleans and versions(self.kept) >= ADDS:
             raise Failed(f"{versions(self.kept)} versions remain after the retention")
 

@@ -47,6 +47,10 @@ class Adapter:
         exec(recipe, variables)
         self.store = variables.get("table", variables["store"])
 
+    def cron(self) -> None:
+        """Do what a user would put into cron instead of lancemaster."""
+        lancedb.connect(self.uri).open_table(self.name).optimize()
+
     def texts(self, fresh: bool) -> list[str]:
         table = lancedb.connect(self.uri).open_table(self.name) if fresh else self.handle()
         return sorted(self.text_of(row) for row in table.to_arrow().drop_columns("vector").to_pylist())

@@ -33,7 +33,7 @@ class LangChain(Adapter):
         self.store = LanceDB(uri=self.uri, table_name=self.name, embedding=self.embedder, mode="append")
 
     def add(self, documents: list[Document]) -> None:
-        metadata = [{"kind": d["kind"]} for d in documents]
+        metadata = [{"kind": d["kind"], "source": d["id"]} for d in documents]  # its loaders name a source
         self.store.add_texts([d["text"] for d in documents], metadata, [d["id"] for d in documents])
 
     def upsert(self, document: Document) -> None:
