@@ -51,7 +51,11 @@ func (s *Store) BeginFlush() (finish func() error) {
 	s.update(func() { s.frozen, s.mem = frozen, memtable{} })
 	return func() error {
 		defer s.flushing.Unlock()
-		if err := s.db.Update(func(tx *bbolt.Tx) error { return frozen.writeTo(tx, cluster.Level >= packLevel) }); err != nil {
+		err := s.db.Update(func(tx *bbolt.Tx) error {
+			s.db.AllocSize = growth(tx.Size())
+			return frozen.writeTo(tx, cluster.Level >= packLevel)
+		})
+		if err != nil {
 			s.failed = fmt.Errorf("cannot write the state file: %w", err)
 			return s.failed
 		}

@@ -73,6 +73,9 @@ func Open(path string) (*Store, error) {
 	return s, nil
 }
 
+// growth is by how much a state file of some size is extended. bbolt's 16 MB would be most of a copy of a small folder of tables.
+func growth(size int64) int { return int(min(max(size/4, 32<<10), 16<<20)) }
+
 func openFile(path string) (s *Store, err error) {
 	// bbolt panics on some damaged files instead of returning an error. Reading beyond the end of a truncated file
 	// faults, which would end the process without a message.
@@ -104,6 +107,7 @@ func openFile(path string) (s *Store, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("cannot open the state file: %w", err)
 	}
+	db.AllocSize = growth(0)
 	s = &Store{db: db}
 	if err := s.prepare(); err != nil {
 		return nil, errors.Join(err, db.Close())
