@@ -20,8 +20,8 @@ type Expiry struct {
 const (
 	// expirySamples is how many of the versions that go are read, and how many of those that stay.
 	expirySamples = 500
-	// orphanAge is when Lance removes a file that no version has.
-	orphanAge = 7 * 24 * time.Hour
+	// OrphanAge is when a cleanup removes a file that no version has.
+	OrphanAge = 7 * 24 * time.Hour
 )
 
 // Expiring says what a cleanup at some time would remove, if it keeps versions for so long.
@@ -48,7 +48,7 @@ func (r *Reader) Expiring(ctx context.Context, locator string, options map[strin
 		e.Versions, e.Spared = int64(len(going)), int64(len(staying))
 		released, err1 := s.unitsOf(ctx, going)
 		kept, err2 := s.unitsOf(ctx, staying, s.manifests[old:])
-		orphaned := at.Add(-max(keep, orphanAge))
+		orphaned := at.Add(-max(keep, OrphanAge))
 		for _, f := range slices.Concat(s.files, transactions) {
 			if u := unit(f.path); !kept[u] && (released[u] || f.modified.Before(orphaned)) {
 				e.Bytes += f.size

@@ -7,8 +7,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -20,6 +22,8 @@ type Loss struct {
 	Partial bool     // some files were not looked for
 	// Unused are the bytes of the files that were listed on the way, and that the newest version does not need.
 	Unused int64
+	// UnusedAt is when the newest of them was written.
+	UnusedAt time.Time
 	// Unsized are the bytes of its own data files whose size an old writer did not note.
 	Unsized int64
 }
@@ -54,7 +58,7 @@ func (r *Reader) missing(ctx context.Context, in folder, scheme string, options 
 	if err != nil {
 		return l, err
 	}
-	l.Unused = own.unused(o.refs)
+	l.Unused, l.UnusedAt = own.unused(o.refs)
 	sources, absent := r.sources(ctx, o, scheme, options, most), map[ref]string{}
 	for _, f := range o.refs {
 		listed, path := own, f.path
@@ -120,26 +124,29 @@ func sameKind(a, b string) bool {
 type listedFiles struct {
 	sizes map[string]int64 // by path; the folder of an index segment has one, too
 	cut   map[string]bool  // folders that have more files
+	files []entry
 }
 
-func (l listedFiles) unused(refs []ref) (bytes int64) {
+func (l listedFiles) unused(refs []ref) (bytes int64, newest time.Time) {
 	needed := map[string]bool{}
 	for _, f := range refs {
 		needed[unit(f.path)] = needed[unit(f.path)] || !f.borrowed
 	}
-	for path, size := range l.sizes {
-		if size != math.MaxInt64 && !needed[unit(path)] {
-			bytes += size
+	for _, f := range l.files {
+		if !needed[unit(f.path)] {
+			bytes += f.size
+			newest = times.Later(newest, f.modified)
 		}
 	}
-	return bytes
+	return bytes, newest
 }
 
-// listNeeded lists the folders that hold the wanted files. Each other one would cost a request for nothing.
+// listNeeded lists the folders that hold the wanted files. In an object store, each other one would cost a request for nothing.
 func listNeeded(ctx context.Context, in folder, refs []ref, wanted func(ref) bool, most int) (listedFiles, error) {
-	listed := listedFiles{map[string]int64{}, map[string]bool{}}
+	listed := listedFiles{sizes: map[string]int64{}, cut: map[string]bool{}}
+	_, onDisk := in.(dir)
 	for _, sub := range []string{dataDir, deletionsDir, indicesDir} {
-		if !slices.ContainsFunc(refs, func(f ref) bool { return wanted(f) && folderOf(f.path) == sub }) {
+		if !onDisk && !slices.ContainsFunc(refs, func(f ref) bool { return wanted(f) && folderOf(f.path) == sub }) {
 			continue
 		}
 		seen := 0
@@ -148,6 +155,7 @@ func listNeeded(ctx context.Context, in folder, refs []ref, wanted func(ref) boo
 				listed.sizes[unit(f.path)] = math.MaxInt64
 			}
 			seen++
+			listed.files = append(listed.files, f)
 			listed.sizes[f.path], listed.cut[sub] = f.size, seen >= most
 			return seen < most
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // cleanup removes old versions once a day, if there can be some. It is overdue when it has missed a turn.
@@ -17,8 +18,11 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	// The last cleanup may have kept versions for open handles, which the rule has released since.
 	released := p.Rule.FreshHandles && !last.IsZero() && p.Rule.UpdatedAt.Time().After(last)
 	cleanedUp := !last.IsZero() && p.Written.Before(cleaned) && !released
-	if !p.Rule.Allows(mutation.Cleanup) || p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
+	if !p.Rule.Allows(mutation.Cleanup) {
 		return nil, false
+	}
+	if p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
+		return p.orphans(keep), false
 	}
 	every := min(24*time.Hour, time.Duration(keep))
 	c := Chore{
@@ -35,6 +39,26 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	case !p.FirstWritten.IsZero():
 		c.At = times.MillisOf(p.FirstWritten.Add(time.Duration(keep)))
 	}
-	c.notBefore(p.Record.CleanupFrom(p.Rule, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), "a table's first cleanup waits a day")
+	p.delayFirst(&c)
 	return []Chore{c}, c.At != 0 && p.Now.Sub(c.At.Time()) > every
+}
+
+// orphans is the cleanup of a table that has no version to remove, but files that have expired since its last one.
+func (p *planner) orphans(keep times.Duration) []Chore {
+	expired := p.Loss.UnusedAt.Add(max(time.Duration(keep), lance.OrphanAge))
+	if p.Loss.UnusedAt.IsZero() || expired.After(p.Now) || p.last(mutation.Cleanup).After(expired) {
+		return nil
+	}
+	c := Chore{
+		Mutation: mutation.Cleanup, Text: "remove files that no version needs", Reason: "the table has files of failed writes", OlderThan: keep,
+	}
+	p.delayFirst(&c)
+	return []Chore{c}
+}
+
+// FirstCleanupWaits is why a cleanup with the default retention is not due on a table's first day.
+const FirstCleanupWaits = "a table's first cleanup waits a day"
+
+func (p *planner) delayFirst(c *Chore) {
+	c.notBefore(p.Record.CleanupFrom(p.Rule, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), FirstCleanupWaits)
 }

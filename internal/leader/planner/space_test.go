@@ -175,3 +175,27 @@ func TestAChargeLastsAsLongAsTheReplacedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestOrphansOfATableWithOneVersionGetOneCleanup(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	ago := func(days int) time.Time { return now.AddDate(0, 0, -days) }
+	for name, c := range map[string]struct {
+		orphaned, cleaned time.Time
+		due               bool
+	}{
+		"there is none":                {},
+		"it is young":                  {orphaned: ago(6)},
+		"it has expired":               {orphaned: ago(9), due: true},
+		"the last cleanup came sooner": {orphaned: ago(9), cleaned: ago(3), due: true},
+		"a cleanup has left it":        {orphaned: ago(9), cleaned: ago(1)},
+	} {
+		plan := For(Input{
+			Rule: &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(time.Hour), Never: []string{"VERIFY"}}, Settings: job.NewLive().Settings(),
+			Level: job.CurrentLevel, Manifest: &lance.Dataset{Version: 1, Timestamp: ago(30)}, Now: now, Evidence: Evidence{Loss: lance.Loss{UnusedAt: c.orphaned}},
+			Record: &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: times.MillisOf(c.cleaned)}}},
+		})
+		if due := len(plan.Tasks) == 1 && plan.Tasks[0].Due(now); due != c.due {
+			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
+		}
+	}
+}
