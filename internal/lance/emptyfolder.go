@@ -19,7 +19,7 @@ const maxLeftovers = 100_000
 var asideName = regexp.MustCompile(`^\.(.+)\.[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\.aside$`)
 
 // inUseMarkers show that a namespace manages a folder, or that it is a database.
-var inUseMarkers = []string{".lance-reserved", deregisteredName, registryName, ".lancemaster"}
+var inUseMarkers = []string{".lance-reserved", deregisteredName, registryName, JournalName}
 
 // IsEmptyFolder reports whether a locator is a local NAME.lance folder that holds neither a manifest nor other tables.
 // LanceDB lists it as a table and then fails to open it.

@@ -46,7 +46,8 @@ type ref struct {
 	index    string // the name of the index that it is of
 	borrowed bool   // it is in a base
 	base     uint64
-	size     int64 // of a data file; 0: not noted
+	size     int64  // of a data file; 0: not noted
+	fieldIDs string // of a data file, as packed varints
 }
 
 // Operations of a transaction.
@@ -194,6 +195,7 @@ func (o *outliner) fragment(f fields) {
 		data := o.fields(v)
 		o.add(dataDir+data.text(1), "", data, 7)
 		o.refs[len(o.refs)-1].size = signed(data.number(6))
+		o.refs[len(o.refs)-1].fieldIDs = data.text(2)
 	}
 	for _, v := range f[3] {
 		if d := o.fields(v); d[inlineDeletions] == nil {

@@ -58,6 +58,9 @@ func (p place) child(name string) place {
 	return place{folder: p.in(name), locator: uri.Below(p.locator, name), around: p.around}
 }
 
+// JournalName is that of a folder's journal. It holds no tables, and may be closed to whoever searches.
+const JournalName = ".lancemaster"
+
 // search walks folders, many at once.
 type search struct {
 	Effort
@@ -196,7 +199,7 @@ func (s *search) descend(ctx context.Context, p place, listed page) (more []plac
 		more = append(more, place{folder: p.folder, locator: p.locator, from: listed.next, around: p.around, top: true})
 	}
 	for _, name := range listed.names {
-		if name != registryName && !asideName.MatchString(name) {
+		if name != registryName && name != JournalName && !asideName.MatchString(name) {
 			more = append(more, p.child(name))
 		}
 	}

@@ -26,6 +26,18 @@ type fragment struct {
 	segments []int // positions in the dataset's indexes
 }
 
+// leastSaving is the share of a table for which its large fragments are rewritten to free space.
+const leastSaving = 0.02
+
+// CompactionSaves reports whether a compaction and a cleanup would make a table smaller. Small fragments may gain much more
+// than the estimate, which knows nothing of compression.
+func CompactionSaves(d *lance.Dataset, s lance.Space) bool {
+	saved := s.DeletedRows + s.Overhead
+	worth := float64(saved) >= leastSaving*float64(s.Live) || Of(d).SmallFragments > 1
+	merges := NextCompaction(d).Saves > 0 || slices.ContainsFunc(d.Fragments, worn)
+	return s.Pinned <= saved && (worth && merges || s.DroppedColumns && len(d.Fragments) > 1)
+}
+
 // NextCompaction predicts the next compaction of a table.
 func NextCompaction(d *lance.Dataset) Compaction {
 	all := describe(d)
