@@ -92,6 +92,13 @@ struct TLanceIndexJobDispatch {
    * own create_index or optimize has, too, get a warning in place of a refusal.
    */
   20020: optional bool by_name
+  /** COMPACT: somebody is freeing space, so the job may use the disk's reserve. */
+  20021: optional bool reclaim
+  /**
+   * CLEANUP: remove the files that no version names, once none of them was written
+   * for so long. Absent: each goes after 7 days.
+   */
+  20022: optional i64 orphan_age_ms
 }
 
 /**

@@ -77,6 +77,10 @@ var _ = shared.GoUnusedProtection__
 //   - ByName: A person has asked for this job, and no rule. Faults that the oldest reader's
 //
 // own create_index or optimize has, too, get a warning in place of a refusal.
+//   - Reclaim: COMPACT: somebody is freeing space, so the job may use the disk's reserve.
+//   - OrphanAgeMs: CLEANUP: remove the files that no version names, once none of them was written
+//
+// for so long. Absent: each goes after 7 days.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -118,6 +122,8 @@ type TLanceIndexJobDispatch struct {
 	IntegrityJSON        *string           `thrift:"integrity_json,20018" db:"integrity_json" json:"integrity_json,omitempty"`
 	UndoesJSON           *string           `thrift:"undoes_json,20019" db:"undoes_json" json:"undoes_json,omitempty"`
 	ByName               *bool             `thrift:"by_name,20020" db:"by_name" json:"by_name,omitempty"`
+	Reclaim              *bool             `thrift:"reclaim,20021" db:"reclaim" json:"reclaim,omitempty"`
+	OrphanAgeMs          *int64            `thrift:"orphan_age_ms,20022" db:"orphan_age_ms" json:"orphan_age_ms,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -402,6 +408,24 @@ func (p *TLanceIndexJobDispatch) GetByName() bool {
 	}
 	return *p.ByName
 }
+
+var TLanceIndexJobDispatch_Reclaim_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetReclaim() bool {
+	if !p.IsSetReclaim() {
+		return TLanceIndexJobDispatch_Reclaim_DEFAULT
+	}
+	return *p.Reclaim
+}
+
+var TLanceIndexJobDispatch_OrphanAgeMs_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetOrphanAgeMs() int64 {
+	if !p.IsSetOrphanAgeMs() {
+		return TLanceIndexJobDispatch_OrphanAgeMs_DEFAULT
+	}
+	return *p.OrphanAgeMs
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -508,6 +532,14 @@ func (p *TLanceIndexJobDispatch) IsSetUndoesJSON() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetByName() bool {
 	return p.ByName != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetReclaim() bool {
+	return p.Reclaim != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetOrphanAgeMs() bool {
+	return p.OrphanAgeMs != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -932,6 +964,26 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20020:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20020(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20021:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20021(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20022:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20022(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1406,6 +1458,24 @@ func (p *TLanceIndexJobDispatch) ReadField20020(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20021(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20021: ", err)
+	} else {
+		p.Reclaim = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20022(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20022: ", err)
+	} else {
+		p.OrphanAgeMs = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1526,6 +1596,12 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20020(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20021(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20022(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2137,6 +2213,36 @@ func (p *TLanceIndexJobDispatch) writeField20020(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20021(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetReclaim() {
+		if err := oprot.WriteFieldBegin(ctx, "reclaim", thrift.BOOL, 20021); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20021:reclaim: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.Reclaim)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.reclaim (20021) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20021:reclaim: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20022(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetOrphanAgeMs() {
+		if err := oprot.WriteFieldBegin(ctx, "orphan_age_ms", thrift.I64, 20022); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20022:orphan_age_ms: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.OrphanAgeMs)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.orphan_age_ms (20022) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20022:orphan_age_ms: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2396,6 +2502,22 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.ByName) != (*other.ByName) {
+			return false
+		}
+	}
+	if p.Reclaim != other.Reclaim {
+		if p.Reclaim == nil || other.Reclaim == nil {
+			return false
+		}
+		if (*p.Reclaim) != (*other.Reclaim) {
+			return false
+		}
+	}
+	if p.OrphanAgeMs != other.OrphanAgeMs {
+		if p.OrphanAgeMs == nil || other.OrphanAgeMs == nil {
+			return false
+		}
+		if (*p.OrphanAgeMs) != (*other.OrphanAgeMs) {
 			return false
 		}
 	}

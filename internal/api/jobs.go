@@ -131,14 +131,28 @@ func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) S
 			s.cfg.State.Read(func(l *job.Live) { out.Detail = comesBack(l, j.Target) })
 		}
 		if j.Spec.Mutation == mutation.Cleanup && outcome.Kind == job.SubmissionDryRun {
-			if removes, err := s.cfg.Upkeep.Expiring(ctx, outcome.Job); err == nil {
-				out.Removes = &removes
-			} else {
+			if err := s.forecast(ctx, outcome.Job, &out); err != nil {
 				out.Detail = err.Error()
 			}
 		}
 	}
 	return out
+}
+
+// forecast adds what a cleanup would remove to the answer of its dry run.
+func (s *Server) forecast(ctx context.Context, cleanup *job.Record, out *Submitted) error {
+	if cleanup.Spec.Reclaim {
+		space, err := s.cfg.Upkeep.Space(ctx, cleanup)
+		if err == nil {
+			out.Space = &space
+		}
+		return err
+	}
+	removes, err := s.cfg.Upkeep.Expiring(ctx, cleanup)
+	if err == nil {
+		out.Removes = &removes
+	}
+	return err
 }
 
 // comesBack says that a rule asks for the index that is dropped.

@@ -40,6 +40,7 @@ type Submitted struct {
 	Job      *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Advice   []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
 	Removes  *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`
+	Space    *lance.Space       `json:"space,omitempty" doc:"in place of removes, with reclaim: also what would stay, and why"`
 	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build: what it will roughly take; missing if the master cannot read the table"`
 }
 

@@ -50,7 +50,7 @@ type Options struct {
 	// LogLevel is the logger's level, which a reload changes; may be nil.
 	LogLevel *slog.LevelVar
 	// WallOffset is how far the wall clock seems ahead of the system's. SinceBoot is a clock that counts suspend
-	// (default the system's). Dial and Listen replace the network. All are for tests.
+	// (default the system's). Dial and Listen replace the network. All but Listen are only for tests.
 	WallOffset func() time.Duration
 	SinceBoot  func() (time.Duration, error)
 	Dial       func(ctx context.Context, network, address string) (net.Conn, error)
@@ -268,7 +268,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	a.registry.MustRegister(a.admission.Collector())
 	a.upkeep, err = upkeep.New(upkeep.Config{
 		State: a.machine, Tables: a.tables, Submit: a.admission.Submit, Heartbeats: a.monitor.Status, Now: a.now,
-		Propose: a.journal.Propose, Forecaster: guard.Forecaster, OnDemand: a.onDemand,
+		Propose: a.journal.Propose, Forecaster: guard.Forecaster, Space: guard.Space, OnDemand: a.onDemand,
 		Logger: a.log.With("part", "upkeep"), Registerer: a.registry,
 	})
 	if err != nil {

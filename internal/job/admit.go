@@ -206,8 +206,11 @@ func checkSpec(level int32, s settings.Settings, spec Spec) *refuse.Refusal {
 	return nil
 }
 
-// CheckOlderThan refuses a cleanup of versions that are younger than LeastRetention.
+// CheckOlderThan refuses a cleanup of versions that are younger than LeastRetention, and its options in other jobs.
 func CheckOlderThan(level int32, s settings.Settings, spec Spec) *refuse.Refusal {
+	if refusal := checkReclaim(spec); refusal != nil {
+		return refusal
+	}
 	if spec.Mutation != mutation.Cleanup {
 		if spec.OlderThan != 0 {
 			return refuse.Invalid("older_than goes with CLEANUP only")
@@ -217,8 +220,22 @@ func CheckOlderThan(level int32, s settings.Settings, spec Spec) *refuse.Refusal
 		}
 		return nil
 	}
-	if least := LeastRetention(level, s); spec.OlderThan < least {
+	if least := LeastRetention(level, s); spec.OlderThan < least && !spec.Reclaim {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("versions younger than %s are kept, and %s was asked for", least, spec.OlderThan), keepLonger(level))
+	}
+	return nil
+}
+
+func checkReclaim(spec Spec) *refuse.Refusal {
+	switch cleans := spec.Mutation == mutation.Cleanup; {
+	case spec.Reclaim && !cleans && spec.Mutation != mutation.Compact:
+		return refuse.Invalid("reclaim goes with CLEANUP and COMPACT only")
+	case spec.OrphanAge != 0 && !cleans:
+		return refuse.Invalid("orphan_age goes with CLEANUP only")
+	case spec.OrphanAge != 0 && time.Duration(spec.OrphanAge) < time.Second:
+		return refuse.Invalid("orphan_age must be at least 1s")
+	case spec.Reclaim && spec.OlderThan < 0:
+		return refuse.Invalid("older_than cannot be negative")
 	}
 	return nil
 }

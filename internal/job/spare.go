@@ -12,6 +12,7 @@ import (
 type Spared struct {
 	From     int64   // this one and all later ones, for jobs and open handles
 	Versions []int64 // for clones and branches, ascending
+	Busy     bool    // another job may have files that no version names yet
 }
 
 // Has reports whether a version is spared.

@@ -42,6 +42,9 @@ type Submission struct {
 	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says"`
 	DryRun          bool                 `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 
+	Reclaim   bool           `json:"reclaim,omitempty" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve"`
+	OrphanAge times.Duration `json:"orphan_age,omitzero" doc:"CLEANUP: remove the files that no version names, once none of them was written for so long; default: each after 7 days"`
+
 	Integrity integrity.Options `json:"integrity,omitzero" doc:"of VERIFY and REPAIR"`
 	Undo      ID                `json:"undo,omitempty" doc:"UNDO: the build, drop or repair to take back"`
 

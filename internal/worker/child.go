@@ -256,14 +256,14 @@ func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
 		return event{}, err
 	}
 	defer func() {
-		if err == nil && w.cfg.ReadOnly { // it has only loaded pylance, which takes longer than most checks
+		if err == nil && (w.cfg.ReadOnly || w.cfg.OnlyCleanup) { // it has only loaded pylance, which takes longer than most checks
 			w.pool.add(access{}.credentials(), c)
 		} else {
 			c.end()
 		}
 	}()
 	defer context.AfterFunc(ctx, c.kill)()
-	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly})
+	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly, "only_cleanup": w.cfg.OnlyCleanup})
 	for e := range c.events {
 		switch {
 		case e.Event != "result":

@@ -28,6 +28,8 @@ type Config struct {
 	Grace      time.Duration   // that jobs have to finish once the worker is told to stop
 	Ray        bool            // spread large builds over the Ray cluster at RAY_ADDRESS
 	ReadOnly   bool            // take only jobs that change no table, and so start without building test indexes
+	// OnlyCleanup is the same for cleanups, which need no room on the table's disk.
+	OnlyCleanup bool
 	// LocalFiles says that a path names the same file here as on the masters.
 	LocalFiles bool
 	// MemoryShare is the percentage of this machine's or container's memory that is for jobs; default 80.

@@ -100,7 +100,7 @@ func NewAt(t testing.TB, level int32) *Master {
 	submissions := admission.New(state, m, datasets, guard, m.Now, func() int { return 1 }, m.ReadBarrier)
 	stored, err := upkeep.New(upkeep.Config{
 		State: state, Tables: fixtures{datasets}, Submit: submissions.Submit, Heartbeats: m.Beats.Status, Now: m.Now,
-		Propose: m.Propose, Forecaster: guard.Forecaster,
+		Propose: m.Propose, Forecaster: guard.Forecaster, Space: guard.Space,
 	})
 	if err != nil {
 		t.Fatal(err)

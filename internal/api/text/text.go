@@ -24,6 +24,8 @@ func Change(j api.Job) string {
 	}
 	if j.Spec.OlderThan > 0 {
 		text += fmt.Sprintf(": versions older than %s", j.Spec.OlderThan)
+	} else if j.Spec.Reclaim {
+		text += ": to free space now"
 	}
 	if j.Spec.Goal.Choose && !guessWasBuilt(j) {
 		text += ": " + chosen(j)

@@ -66,6 +66,7 @@ func checkRequest(p *plan) error {
 			return err
 		}
 	}
+	p.spec.Reclaim, p.spec.OrphanAge = p.sub.Reclaim, p.sub.OrphanAge
 	if refusal := job.CheckOlderThan(p.level, p.settings, p.spec); refusal != nil {
 		return refusal
 	}

@@ -28,7 +28,7 @@ func checkUpkeep(p *plan) error {
 	}
 	p.spec.OlderThan = p.sub.OlderThan
 	p.spec.FreshHandles = p.sub.FreshHandles
-	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 {
+	if p.sub.Mutation == mutation.Cleanup && p.sub.OlderThan == 0 && !p.sub.Reclaim {
 		p.spec.OlderThan = max(times.Duration(keepVersions), job.LeastRetention(p.level, p.settings))
 	}
 	return nil

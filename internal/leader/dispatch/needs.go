@@ -77,6 +77,8 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return unseen
 	case n.writes && !mayWrite(w):
 		return fmt.Sprintf("has %s, and workers change tables only with pylance %s; install that", w.Engine, readers.Measured().Pylance)
+	case n.beyondCleanup(w):
+		return "only cleans up"
 	case n.mutation != "" && !slices.Contains(w.Mutations, n.mutation):
 		return "is too old to do " + n.mutation
 	case n.filters && w.Protocol < job.FilterProtocol:
@@ -91,6 +93,11 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 		return "builds no " + string(n.index)
 	}
 	return ""
+}
+
+// beyondCleanup keeps builds and drops, which no worker has to announce, from one that announces nothing but cleanups.
+func (n *needs) beyondCleanup(w *job.WorkerInfo) bool {
+	return n.mutation == "" && slices.Equal(w.Mutations, []string{mutation.Cleanup.String()})
 }
 
 // mayWrite reports whether a worker has a pylance whose jobs were measured. One that has not offers only checks, but

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -43,7 +44,7 @@ func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) 
 	}
 	var freshHandles bool
 	g.state.Read(func(l *job.Live) { freshHandles = job.FreshHandles(l, rec) })
-	spared, err := g.spare(ctx, rec.Target, g.now(), fresh, freshHandles)
+	spared, err := g.spare(ctx, rec.Target, rec.ID, g.now(), fresh, freshHandles)
 	spared.From = min(spared.From, rec.Snapshot.DatasetVersion)
 	return spared, err
 }
@@ -55,7 +56,7 @@ type Forecast func(ctx context.Context, table job.Target, at time.Time, cleanup 
 func (g *Guard) Forecaster() Forecast {
 	fresh := freshness{asked: time.Now()}
 	return func(ctx context.Context, table job.Target, at time.Time, cleanup job.Spec) (lance.Expiry, error) {
-		spared, err := g.spare(ctx, table, at, fresh, cleanup.FreshHandles)
+		spared, err := g.spare(ctx, table, 0, at, fresh, cleanup.FreshHandles)
 		if err != nil {
 			return lance.Expiry{}, err
 		}
@@ -63,15 +64,36 @@ func (g *Guard) Forecaster() Forecast {
 	}
 }
 
-func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh freshness, freshHandles bool) (spared job.Spared, err error) {
-	loss, err := g.tables.Missing(ctx, table)
+// spaceSlack is how old a search for clones may be for an account of space, which deletes nothing.
+const spaceSlack = time.Minute
+
+// Space says what would hold the files of a table after a cleanup that is sent now. The error says why that would not run.
+func (g *Guard) Space(ctx context.Context, cleanup *job.Record) (lance.Space, error) {
+	now, table := g.now(), cleanup.Target
+	spared, err := g.neededByJobs(ctx, table, 0, now)
 	if err != nil {
-		return spared, err
+		return lance.Space{}, err
 	}
-	if loss.Files > 0 { // an old version may be all that is left of those rows
-		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()))
+	holds := lance.Holds{At: now, Keep: time.Duration(cleanup.Spec.OlderThan), JobsFrom: spared.From}
+	if !spared.Busy {
+		holds.OrphanAge = time.Duration(cleanup.Spec.OrphanAge)
 	}
-	if spared.From, err = g.neededByJobs(table, at); err != nil {
+	g.state.Read(func(l *job.Live) { holds.FreshHandles = job.FreshHandles(l, cleanup) })
+	if holds.Clones, err = g.clones(ctx, table, freshness{asked: time.Now(), slack: spaceSlack}); err != nil {
+		return lance.Space{}, err
+	}
+	space, err := g.tables.Space(ctx, table, holds)
+	if err != nil {
+		return space, err
+	}
+	d, err := g.tables.Examine(ctx, table)
+	space.CompactionSaves = err == nil && health.CompactionSaves(d, space)
+	return space, err
+}
+
+// spare is for the cleanup with some id, or with 0 for one that is not submitted yet.
+func (g *Guard) spare(ctx context.Context, table job.Target, id job.ID, at time.Time, fresh freshness, freshHandles bool) (spared job.Spared, err error) {
+	if spared, err = g.neededByJobs(ctx, table, id, at); err != nil {
 		return spared, err
 	}
 	if !freshHandles {
@@ -89,21 +111,29 @@ func (g *Guard) spare(ctx context.Context, table job.Target, at time.Time, fresh
 	return spared, err
 }
 
-// neededByJobs returns the oldest version that an attempt at any job may need.
-func (g *Guard) neededByJobs(table job.Target, at time.Time) (int64, error) {
-	oldest := int64(math.MaxInt64)
+// neededByJobs returns the versions that an attempt at any job may need. It fails if a repair may need any of them.
+func (g *Guard) neededByJobs(ctx context.Context, table job.Target, cleanup job.ID, at time.Time) (job.Spared, error) {
+	spared := job.Spared{From: math.MaxInt64}
+	loss, err := g.tables.Missing(ctx, table)
+	if err != nil {
+		return spared, err
+	}
+	if loss.Files > 0 { // an old version may be all that is left of those rows
+		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()))
+	}
 	for q := (job.Query{Locator: table.Locator, Limit: job.MaxPageLimit}); ; {
 		page, err := g.state.List(q)
 		if err != nil {
-			return 0, err
+			return spared, err
 		}
 		for _, r := range page.Jobs {
 			if r.NeedsHistory(times.Millis(at.UnixMilli())) {
-				oldest = min(oldest, r.Snapshot.DatasetVersion)
+				spared.From = min(spared.From, r.Snapshot.DatasetVersion)
+				spared.Busy = spared.Busy || r.ID != cleanup && !r.Spec.Mutation.Def().ReadOnly
 			}
 		}
 		if q.PageToken = page.Next; page.Next == "" {
-			return oldest, nil
+			return spared, nil
 		}
 	}
 }

@@ -121,3 +121,12 @@ func (r *Reader) Expiring(ctx context.Context, table job.Target, at time.Time, k
 	}
 	return r.whole.Expiring(ctx, table.Locator, options, at, keep, spared)
 }
+
+// Space says what holds the files of a table; see [lance.Reader.Space].
+func (r *Reader) Space(ctx context.Context, table job.Target, holds lance.Holds) (lance.Space, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Space{}, err
+	}
+	return r.whole.Space(ctx, table.Locator, options, holds)
+}

@@ -86,3 +86,14 @@ func (s *Service) Expiring(ctx context.Context, rec *job.Record) (lance.Expiry, 
 	}
 	return e, nil
 }
+
+// Space says what would hold the files of a table after a cleanup.
+func (s *Service) Space(ctx context.Context, rec *job.Record) (lance.Space, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, countTime, errNoTime)
+	defer cancel()
+	space, err := s.cfg.Space(ctx, rec)
+	if err != nil {
+		return space, cmp.Or(context.Cause(ctx), err)
+	}
+	return space, nil
+}

@@ -45,6 +45,7 @@ type Config struct {
 	Submit     func(context.Context, job.Submission) (job.SubmissionOutcome, error)
 	Propose    func(context.Context, job.Command) (job.Answer, error)
 	Forecaster func() spare.Forecast
+	Space      func(context.Context, *job.Record) (lance.Space, error) // see [spare.Guard.Space]
 	Heartbeats func(job.BackendID) (backends.Status, bool)
 	Now        func() time.Time // the cluster's time
 	// OnDemand has jobs ordered only for a catch-up.

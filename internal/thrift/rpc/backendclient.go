@@ -232,6 +232,20 @@ func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	}
 }
 
+// addCleanup tells a worker what a job that frees space may remove and use.
+func addCleanup(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+	spec := &inv.Record.Spec
+	if spec.OlderThan > 0 || spec.Mutation == mutation.Cleanup {
+		d.OlderThanMs = new(time.Duration(spec.OlderThan).Milliseconds())
+	}
+	if spec.Reclaim {
+		d.Reclaim = new(true)
+	}
+	if spec.OrphanAge > 0 && !inv.Spared.Busy {
+		d.OrphanAgeMs = new(time.Duration(spec.OrphanAge).Milliseconds())
+	}
+}
+
 // addGoal tells a worker what the index has to achieve, and with which queries.
 func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if goal := spec.Goal; !goal.IsZero() && spec.Mutation.Builds() {
@@ -278,9 +292,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		MaxNumPartitions:       &rec.Spec.MaxNumPartitions,
 		MaxNumSubVectors:       &rec.Spec.MaxNumSubVectors,
 	}
-	if rec.Spec.OlderThan > 0 {
-		d.OlderThanMs = new(time.Duration(rec.Spec.OlderThan).Milliseconds())
-	}
+	addCleanup(d, inv)
 	addGuards(d, inv)
 	addGoal(d, &rec.Spec)
 	addIntegrity(d, &rec.Spec)

@@ -39,6 +39,6 @@ worker = Pipes()
 while True:
     request = worker.request()
     if "selftest" in request:
-        worker.result(selftest.run(cluster, request.get("read_only", False)))
+        worker.result(selftest.run(cluster, request.get("read_only", False), request.get("only_cleanup", False)))
     else:
         worker.result(operations.run(request, worker, cluster))

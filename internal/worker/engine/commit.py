@@ -161,6 +161,13 @@ def cleanup(job: Job, ds: LanceDataset, age: timedelta, versions: set[int]) -> C
         return remove_versions(ds, age, versions)
 
 
+def remove_orphans(job: Job, ds: LanceDataset, paths: list[str]) -> None:
+    """Delete files that no version names."""
+    check(job, ds, CLEANUP)
+    with job.table.synced():
+        job.table.files.remove_all(paths)
+
+
 def remove_versions(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
     """Spare the versions at which branches start: pylance before 15 can overlook those."""
     chosen = [0, *versions - branches.forks(ds)]  # the list must not be empty; no version has the number 0

@@ -16,8 +16,9 @@ from engine.integrity.repair import repair
 from engine.integrity.undo import undo
 from engine.integrity.verify import verify
 from engine.job import Cluster, Job
+from engine.lancelib import disk
 from engine.maintenance.cleanup import cleanup
-from engine.maintenance.compaction import compact
+from engine.maintenance.dropped import compact
 from engine.maintenance.optimize import optimize
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Result, Supervisor
@@ -65,7 +66,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
     if not operation:
         return failed(job, Failure(Outcome.REFUSED, f"this worker runs no {request['mutation_type']} jobs; upgrade it"))
     try:
-        result = perform(job, operation)
+        with disk.reclaiming(request.get("reclaim", False)):
+            result = perform(job, operation)
     except BaseException as error:  # a panic in Lance is no Exception
         index = job.index if operation.reads_data and not request.get("settle") else None
         result = failed(job, failures.classify(error, job.table, index))

@@ -50,6 +50,8 @@ class Request(TypedDict, total=False):
     keep_from_version: int
     keep_versions: list[int]
     keep_since_ms: int
+    reclaim: bool
+    orphan_age_ms: int
     choose: bool
     min_recall: float
     max_index_bytes: int
@@ -63,6 +65,7 @@ class Request(TypedDict, total=False):
     abandon: bool  # the build was cancelled, so only remove its checkpoint
     selftest: bool  # in place of a job
     read_only: bool  # with selftest: the worker will change no table
+    only_cleanup: bool  # with selftest: the worker will only delete files
 
 
 class QueryOptions(TypedDict, total=False):

@@ -45,12 +45,14 @@ QUERIES: dict[str, Query] = {
 }
 
 
-def run(cluster: Cluster | None = None, read_only: bool = False) -> Result:
-    """Say what this worker can do. One that only reads has nothing to try."""
+def run(cluster: Cluster | None = None, read_only: bool = False, only_cleanup: bool = False) -> Result:
+    """Say what this worker can do. One that only reads or cleans up has nothing to try."""
     try:
         if read_only or not compatibility.may_write():
             does = [name for name in offered() if OPERATIONS[name].read_only]
             return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": does}
+        if only_cleanup:
+            return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": ["CLEANUP"]}
         if cluster:
             cluster.connect()
         with tempfile.TemporaryDirectory() as folder:

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 import tempfile
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
 
 from engine.outcome import Failure, Outcome, size
 
 GB = 1000**3
+LAST_RESERVE = 500_000  # bytes, for a journal on the same disk
+
+_reclaiming = threading.Event()  # the thread that watches the disk reads it, too
 
 
 def local(uri: str) -> Path | None:
@@ -21,7 +27,18 @@ def local(uri: str) -> Path | None:
 
 def reserve(total: int) -> int:
     """Return the bytes left to the application: a tenth of a small disk, 1 GB of most, a thousandth of a huge one."""
-    return min(total // 10, max(GB, total // 1000))
+    return min(total // 10, LAST_RESERVE if _reclaiming.is_set() else max(GB, total // 1000))
+
+
+@contextlib.contextmanager
+def reclaiming(asked: bool) -> Iterator[None]:
+    """Let a job use the reserve, since a cleanup follows at once. A full disk has no other room."""
+    if asked:
+        _reclaiming.set()
+    try:
+        yield
+    finally:
+        _reclaiming.clear()
 
 
 class NoSpace(Failure):

@@ -179,6 +179,9 @@ class Store:
         with self.fetched(path) as file:
             self.put(to, file)
 
+    def remove_all(self, paths: list[str]) -> None:
+        list(self.each(paths, self.remove))
+
     def remove(self, path: str) -> None:
         session, inner = self._at(path)
         session.delete_file(inner)
@@ -287,6 +290,21 @@ class LocalStore(Store):
                 os.link(self.folder / path, temporary)
             except OSError:  # not every file system has hard links
                 shutil.copyfile(self.folder / path, temporary)
+
+    def remove_all(self, paths: list[str]) -> None:
+        """Follow no link below a folder of the table: this may be root, at work in the folder of another user."""
+        for path in paths:
+            top, *inner, name = path.split("/")
+            with contextlib.ExitStack() as opened, contextlib.suppress(FileNotFoundError):
+                folders = [os.open(self.folder / top, os.O_RDONLY | os.O_DIRECTORY)]
+                opened.callback(os.close, folders[-1])
+                for part in inner:
+                    folders.append(os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folders[-1]))
+                    opened.callback(os.close, folders[-1])
+                os.unlink(name, dir_fd=folders[-1])
+                if inner:
+                    with contextlib.suppress(OSError):  # it is not empty yet
+                        os.rmdir(inner[-1], dir_fd=folders[-2])
 
     def remove(self, path: str) -> None:
         (self.folder / path).unlink(missing_ok=True)

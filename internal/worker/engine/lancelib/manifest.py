@@ -68,6 +68,7 @@ class Flags:
         return Flags(self.reader & ~other.reader, self.writer & ~other.writer)
 
 
+MANAGED_BLOBS = 1 << 14  # of the reader flags: only the rows tell which blobs are in use
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 # Each commit of pylance 15 derives this from the table's indexes, also from those that Lance 14 maintains without it.
 ROW_ADDRESS_INDEXES = Flags(writer=1 << 18)

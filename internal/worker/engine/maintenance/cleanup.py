@@ -17,6 +17,7 @@ from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.errors import DENIED
 from engine.lancelib.table import Table
+from engine.maintenance import orphans
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
@@ -53,9 +54,12 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     parts = shelf.sweep(job.table, ds, files)
     stats = commit.cleanup(job, ds, age, going)
     job.count(bytes_freed=stats.bytes_removed + parts)
+    orphaned = orphans.sweep(job, age) if "orphan_age_ms" in job.request and not stats.failed_deletes else 0
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
     if parts:
         done.append(f"removed {size(parts)} of abandoned builds")
+    if orphaned:
+        done.append(f"removed {size(orphaned)} in files that no version names")
     if stats.failed_deletes:
         job.table.open()  # raises if the cause is a store that went down
         failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"

@@ -33,6 +33,8 @@ def adopted(uri: str, creates: bool) -> Iterator[None]:
         yield
         return
     model = (table / "_versions").stat()
+    if os.geteuid() == 0:
+        check_links(table)
     with contextlib.ExitStack() as undo:
         undo.callback(os.umask, os.umask(~model.st_mode & 0o077))
         if os.geteuid() == 0:
@@ -46,6 +48,19 @@ def adopted(uri: str, creates: bool) -> Iterator[None]:
                 "chgrp -R, then chmod g+rwxs on its folders",
             )
         yield
+
+
+def check_links(table: Path) -> None:
+    """Keep a user from leading root to the files of another, with a link to the table or in it."""
+    for path in (*table.parents, table, *table.iterdir()):
+        with contextlib.suppress(FileNotFoundError):
+            link = path.lstat()
+            if stat.S_ISLNK(link.st_mode) and link.st_uid not in (0, path.stat().st_uid):
+                raise Failure(
+                    Outcome.REFUSED,
+                    f"root does not follow the link {path} of user {link.st_uid} to the files of another user; "
+                    "if it is meant so, give it to root: chown -h root",
+                )
 
 
 def impersonate(model: os.stat_result) -> None:
