@@ -35,11 +35,26 @@ type SingleOptions struct {
 	Stub    bool    // the backend is no worker
 	// OnDemand makes it a master for one run: it orders jobs only for a catch-up, and forgets all other workers.
 	OnDemand bool
+	// OfTables says that DataDir is the journal of Tables, though it is not in that folder.
+	OfTables bool
+	// Muted turns the webhook off for good, in a copy of a journal.
+	Muted bool
+	// Private lets no other process call it.
+	Private bool
 	// Config, if set, is the configuration by key, in place of DataDir, Listen and the free ports.
 	Config map[string]string
 	Logger *slog.Logger
 	// LogLevel is that of Logger and of the backend's logger; it may be nil. See Stop.
 	LogLevel *slog.LevelVar
+}
+
+func (o SingleOptions) options() Options {
+	if !o.Private {
+		return Options{Logger: o.Logger}
+	}
+	return Options{Logger: o.Logger, Listen: func(ctx context.Context, _, address string) (net.Listener, error) {
+		return ListenPrivately(ctx, address)
+	}}
 }
 
 // AnyPort is a free port that only this machine reaches.
@@ -84,7 +99,7 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 		return nil, err
 	}
 	s := &Single{level: o.LogLevel}
-	s.app, err = New(cfg, Options{Logger: o.Logger})
+	s.app, err = New(cfg, o.options())
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +116,9 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 		bounded, cancel := context.WithTimeout(starting, singleStart)
 		defer cancel()
 		tables, err := s.served(o)
+		if err == nil && o.Muted {
+			err = s.mute(bounded)
+		}
 		if err == nil {
 			err = s.resume(bounded, tables)
 		}
@@ -164,14 +182,14 @@ func (s *Single) CancelOutdated(ctx context.Context) error {
 	})
 }
 
-// CancelLeftovers cancels the open jobs that rules have ordered, and those that change nothing. Whoever needs one of them
-// orders it again.
+// CancelLeftovers cancels the open jobs that rules have ordered, those that change nothing, and those of a reclaim. Whoever
+// needs one of them orders it again.
 func (s *Single) CancelLeftovers(ctx context.Context) error {
 	header := singleHeader()
 	header.Actor = job.ActorSystem
 	return s.propose(ctx, func(l *job.Live) (commands []job.Command) {
 		for _, r := range l.Jobs() {
-			if (r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly) && !r.State.Terminal() && r.Cancelled == nil {
+			if (r.Creator == job.ActorSystem || r.Spec.Mutation.Def().ReadOnly || r.Spec.Reclaim) && !r.State.Terminal() && r.Cancelled == nil {
 				commands = append(commands, job.Cancel{Header: header, Job: r.ID, Expected: r.Revision, Note: "the command that ordered it has ended"})
 			}
 		}
@@ -204,6 +222,11 @@ func (s *Single) setUp(ctx context.Context, tables string) error {
 		return fmt.Errorf("cannot set up the master: %w", err)
 	}
 	return nil
+}
+
+func (s *Single) mute(ctx context.Context) error {
+	_, err := s.app.journal.Propose(ctx, job.ChangeSettings{Header: singleHeader(), Values: []settings.Value{{Name: "webhook.url"}}})
+	return err
 }
 
 // register adds the backend, which has started.

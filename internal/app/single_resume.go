@@ -28,7 +28,7 @@ func (s *Single) served(o SingleOptions) (string, error) {
 	data, _ := filepath.Abs(o.DataDir)
 	old, onDisk := uri.LocalPath(root)
 	switch {
-	case filepath.Dir(data) == o.Tables, onDisk && !exists(old):
+	case filepath.Dir(data) == o.Tables, o.OfTables, onDisk && !exists(old):
 		return o.Tables, nil
 	case uri.Within(asked, root):
 		return root, nil
@@ -124,6 +124,21 @@ func moveFacts(known []*job.TableRecord, from, to string) (copies, removals []jo
 		}
 	}
 	return copies, removals
+}
+
+// Tables returns what the journal knows of tables.
+func (s *Single) Tables() ([]*job.TableRecord, error) { return s.app.machine.TableRecords() }
+
+// NoteWriters journals the writers that a master on a copy of this journal has seen, before its cleanups removed their versions.
+func (s *Single) NoteWriters(ctx context.Context, seen []*job.TableRecord) error {
+	return s.propose(ctx, func(*job.Live) (commands []job.Command) {
+		for _, t := range seen {
+			if len(t.Facts.Writers) > 0 {
+				commands = append(commands, job.NoteTable{Header: singleHeader(), Store: t.Store, Locator: t.Locator, SetWriters: true, Writers: t.Facts.Writers})
+			}
+		}
+		return commands
+	})
 }
 
 // moveFolder moves the catalogs in a folder. Maintenance jobs do not check that a table is the one they were planned for,

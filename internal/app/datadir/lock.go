@@ -31,11 +31,14 @@ func (e *InUseError) Error() string {
 // Lock takes the directory, which must exist, for this process until the file that it returns is closed.
 // The file stays behind, empty of meaning: only the lock on it counts.
 func Lock(dir string) (*os.File, error) {
-	path := filepath.Join(dir, LockFile)
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("cannot lock the data directory: %w", err)
 	}
+	return lockOpened(f, dir)
+}
+
+func lockOpened(f *os.File, dir string) (_ *os.File, err error) {
 	deadline := time.Now().Add(lockPatience)
 	for err = takeLock(f); errors.Is(err, errLocked) && time.Now().Before(deadline); err = takeLock(f) {
 		time.Sleep(lockPause) //sleep: at most lockPatience in all
@@ -44,7 +47,7 @@ func Lock(dir string) (*os.File, error) {
 	case errors.Is(err, errLocked):
 		err = &InUseError{Dir: dir, holder: holder(f)}
 	case err != nil:
-		err = fmt.Errorf("cannot lock the data directory: %s: %w", path, err)
+		err = fmt.Errorf("cannot lock the data directory: %s: %w", f.Name(), err)
 	}
 	if err != nil {
 		_ = f.Close() // nothing was written
