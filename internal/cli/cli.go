@@ -35,7 +35,9 @@ func Run(ctx context.Context, args, env []string, s Streams) int {
 type cli struct {
 	Streams
 	env []string
-	now func() time.Time
+	// became is the user for whom this process has given up root, or 0.
+	became int
+	now    func() time.Time
 	// patience is how long nothing may happen to a job until it is said what it waits for.
 	patience time.Duration
 	started  bool // the arguments were fine, the command itself has begun
@@ -69,8 +71,8 @@ const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast an
 that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
 
 "up" does that for a folder of tables until you stop it. "run" does what is due and exits, for cron or CI. "verify" and
-"repair" find and repair damaged tables. For more machines, "serve" runs a master and "worker" a worker. The other
-commands call a master, and any master will do.
+"repair" find and repair damaged tables, and "reclaim" frees disk space. For more machines, "serve" runs a master and
+"worker" a worker. The other commands call a master, and any master will do.
 
 Output is a table that fits the terminal; -o wide has more columns and cuts nothing; -o json is for
 programs. An error goes to stderr as "lancemaster: CODE: message", and below it "next: what to do".
@@ -83,7 +85,7 @@ var tasks = []struct {
 	title    string
 	commands []string
 }{
-	{"Get started", []string{"up", "run", "status", "scan"}},
+	{"Get started", []string{"up", "run", "status", "scan", "reclaim"}},
 	{"Build indexes and maintain tables", []string{"index", "table"}},
 	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply"}},
 	{"Find and repair damage", []string{"verify", "repair", "undo"}},

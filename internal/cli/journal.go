@@ -21,7 +21,7 @@ import (
 
 const (
 	// journalFolder is where a folder on a disk has its journal.
-	journalFolder = ".lancemaster"
+	journalFolder = lance.JournalName
 	// originFile says which folder of an object store a journal in the state folder is for.
 	originFile = "origin.json"
 )
@@ -100,7 +100,7 @@ func (a *cli) nearestJournal(f folder) (root folder, found bool, err error) {
 		if err != nil {
 			return "", false, err
 		}
-		if _, err := os.Stat(data); err == nil {
+		if _, err := os.Stat(data); err == nil || a.rootHasJournal(at) {
 			return at, true, nil
 		}
 	}
@@ -122,11 +122,12 @@ func (a *cli) journalBelow(f folder) (inner, data string) {
 	top := f.resolved().String()
 	_ = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error { // the master reports what cannot be read
 		switch {
-		case err != nil || !entry.IsDir() || path == top:
+		case err != nil || path == top:
 			return nil //nolint:nilerr // see above
 		case entry.Name() == journalFolder && filepath.Dir(path) != top:
 			inner, data = filepath.Dir(path), path
 			return filepath.SkipAll
+		case !entry.IsDir():
 		case strings.HasPrefix(entry.Name(), "."), strings.HasSuffix(path, lance.Suffix), isFolder(filepath.Join(path, "_versions")):
 			return filepath.SkipDir
 		}

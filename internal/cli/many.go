@@ -201,17 +201,27 @@ func (b *batch) ruleOf(ctx context.Context, t report.TableHealth) (*rule.Rule, e
 			b.rules = append(b.rules, &all.Rules[i])
 		}
 	}
-	if i := slices.IndexFunc(b.rules, func(r *rule.Rule) bool { return r.Tables == t.Rule }); i >= 0 {
-		return b.rules[i], nil
+	return protectingRule(b.rules, b.catalogs, t), nil
+}
+
+func protectingRule(rules []*rule.Rule, catalogs []*catalog.Catalog, t report.TableHealth) *rule.Rule {
+	if i := slices.IndexFunc(rules, func(r *rule.Rule) bool { return r.Tables == t.Rule }); i >= 0 {
+		return rules[i]
 	}
-	return job.ProtectingRule(b.rules, b.catalogs, t.Locator, ""), nil
+	return job.ProtectingRule(rules, catalogs, t.Locator, "")
 }
 
 // skips says why a table is left alone, or nothing.
 func (b *batch) skips(t report.TableHealth, rule *rule.Rule) string {
-	switch now, do := b.a.now(), b.s.Mutation; {
-	case t.Blocked != "" && do != mutation.Check:
+	if t.Blocked != "" && b.s.Mutation != mutation.Check {
 		return t.Blocked
+	}
+	return forbids(rule, b.s.Mutation, b.a.now())
+}
+
+// forbids says why a rule allows no job of some kind now, or nothing.
+func forbids(rule *rule.Rule, do mutation.Kind, now time.Time) string {
+	switch {
 	case rule == nil:
 		return ""
 	case !rule.Allows(do):

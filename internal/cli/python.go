@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -14,11 +15,14 @@ import (
 // which it installs if need be. That goes into the user's cache folder, or else into the given one.
 func (a *cli) findPython(ctx context.Context, named, folder string, check worker.PythonCheck) (string, error) {
 	missing := check(ctx, named)
+	if missing != nil && named != "" && a.became != 0 {
+		missing = fmt.Errorf("%w; this runs as user %d, who owns the journal, so name a Python that this user can run", missing, a.became)
+	}
 	other, differs := errors.AsType[*worker.OtherPylanceError](missing)
 	if !differs && (!errors.Is(missing, worker.ErrNoPylance) || named != "") {
 		return named, missing
 	}
-	if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(filepath.Join(cache, "lancemaster"), 0o700) == nil {
+	if cache, err := cacheFolder(); err == nil && os.MkdirAll(filepath.Join(cache, "lancemaster"), 0o700) == nil {
 		folder = filepath.Join(cache, "lancemaster")
 	}
 	folder, err := filepath.Abs(filepath.Join(folder, "python"))
@@ -42,6 +46,15 @@ func (a *cli) findPython(ctx context.Context, named, folder string, check worker
 	}
 	a.note("%s; installing a private pylance %s into %s (about 100 MB, once)", why, worker.Pylance, folder)
 	return worker.Install(ctx, folder, named)
+}
+
+// cacheFolder is never one in which another user could leave a Python for root.
+func cacheFolder() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err == nil && exposedToOthers(cache) {
+		cache = filepath.Join(rootHome(), ".cache")
+	}
+	return cache, err
 }
 
 // lockInstallation waits for another process that installs, which is bounded.

@@ -47,6 +47,7 @@ type runResult struct {
 	IndexWarnings []string      `json:"index_warnings,omitzero"` // of the workers that built or checked them
 	Prose         []proseColumn `json:"full_text_columns,omitzero"`
 	Next          []string      `json:"next,omitzero"` // runs that build the indexes that the tables would gain from
+	Space         *deadSpace    `json:"space,omitzero"`
 
 	ask   report.CatchUp
 	tally report.Tally
@@ -162,6 +163,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		cause = r.stopped(context.Cause(ctx))
 	}
+	r.findDeadSpace(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
 	defer cancel()
 	res := &r.result
@@ -253,6 +255,7 @@ func (r *runner) resultText(out *page) {
 	metricsText(out, res.Jobs, res.Applications)
 	undoneText(out, "Deferred", deferred)
 	undoneText(out, "Refused", refused)
+	res.Space.text(out)
 	r.troubleText(out)
 	r.indexAdviceText(out)
 	if res.Advice != "" && slices.ContainsFunc(res.Jobs, changedTable) {

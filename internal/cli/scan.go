@@ -39,8 +39,8 @@ func (a *cli) scanCmd() *cobra.Command {
 		Use:   "scan ADDRESS",
 		Short: "Say which tables below a folder need maintenance, the worst first",
 		Long: `Say which tables below a folder need maintenance, the worst first: missing files, vectors or rows that are in no index,
-many small fragments, deleted rows. With each come the commands that help. ADDRESS is a folder, one table, or an address
-such as s3://lake/db.
+many small fragments, deleted rows. With each come the commands that help. It also names the tables that are mostly dead
+space, and what holds that. ADDRESS is a folder, one table, or an address such as s3://lake/db.
 
 It needs no master and changes nothing. Of each table it reads the manifest and lists the files: in an object store,
 up to 10,000 in each folder. For S3 it takes the credentials and the endpoint that the aws command takes, such as
@@ -59,7 +59,11 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		}
 		s := scan{cli: a, address: args[0], folder: folder(locator), found: scanned{Tables: []scannedTable{}, Failures: []scanFailure{}}}
 		reader := lance.Reader{Whole: true, Audit: true}
-		err = reader.Find(ctx, locator, nil, listing, s.add)
+		err = reader.Find(ctx, locator, nil, listing, func(found lance.Found) {
+			s.add(found)
+			s.noteBloated(ctx, found)
+		})
+		s.found.Space = newDeadSpace(s.deadTables(ctx, s.folder, s.bloated), reclaimCommand(s.folder, ""))
 		s.progress("")
 		if err != nil {
 			return err
@@ -91,7 +95,8 @@ type scanned struct {
 	Failures []scanFailure    `json:"failures"`
 	Skipped  []report.Skipped `json:"skipped,omitzero"`
 	report.IndexAdvice
-	Next string `json:"next,omitzero"` // the run that does the maintenance, and builds the missing vector indexes
+	Next  string     `json:"next,omitzero"` // the run that does the maintenance, and builds the missing vector indexes
+	Space *deadSpace `json:"space,omitzero"`
 }
 
 type scannedTable struct {
@@ -123,6 +128,7 @@ type scan struct {
 	*cli
 	address string
 	folder  folder
+	bloated []lance.Found // tables that may be mostly dead space
 	mu      sync.Mutex
 	found   scanned
 	ailing  int
@@ -227,6 +233,9 @@ func (s *scan) summary() string {
 	needy := fmt.Sprintf("%d need maintenance", s.ailing)
 	switch s.ailing {
 	case 0:
+		if dead := s.found.Space; dead != nil {
+			return fmt.Sprintf("%s read, %s of dead space", text.Counted(len(s.found.Tables), "table"), text.Bytes(dead.Dead))
+		}
 		needy = "none needs maintenance"
 		if len(s.found.Unindexed) > 0 {
 			needy += ", but searches would gain from an index"
@@ -328,6 +337,7 @@ func (s *scan) people(out *page) {
 		fmt.Fprintf(out, "%d of them are not shown; see all with -o wide\n", more)
 	}
 	gapsText(out, nil, s.found.Skipped)
+	s.found.Space.text(out)
 	if s.found.Next == "" {
 		return
 	}

@@ -225,7 +225,12 @@ func TestScanListing(t *testing.T) {
 	if status != exitNeedsCare || len(answer.Tables) != 1 || answer.Tables[0].Rows != 256 || answer.Tables[0].StoredBytes < 3_100_000_000 {
 		t.Errorf("exit %d, %+v", status, answer)
 	}
-	if status, out = runScan(t, &screen{}, root); status != exitOK || out != "1 table read, none needs maintenance\n" {
+	status, out = runScan(t, &screen{}, root)
+	if status != exitOK || !strings.Contains(out, "3.1 GB in uncommitted files") || !strings.Contains(out, "lancemaster reclaim "+root) {
 		t.Errorf("without a listing: exit %d\n%s", status, out)
+	}
+	ok(t, os.Chtimes(unused.Name(), time.Time{}, time.Unix(0, 0)))
+	if _, out = runScan(t, &screen{}, root); !strings.Contains(out, "3.1 GB in orphaned files\n  to free about 3.1 GB now") {
+		t.Errorf("of an old file:\n%s", out)
 	}
 }

@@ -41,6 +41,8 @@ type folderSession struct {
 	limit   time.Duration
 	needs   journalNeed
 	resumes string // what to do after the session's own master was stopped early
+	rescues bool   // it goes on with a copy of the journal, if that has no room
+	copied  bool   // it does
 	folder  folder
 	bare    bool // the folder is a table, though it does not look so: it lacks the suffix in a store, or is empty or set aside
 
@@ -51,6 +53,7 @@ type folderSession struct {
 	log       *slog.Logger // of that master and its worker
 	data      string       // its journal
 	scratch   string       // the same, if it is temporary
+	apart     *rootJournal // nil, unless root keeps the folder's journal outside of it
 	hasWorker bool
 	stop      context.CancelCauseFunc
 }
@@ -100,19 +103,26 @@ func (s *folderSession) run(ctx context.Context, find, work func(context.Context
 			err = s.stopped(context.Cause(ctx))
 		}
 	}
+	if s.own != nil && s.scratch == "" {
+		s.apart.publish(ctx, s.master)
+	}
 	s.stop(nil)
 	if s.own != nil {
 		if failed := (tending{signals: signals, bound: func() time.Duration { return upStop }}).stop(ctx, s.own); err == nil {
 			err = failed
 		}
 	}
-	return err
+	if s.rescues {
+		return err
+	}
+	return withReclaim(err, s.data, s.reclaimCommand())
 }
 
 func (s *folderSession) leave() {
 	if s.master != nil {
 		s.master.Close()
 	}
+	s.apart.close()
 	if s.scratch != "" {
 		_ = os.RemoveAll(s.scratch) // it is in the temporary folder
 	}
@@ -133,7 +143,7 @@ func (s *folderSession) stopped(cause error) error {
 // startWorker gives the session's own master a worker.
 func (s *folderSession) startWorker(ctx context.Context) error {
 	o := s.local
-	o.data, o.readOnly = s.data, s.needs == anyJournal
+	o.data, o.readOnly, o.onlyCleanup = s.data, s.needs == anyJournal, s.copied
 	s.hasWorker = true
 	w, err := s.localWorker(ctx, o, s.log, worker.QuickCheck)
 	if err != nil {

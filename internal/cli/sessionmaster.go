@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,13 +30,19 @@ func (s *folderSession) findMaster(ctx context.Context) error {
 		return s.useNamedMaster(ctx)
 	}
 	root, data, err := s.journal()
+	if err == nil && s.local.data == "" {
+		data, err = s.placeJournal(root, data)
+	}
 	if err != nil && s.needs == anyJournal { // it is in doubt which journal counts
 		return s.startWithoutJournal(ctx, s.above(s.folder))
 	}
 	if err != nil {
 		return err
 	}
-	first := !isFolder(data)
+	first := !isFolder(data) && !s.apart.isMoving()
+	if s.rescues && !first && !hasRoom(data, journalRoom) { // an up would die of its next write, too
+		return s.startOnCopy(ctx, root, data)
+	}
 	if found, err := s.useUp(ctx, data); found || err != nil {
 		return err
 	}
@@ -44,13 +51,21 @@ func (s *folderSession) findMaster(ctx context.Context) error {
 			return err
 		}
 	}
+	return s.startOwn(ctx, root, data, first)
+}
+
+// startOwn starts the session's own master, on the journal or in its place. first says that there is none yet.
+func (s *folderSession) startOwn(ctx context.Context, root folder, data string, first bool) error {
 	switch {
 	case first && s.needs == oldJournal:
 		return &statusError{
 			status: exitFailed, message: fmt.Sprintf("%s has no journal, and no master serves it", s.folder),
 			next: otherJournal,
 		}
-	case s.needs <= previewJournal && (first || !isWritable(data)):
+	case s.needs <= previewJournal && (first || !isWritable(data) && !s.apart.isMoving()):
+		return s.startWithoutJournal(ctx, root)
+	case first && s.rescues && !hasRoom(data, journalRoom):
+		s.copied = true
 		return s.startWithoutJournal(ctx, root)
 	}
 	return s.awaitJournal(ctx, root, data)
@@ -59,7 +74,10 @@ func (s *folderSession) findMaster(ctx context.Context) error {
 // awaitJournal starts the session's own master once no other run has the journal.
 func (s *folderSession) awaitJournal(ctx context.Context, root folder, data string) error {
 	for said := false; ; said = true {
-		err := s.startMaster(ctx, root, data) // which waits a moment for the lock
+		err := s.apart.move() // both wait a moment for the lock
+		if err == nil {
+			err = s.startMaster(ctx, root, data)
+		}
 		if _, busy := errors.AsType[*datadir.InUseError](err); !busy || ctx.Err() != nil {
 			return err
 		}
@@ -131,7 +149,7 @@ func (s *folderSession) dial() (*client.Client, error) {
 
 // useUp connects to a lancemaster up that has the journal.
 func (s *folderSession) useUp(ctx context.Context, data string) (found bool, _ error) {
-	if noted, err := os.ReadFile(filepath.Join(data, datadir.AddressFile)); err == nil {
+	if noted, err := fs.ReadFile(s.apart.files(data), datadir.AddressFile); err == nil {
 		found, _ = s.probe(ctx, strings.TrimSpace(string(noted)), true) // else it was killed, and has left the file
 	}
 	return found, ctx.Err()
@@ -201,11 +219,18 @@ func (s *folderSession) use(ctx context.Context, c *client.Client) (served bool,
 }
 
 // startWithoutJournal starts a master whose journal is removed at the end.
-func (s *folderSession) startWithoutJournal(ctx context.Context, root folder) (err error) {
-	if s.scratch, err = os.MkdirTemp("", "lancemaster-journal-"); err != nil {
-		return fmt.Errorf("cannot make a temporary journal: %w; name a writable folder in TMPDIR", err)
+func (s *folderSession) startWithoutJournal(ctx context.Context, root folder) error {
+	if err := s.makeScratch(); err != nil {
+		return err
 	}
 	return s.startMaster(ctx, root, s.scratch)
+}
+
+func (s *folderSession) makeScratch() (err error) {
+	if s.scratch, err = os.MkdirTemp(s.local.temp, "lancemaster-journal-"); err != nil {
+		return fmt.Errorf("cannot make a temporary journal: %w; name a writable folder in TMPDIR", err)
+	}
+	return nil
 }
 
 // startMaster starts the session's own. Its worker starts only once there is work.
@@ -216,7 +241,10 @@ func (s *folderSession) startMaster(ctx context.Context, root folder, data strin
 	}
 	s.log = log
 	s.data = data
-	own, err := app.StartSingle(ctx, app.SingleOptions{Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: log, LogLevel: level, OnDemand: true})
+	own, err := app.StartSingle(ctx, app.SingleOptions{
+		Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: log, LogLevel: level, OnDemand: true, Private: true,
+		OfTables: s.local.data == "" && root.onDisk() || filepath.Dir(s.local.data) == root.String(), Muted: s.copied,
+	})
 	if err != nil {
 		return err
 	}
@@ -235,7 +263,7 @@ func (s *folderSession) startMaster(ctx context.Context, root folder, data strin
 	if _, err := s.use(ctx, c); err != nil {
 		return err
 	}
-	if err := s.noteOrigin(data, folder(s.catalog.Root)); err != nil {
+	if err := errors.Join(s.noteOrigin(data, folder(s.catalog.Root)), s.apart.restore(ctx, c)); err != nil {
 		return err
 	}
 	return s.checkStore(ctx, c, s.catalog.Name)

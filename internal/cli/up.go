@@ -41,8 +41,10 @@ const upMemoryShare = 50
 type up struct {
 	data, listen, python, level string
 	stub, withStdin             bool
-	readOnly                    bool  // the worker takes only jobs that change no table, and so starts faster
-	memory                      int64 // MB
+	readOnly                    bool   // the worker takes only jobs that change no table, and so starts faster
+	onlyCleanup                 bool   // likewise
+	temp                        string // for temporary files; empty: TMPDIR
+	memory                      int64  // MB
 	slots, shortSlots           int
 }
 
@@ -78,17 +80,23 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 		if tables.isTable() {
 			return usagef("%s is a table; name the folder that it is in", tables)
 		}
+		reclaim := reclaimCommand(tables, dataFlag(o.data))
+		var apart *rootJournal
 		if o.data == "" {
-			if o.data, err = a.journalOf(tables); err != nil {
+			if o.data, apart, err = a.ownJournal(tables); err != nil {
 				return err
 			}
+			defer apart.close()
 			a.warnOfOtherJournals(tables)
 		}
 		// Before anything is installed.
 		if err := isFree(ctx, o.listen); err != nil {
 			return err
 		}
-		return a.up(ctx, o, tables)
+		if err = apart.move(); err == nil {
+			err = a.up(ctx, o, tables, apart)
+		}
+		return withReclaim(err, o.data, reclaim)
 	})
 	a.localFlags(cmd, &o)
 	f := cmd.Flags()
@@ -141,7 +149,7 @@ func isFree(ctx context.Context, address string) error {
 	return l.Close()
 }
 
-func (a *cli) up(ctx context.Context, o up, tables folder) error {
+func (a *cli) up(ctx context.Context, o up, tables folder, apart *rootJournal) error {
 	log, level, err := a.logger(o)
 	if err != nil {
 		return err
@@ -174,9 +182,15 @@ func (a *cli) up(ctx context.Context, o up, tables folder) error {
 			if err := errors.Join(a.noteOrigin(o.data, tables), os.WriteFile(noted, []byte(s.Addrs().HTTP+"\n"), 0o600)); err != nil {
 				return err
 			}
+			if err := apart.follow(ctx, s.Addrs().HTTP); err != nil {
+				return err
+			}
 			return a.ready(ctx, s.Addrs().HTTP, tables, o.data)
 		},
-		ending: func() { _ = os.Remove(noted) }, // one that stays is found to be wrong
+		ending: func() {
+			_ = os.Remove(noted) // one that stays is found to be wrong
+			_ = apart.follow(ctx, s.Addrs().HTTP)
+		},
 	})
 }
 
@@ -270,8 +284,10 @@ func (a *cli) localWorker(ctx context.Context, o up, log *slog.Logger, check wor
 	if err != nil {
 		return nil, err
 	}
+	private := localEndpoint(log)
+	private.ListenWith = app.ListenPrivately
 	return worker.New(worker.Config{
-		Endpoint: localEndpoint(log), Python: python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare, Slots: o.slots, ShortSlots: o.shortSlots,
-		ReadOnly: o.readOnly,
+		Endpoint: private, Python: python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare, Slots: o.slots, ShortSlots: o.shortSlots,
+		ReadOnly: o.readOnly, OnlyCleanup: o.onlyCleanup, Folder: o.temp,
 	})
 }

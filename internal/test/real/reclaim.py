@@ -1,0 +1,54 @@
+"""The tables of the tests of reclaim: reclaim.py imported|pinned|narrowed|optimized|check PATH."""
+
+import sys
+from datetime import timedelta
+from pathlib import Path
+
+import lance
+
+from table import rows
+
+BATCH, BATCHES = 25, 240
+ROWS = 4000  # of each table in the end
+
+
+def imported(path: str) -> None:
+    """Write a table as an application does: in small batches, and with a change of mind."""
+    ds = lance.write_dataset(rows(BATCH), path)
+    for batch in range(1, BATCHES):
+        ds.insert(rows(BATCH, batch * BATCH))
+    ds.delete("id % 3 = 0")
+
+
+def pinned(path: str) -> None:
+    """Write four versions that share no file, for a tag, a branch, a clone and nobody."""
+    for _ in range(5):
+        ds = lance.write_dataset(rows(ROWS), path, mode="overwrite")
+    ds.tags.create("first", 1)
+    ds.create_branch("dev", 2)
+    ds.shallow_clone(str(Path(path).with_name("clone.lance")), 3)
+
+
+def narrowed(path: str) -> None:
+    """Drop the largest column of a large fragment and a small one."""
+    lance.write_dataset(rows(ROWS), path, max_rows_per_file=ROWS - 10).drop_columns(["vec"])
+
+
+def optimized(path: str) -> None:
+    ds = lance.dataset(path)
+    ds.optimize.compact_files()
+    ds.cleanup_old_versions(timedelta(0))
+
+
+def check(path: str) -> None:
+    """Read the oldest versions, the newest and the branches, and print the number of versions."""
+    ds = lance.dataset(path)
+    versions = [ds.checkout_version(ref["version"]) for ref in ds.version_refs()]
+    branches = [ds.checkout_version((name, None)) for name in ds.branches.list()]
+    for version in (*versions[:3], ds, *branches):
+        version.to_table()
+    assert ds.count_rows() == ROWS
+    print(len(versions), end="")
+
+
+globals()[sys.argv[1]](sys.argv[2])

@@ -1,0 +1,200 @@
+//go:build real && linux
+
+package real
+
+import (
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/test/programs"
+)
+
+// disk runs commands for the tests of space.
+type disk struct {
+	t   *testing.T
+	env []string
+}
+
+func (d disk) lance(command, table string) string {
+	d.t.Helper()
+	script, _ := filepath.Abs("reclaim.py")
+	r := programs.Run(d.t, d.env, python, "-B", script, command, table)
+	if r.Code != 0 {
+		d.t.Fatalf("%s %s: %s", command, table, r)
+	}
+	return r.Stdout
+}
+
+// says runs lancemaster, and returns its standard output. That or its errors must have a text.
+func (d disk) says(status int, text string, args ...string) string {
+	d.t.Helper()
+	if args[0] != "scan" {
+		args = append(args, "--python", python)
+	}
+	r := programs.Run(d.t, d.env, programs.Path(d.t, "lancemaster"), args...)
+	if r.Code != status || !strings.Contains(r.Stdout+r.Stderr, text) {
+		d.t.Fatalf("%v does not end with %d and say %q: %s", args, status, text, r)
+	}
+	return r.Stdout
+}
+
+func (d disk) versions(table, want string) {
+	d.t.Helper()
+	if got := d.lance("check", table); got != want {
+		d.t.Errorf("%s has %s versions, want %s", table, got, want)
+	}
+}
+
+func sizeOf(t *testing.T, dir string) (bytes int64) {
+	t.Helper()
+	must(t, filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			bytes += info.Size()
+		}
+		return err
+	}))
+	return bytes
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Beside an up, reclaim frees as much as Lance does, and keeps what is pinned or protected. Scan and run say so beforehand.
+func TestReclaim(t *testing.T) {
+	t.Parallel()
+	d, db, twins := disk{t: t}, t.TempDir(), t.TempDir()
+	items, kept, pinned := db+"/items.lance", db+"/kept.lance", db+"/pinned.lance"
+	d.lance("imported", items)
+	d.lance("pinned", pinned)
+	must(t, os.CopyFS(kept, os.DirFS(items)))
+	d.lance("narrowed", db+"/narrow.lance")
+	compared := []string{"/items.lance", "/narrow.lance"}
+	for _, table := range compared {
+		must(t, os.CopyFS(twins+table, os.DirFS(db+table)))
+		d.lance("optimized", twins+table)
+	}
+
+	var scanned struct {
+		Space struct{ Tables []struct{ lance.Space } }
+	}
+	must(t, json.Unmarshal([]byte(d.says(3, "lancemaster reclaim "+db, "scan", db, "-o", "json")), &scanned))
+	if !slices.ContainsFunc(scanned.Space.Tables, func(s struct{ lance.Space }) bool { return min(s.Tags, s.Branches, s.Clones, s.Retention) > 500_000 }) {
+		t.Errorf("scan does not say what holds the versions: %+v", scanned)
+	}
+	d.says(0, "--ignore-rules", "run", kept, "--never", "cleanup,compact")
+	programs.Launch(t, "up", nil, programs.Path(t, "lancemaster"), "up", db, "--listen", "127.0.0.1:0", "--python", python).ExpectLine("Ready")
+
+	before := sizeOf(t, items)
+	d.says(0, "Nothing was changed", "reclaim", db, "--dry-run")
+	d.says(2, "checkout_latest()", "reclaim", db)
+	if sizeOf(t, items) != before {
+		t.Error("it has changed the table without a yes")
+	}
+	d.says(0, "never cleanup", "reclaim", db, "--yes")
+	for _, table := range compared {
+		if ours, lances := sizeOf(t, db+table), sizeOf(t, twins+table); 10*ours > 11*lances {
+			t.Errorf("%s has %d bytes, and Lance leaves %d", table, ours, lances)
+		}
+	}
+	d.versions(items, "1")
+	d.versions(kept, "241")
+	d.versions(pinned, "4")
+	d.versions(db+"/clone.lance", "1")
+	d.says(0, "5 tables, nothing to free", "reclaim", db)
+	d.says(0, "Freed", "reclaim", kept, "--ignore-rules", "--keep-handles", "--yes")
+	d.versions(kept, "1")
+	d.says(0, "never cleanup", "run", kept)
+}
+
+func TestReclaimInABucket(t *testing.T) {
+	t.Parallel()
+	s3 := programs.LaunchS3(t)
+	d, db := disk{t, append(s3.Env(), "XDG_STATE_HOME="+t.TempDir())}, s3.Bucket+"/db"
+	d.lance("imported", db+"/items.lance")
+	d.says(3, "lancemaster reclaim "+db, "scan", db)
+	d.says(0, "lancemaster reclaim "+db, "run", db)
+	d.says(0, "Freed", "reclaim", db, "--yes")
+	d.versions(db+"/items.lance", "1")
+}
+
+// The tables, their journal and the temporary folder share a disk without a free byte.
+func TestReclaimOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	mount := t.TempDir()
+	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=200m,mode=0755"); err != nil {
+		t.Skipf("it cannot mount a disk: %v", err)
+	}
+	t.Cleanup(func() { must(t, syscall.Unmount(mount, syscall.MNT_DETACH)) })
+	d, ruled, fresh := disk{t: t}, mount+"/ruled", mount+"/fresh"
+	d.lance("imported", ruled+"/items.lance")
+	must(t, os.CopyFS(ruled+"/kept.lance", os.DirFS(ruled+"/items.lance")))
+	must(t, os.CopyFS(fresh+"/items.lance", os.DirFS(ruled+"/items.lance")))
+	d.says(0, "", "run", ruled, "--tables", "kept", "--never", "cleanup,compact")
+	fill := func() {
+		programs.Run(t, nil, "sh", "-c", `cat /dev/zero >>"$0/filler"`, mount)
+	}
+	d.env = []string{"TMPDIR=" + mount}
+
+	fill()
+	d.says(1, "next: lancemaster reclaim "+fresh, "run", fresh)
+	for _, db := range []string{fresh, ruled} {
+		fill()
+		if out := d.says(0, "Freed", "reclaim", db, "--yes"); strings.Contains(out, "not compacted") {
+			t.Errorf("the space that it freed was not used to compact: %s", out)
+		}
+		d.versions(db+"/items.lance", "1")
+	}
+	d.versions(ruled+"/kept.lance", "241")
+}
+
+// Root maintains the folder of a user, who keeps control of it and gains no say over root.
+func TestAfterRootsCron(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("it needs two users")
+	}
+	top := t.TempDir()
+	must(t, os.Chmod(filepath.Dir(top), 0o755))
+	d, db := disk{t, []string{"XDG_STATE_HOME=" + t.TempDir()}}, top+"/home/db"
+	d.lance("imported", db+"/items.lance")
+	d.says(0, "", "run", db, "--never", "compact", "--data", db+"/.lancemaster") // where earlier releases had it
+	program, err := os.ReadFile(programs.Path(t, "lancemaster"))
+	must(t, err)
+	must(t, os.WriteFile(top+"/lancemaster", program, 0o755))
+	programs.Run(t, nil, "sh", "-c", `chmod 755 "$0"; chown 54321 "$0/home" "$0/home/db"; chown -R 54321 "$0"/home/db/*`, top)
+	user := func(script string) {
+		t.Helper()
+		if r := programs.Run(t, nil, "setpriv", "--reuid=54321", "--regid=54321", "--clear-groups", "sh", "-ec", `cd "$0/home"; `+script, top); r.Code != 0 {
+			t.Fatalf("%s: %s", script, r)
+		}
+	}
+
+	user(`../lancemaster scan db || test $? = 3`)
+	d.says(0, "never compact", "run", db)
+	user(`tar -cf db.tar db; cp -r db copy; ../lancemaster run db --data own --dry-run; ../lancemaster run db 2>&1 | grep "as root"`)
+	d.says(1, "not trusted", "run", top+"/home/copy")
+	user(`mv db moved`)
+	db = top + "/home/moved"
+	d.says(0, "never compact", "run", db)
+	user(`sed s/COMPACT/CHECK/ moved/.lancemaster >note; mv -f note moved/.lancemaster`)
+	d.says(0, "never compact", "run", db)
+
+	user(`rm copy/.lancemaster; ../lancemaster run copy --never compact,check`)
+	d.says(0, "never check", "run", top+"/home/copy") // as the user
+	user(`test -z "$(find copy ! -user 54321)"; rm -rf moved copy`)
+}
