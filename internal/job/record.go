@@ -103,8 +103,8 @@ type Spec struct {
 	Integrity integrity.Options `cbor:"20,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
 	Undoes    Undone            `cbor:"21,keyasint,omitzero" json:"undoes,omitzero" level:"3" doc:"UNDO: the job that it takes back"`
 
-	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"3" doc:"CLEANUP and COMPACT: it is to free space at once"`
-	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"3" doc:"CLEANUP: files that no version names go once none of them was written for so long"`
+	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"4" doc:"CLEANUP and COMPACT: it is to free space at once"`
+	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"4" doc:"CLEANUP: files that no version names go once none of them was written for so long"`
 }
 
 // Undone is what a worker needs to know of the job that an UNDO takes back.
