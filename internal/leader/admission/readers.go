@@ -18,10 +18,10 @@ import (
 // guardReaders refuses a job that would harm a reader of the table: a clone, or an application on an old Lance. The
 // dataset is nil if this master cannot read it, or if its newest manifest is damaged; then the whole ones tell its history.
 func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) error {
-	// A VERIFY plans a repair, so it must know the same readers.
-	plans := p.spec.Mutation == mutation.Verify
+	// A VERIFY plans a repair, and a CHECK queries as the application does, so they must know the same readers.
+	reads := p.spec.Mutation.Def().ReadOnly
 	// Other backends write with a Lance of their own, of which nothing was measured.
-	if p.spec.Mutation.Def().ReadOnly && !plans || p.onlyOthers && !p.spec.Mutation.Upkeep() {
+	if p.onlyOthers && !p.spec.Mutation.Upkeep() {
 		return nil
 	}
 	rule := s.ruleOf(p)
@@ -31,7 +31,7 @@ func (s *Service) guardReaders(ctx context.Context, p *plan, d *lance.Dataset) e
 		if err != nil {
 			return DatasetRefusal(err)
 		}
-		if history.AutoCleanup && p.spec.Mutation != mutation.Cleanup && !plans {
+		if history.AutoCleanup && p.spec.Mutation != mutation.Cleanup && !reads {
 			if err := s.guardAutoCleanup(ctx, p, rule, history.LastWrite()); err != nil {
 				return err
 			}
