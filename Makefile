@@ -245,9 +245,10 @@ hypothesis: pytest
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
 MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))
-# The Node clients that common applications pin. Of the others, only their Lance is found out, so that users can name them.
-MEASURED += $(addprefix $(BIN)/twins/,vectordb-0.4.20 node-0.15.0 node-0.22.3 node-0.26.2 node-$(LANCEDB_NODE))
-IDENTIFIED := $(addprefix $(BIN)/twins/node-,0.18.2 0.21.3 0.23.0 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0)
+# The Node clients whose Lance none of those has. The others are only identified, so that users can name them.
+MEASURED += $(addprefix $(BIN)/twins/,vectordb-0.4.20 node-0.15.0)
+IDENTIFIED := 0.18.2 0.21.3 0.22.3 0.23.0 0.26.2 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0 $(LANCEDB_NODE)
+IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 
 .PHONY: compatibility
 compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)

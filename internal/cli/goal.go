@@ -23,7 +23,8 @@ func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
 	filterFlag(cmd, &g.Filters, "its recall must hold under such filters, too")
 	f.Var(optionalFlag[int64]{&g.MaxSize, text.ParseSize}, "max-size", "the most that the index may take, as 500MB or 2GiB")
 	f.Var(optionalFlag[string]{&g.Metric, func(s string) (string, error) { return strings.ToLower(strings.TrimSpace(s)), nil }}, "metric",
-		strings.Join(indextype.Metrics(), ", ")+": the one that your queries send; those that send none adopt it in place of l2, which changes their scores; default: l2")
+		strings.Join(indextype.Metrics(), ", ")+": the one that your queries send; those that send none adopt it in place of l2, which changes their scores;"+
+			" default: that of a recognized application, or l2")
 	a.complete(cmd, "metric", indextype.Metrics()...)
 }
 

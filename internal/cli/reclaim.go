@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -238,7 +239,8 @@ func (t *reclaimedTable) takeCompaction(o *order) {
 	switch {
 	case failure == nil:
 	case o.job == nil || o.job.Result.Outcome == job.OutcomeRefused || o.job.Result.Outcome == job.OutcomeConflict:
-		t.Message, t.Next = "not compacted: "+failure.message, failure.next
+		t.Message = "not compacted: " + failure.message
+		t.Next, _, _ = strings.Cut(failure.next, "; if you have, say so") // with a flag of other commands
 	default:
 		t.fail(failure)
 	}

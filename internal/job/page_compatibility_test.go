@@ -119,8 +119,8 @@ Workers change tables only with the measured major version of pylance. With anot
 
 ## Method
 
-` + "`internal/test/compatibility`" + ` runs each of these releases for Python as an application, and the Node clients 0.4.20, 0.15.0, 0.22.3,
-0.26.2 and 0.40.0. Of the other Node clients it finds out only the row above. The tables are local, and have about 500 rows in
+` + "`internal/test/compatibility`" + ` runs each of these releases for Python as an application, and the Node clients whose Lance none of
+those has. Of the other Node clients it finds out only the row above. The tables are local, and have about 500 rows in
 three fragments with deleted rows. Its probes filter (AND, OR, NOT, IN, ranges and NULLs, with limits and offsets, on up to three
 indexes), count, search vectors and text with prefilters, compare distances and distance ranges, append, update, delete, upsert
 whole and partial rows, and optimize. Each answer is judged by the rows of a plain scan.

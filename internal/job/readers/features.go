@@ -83,7 +83,9 @@ func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indexty
 	}
 	lacks := func(feature string) bool { return feature != format && !slices.Contains(have, feature) }
 	n := worst(func(f Finding) bool {
-		if f.sharedBy(reader) && slices.Contains(have, ByName) {
+		// The index that a rebuild replaces has the same fault with distance ranges.
+		had := m == mutation.Replace && slices.Contains(f.Features, DistanceRanges)
+		if f.sharedBy(reader) && (had || slices.Contains(have, ByName)) {
 			return false
 		}
 		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && !slices.ContainsFunc(f.Features, lacks)

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -64,16 +65,6 @@ func (p *planner) check(c *Chore) {
 	} else if err != nil {
 		c.scope = joinedOnly
 	}
-	types := []indextype.Type{c.kind}
-	for _, x := range p.report.Indexes {
-		if c.Mutation == mutation.Compact || x.Name == c.Index && c.kind == "" {
-			types = append(types, x.Type)
-		}
-	}
-	chooses := c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
-	if chooses && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker has that to fall back on
-		types = nil
-	}
 	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind}
 	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
@@ -82,10 +73,10 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
-	if refusal := have.Check(p.reader, c.Mutation, types...); refusal != nil {
+	if refusal := have.Check(p.reader, c.Mutation, p.writtenTypes(c)...); refusal != nil {
 		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
 		stop(refusal.Message + "; " + cure + p.otherCure(c))
-		if chooses && c.Mutation == mutation.Create { // no type is safe, and a cron job would build none either
+		if c.leavesChoice() && c.Mutation == mutation.Create { // no type is safe, and a cron job would build none either
 			c.refuse(c.Waits)
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
@@ -94,6 +85,20 @@ func (p *planner) check(c *Chore) {
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck, c.Waits = true, refusal.Error() // the level rises by itself
 	}
+}
+
+// writtenTypes returns those of the indexes that a task cannot do without writing.
+func (p *planner) writtenTypes(c *Chore) []indextype.Type {
+	if c.leavesChoice() && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker can fall back on that
+		return nil
+	}
+	types := []indextype.Type{c.kind}
+	for _, x := range p.report.Indexes {
+		if c.Mutation == mutation.Compact || x.Name == c.Index && c.kind == "" {
+			types = append(types, p.typeOf(x))
+		}
+	}
+	return types
 }
 
 // otherCure says how a rule gets past a task that the table's application rules out, as the end of a sentence.
@@ -106,7 +111,7 @@ func (p *planner) otherCure(c *Chore) string {
 		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
 	case c.kind == "": // no new index
 		return ""
-	case indextype.LeavesChoice(string(c.build.Type), c.build.Properties()):
+	case c.leavesChoice():
 		return ", or take the index out of the rule: no other type is safe either"
 	}
 	return ", or leave the choice of its type to the worker"
@@ -117,12 +122,23 @@ func (p *planner) checkReader(m mutation.Kind, types ...indextype.Type) *refuse.
 	return p.Manifest.Features().Check(p.reader, m, types...)
 }
 
+// typeOf returns the type of an index. A vector index whose files do not tell is in the first format, whose usual type is IVF_PQ.
+func (p *planner) typeOf(x health.IndexHealth) indextype.Type {
+	st := p.index(x.Name)
+	measured := cmp.Or(st.Quality.Newest(), &job.Sample{})
+	known := cmp.Or(x.Type, indextype.Type(st.Type), indextype.Type(measured.Type))
+	if known == "" && holdsVectors(p.Manifest, st.Column) && p.reader.Before(readers.Since(indextype.IVFPQ, mutation.Optimize)) {
+		return indextype.IVFPQ
+	}
+	return known
+}
+
 // needsOtherType reports whether an optimize of a vector index would harm the application, while an exact one is safe.
 func (p *planner) needsOtherType(x health.IndexHealth) bool {
 	st := p.index(x.Name)
 	have := append(p.Manifest.Features(), st.Set...)
 	safe := func(m mutation.Kind, t indextype.Type) bool { return have.Check(p.reader, m, t) == nil }
-	return !safe(mutation.Optimize, cmp.Or(indextype.Type(st.Type), x.Type)) && holdsVectors(p.Manifest, st.Column) &&
+	return !safe(mutation.Optimize, p.typeOf(x)) && holdsVectors(p.Manifest, st.Column) &&
 		safe(mutation.Replace, indextype.IVFFlat) && safe(mutation.Optimize, indextype.IVFFlat)
 }
 

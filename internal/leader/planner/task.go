@@ -73,6 +73,11 @@ func (c *Chore) Builds(column string) bool {
 	return c.build != nil && strings.EqualFold(c.build.Column, column)
 }
 
+// leavesChoice reports whether the task builds an index whose type the worker may choose.
+func (c *Chore) leavesChoice() bool {
+	return c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
+}
+
 // Warn notes that the task changes the metric of queries that name none.
 func (c *Chore) Warn(d *lance.Dataset) {
 	if warning := c.changesMetric(d); warning != "" {

@@ -167,17 +167,19 @@ func TestARunDoesNotFailForAnIndexThatTheApplicationCannotHave(t *testing.T) {
 }
 
 func TestAnIndexThatCannotBeOptimizedIsRebuiltAsASafeType(t *testing.T) {
-	play(t, func(w *world) {
-		measuring(w)
-		w.fill(20)
-		w.withColumns()
-		w.foreign(indextype.IVFHNSWSQ)
-		w.write("t", 1000)
-		w.writtenBy(readers.Lance(0, 25))
-		w.keep(vectorRule())
-		left := w.expectRun("s3://lake", map[string]int{"replace t": 1}).Report
-		if len(left.Attention)+len(left.Refused) > 0 || !w.builds()[0].Goal.Choose {
-			t.Errorf("after %+v the run reports %+v", w.builds(), left)
-		}
-	})
+	for kind, writer := range map[indextype.Type]readers.LanceVersion{indextype.IVFHNSWSQ: readers.Lance(0, 25), "": readers.Lance(0, 22)} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.withColumns()
+			w.foreign(kind)
+			w.write("t", 1000)
+			w.writtenBy(writer)
+			w.keep(vectorRule())
+			left := w.expectRun("s3://lake", map[string]int{"replace t": 1}).Report
+			if len(left.Attention)+len(left.Refused) > 0 || !w.builds()[0].Goal.Choose {
+				t.Errorf("after %+v the run reports %+v", w.builds(), left)
+			}
+		})
+	}
 }

@@ -165,7 +165,7 @@ func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 		writeWith(readers.Lance(7, 0))
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFRQ}}})
 		w.expect(time.Minute, "create t", 0)
-		if why := w.worst().Undone(); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0)") {
+		if why := w.worst().Undone(); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0, Node client 0.31.0)") {
 			t.Errorf("the table says %q", why)
 		}
 		w.history = lance.History{} // a cleanup took its versions

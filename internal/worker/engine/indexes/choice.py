@@ -184,6 +184,8 @@ class Chooser:
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
+        if candidate.type == "IVF_FLAT":  # no other type does without a fault that is tolerated in this one
+            return not self.objection(candidate)
         return self.readers.flawless(candidate.type, self.parameters(candidate))
 
     def objection(self, candidate: Candidate) -> str:

@@ -29,8 +29,10 @@ class Finding:
     shared_from: str = ""  # the oldest Lance whose own create_index or optimize() has the same faults
 
     def tolerated(self, request: Request) -> bool:
-        """Say whether a person has asked for the job, and the application's own call would do no better."""
-        return bool(request.get("by_name") and self.shared_from) and reader(request) >= version(self.shared_from)
+        """Say whether the application's own call has the faults too, and a person asks or the table has them now."""
+        had = request["mutation_type"] == "REPLACE" and "distance_ranges" in self.features
+        accepted = had or request.get("by_name")
+        return bool(accepted and self.shared_from) and reader(request) >= version(self.shared_from)
 
     def fixed_in(self) -> dict[str, Any] | None:
         """Return the first release that is known to be free of it."""

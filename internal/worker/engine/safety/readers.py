@@ -45,7 +45,7 @@ class Build:
         found = []
         for finding in compatibility.findings(self.request, "build", index_type):
             missing = [feature for feature in finding.features if not self.features.has(feature, **parameters)]
-            if missing and all(map(self.features.may_get, missing)):
+            if missing and all(map(self.features.may_get, missing)) and not finding.tolerated(self.request):
                 found.append(f"{described(missing).strip()}, this index would need {need(finding)}")
         return found
 
@@ -139,12 +139,12 @@ def objection(request: Request, job: str, index_type: str, features: Features, p
 def tolerated(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> list[str]:
     """Return a warning for each finding despite which the job is done."""
     call = "create_index" if job == "build" else "optimize()"
-    return [
-        f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}, "
-        f"but the application's own {call} has the same faults"
-        for finding in applying(request, job, index_type, features, parameters)
-        if finding.tolerated(request)
-    ]
+    found: dict[str, str] = {}  # a narrower finding may repeat a wider one
+    for finding in applying(request, job, index_type, features, parameters):
+        if finding.tolerated(request):
+            what = f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}"
+            found.setdefault(need(finding), f"{what}, but the application's own {call} has the same faults")
+    return list(found.values())
 
 
 def applying(
