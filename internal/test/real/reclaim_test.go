@@ -168,8 +168,9 @@ func TestAfterRootsCron(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("it needs two users")
 	}
-	top := t.TempDir()
-	must(t, os.Chmod(filepath.Dir(top), 0o755))
+	top, err := os.MkdirTemp("/tmp", "lancemaster-users-") //nolint:usetesting // TMPDIR may be closed to other users
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(top)) })
 	d, db := disk{t, []string{"XDG_STATE_HOME=" + t.TempDir()}}, top+"/home/db"
 	d.lance("imported", db+"/items.lance")
 	d.says(0, "", "run", db, "--never", "compact", "--data", db+"/.lancemaster") // where earlier releases had it
@@ -179,7 +180,7 @@ func TestAfterRootsCron(t *testing.T) {
 	programs.Run(t, nil, "sh", "-c", `chmod 755 "$0"; chown 54321 "$0/home" "$0/home/db"; chown -R 54321 "$0"/home/db/*`, top)
 	user := func(script string) {
 		t.Helper()
-		if r := programs.Run(t, nil, "setpriv", "--reuid=54321", "--regid=54321", "--clear-groups", "sh", "-ec", `cd "$0/home"; `+script, top); r.Code != 0 {
+		if r := programs.Run(t, nil, "setpriv", "--reuid=54321", "--regid=54321", "--clear-groups", "sh", "-ec", `unset TMPDIR; cd "$0/home"; `+script, top); r.Code != 0 {
 			t.Fatalf("%s: %s", script, r)
 		}
 	}
