@@ -192,7 +192,8 @@ def test_unindexed_rows_do_not_block_a_rebuild(uri):
     measured(named(uri, "IVF_RQ", properties={"num_bits": 1}))
     table(uri, embeddings(ROWS, 2), mode="append")
     flattered = measured(checked(uri))["recall"]
-    assert measured(named(uri, "IVF_RQ", "REPLACE", no_worse=True))["recall"] < flattered - 0.05
+    rebuilt = measured(named(uri, "IVF_RQ", "REPLACE", properties={"num_bits": 2}, no_worse=True))
+    assert rebuilt["recall"] < flattered - 0.05
     assert len(list(Path(uri).glob("_indices/*"))) == 2
 
 
