@@ -225,7 +225,9 @@ def beside_cron(wrong: Wrong, cron: Wrong) -> Wrong:
 
 
 def is_shared(wrong: Wrong) -> bool:
-    return bool(wrong) and all(error.startswith(SHARED) for error in wrong.values())
+    """Which vector searches miss rows depends on the training, so a match with the second twin would be chance."""
+    shared = (error.startswith(SHARED) and not probe.startswith("vector search") for probe, error in wrong.items())
+    return bool(wrong) and all(shared)
 
 
 def is_new(probe: str, twin: Wrong) -> bool:
