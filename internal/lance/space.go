@@ -83,8 +83,12 @@ func (r *Reader) Space(ctx context.Context, locator string, options map[string]s
 		}
 		a.addFragments(d)
 		newest, err := latestOutline(ctx, in, true)
-		a.space.DroppedColumns = err == nil && slices.ContainsFunc(newest.refs, func(r ref) bool { return holdsDropped(r, d) })
-		return a.space, err
+		if err != nil {
+			return Space{}, err
+		}
+		a.addBorrowed(newest)
+		a.space.DroppedColumns = slices.ContainsFunc(newest.refs, func(r ref) bool { return holdsDropped(r, d) })
+		return a.space, nil
 	})
 }
 
@@ -248,6 +252,16 @@ func (a *account) addUnnamed() {
 	}
 }
 
+// addBorrowed counts the data files that a compaction would copy from the source of a clone. One without a noted size
+// may outweigh any saving.
+func (a *account) addBorrowed(newest *outline) {
+	for _, r := range newest.refs {
+		if r.borrowed && newest.bases[r.base].dataset && folderOf(r.path) == dataDir {
+			a.space.Pinned += cmp.Or(r.size, a.space.Stored+1)
+		}
+	}
+}
+
 func holdsDropped(r ref, d *Dataset) bool {
 	for rest := []byte(r.fieldIDs); len(rest) > 0; {
 		id, n := binary.Uvarint(rest)
@@ -267,9 +281,7 @@ const columnOverhead = 150
 
 func (a *account) addFragments(d *Dataset) {
 	own := a.space.Live
-	var everywhere int64 // also in the source of a clone
 	for _, f := range d.Fragments {
-		everywhere += max(f.Bytes, 0)
 		if f.Deleted <= 0 || f.Rows <= 0 {
 			continue
 		}
@@ -279,7 +291,6 @@ func (a *account) addFragments(d *Dataset) {
 		}
 		a.space.DeletedRows += int64(size * float64(f.Deleted) / float64(f.Rows))
 	}
-	a.space.Pinned += max(everywhere-own, 0)
 	a.space.DeletedRows = min(a.space.DeletedRows, own)
 	a.space.Overhead = min(int64(max(len(d.Fragments)-1, 0)*len(d.Fields)*columnOverhead), own-a.space.DeletedRows)
 }

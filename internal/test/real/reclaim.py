@@ -1,4 +1,4 @@
-"""The tables of the tests of reclaim: reclaim.py imported|pinned|narrowed|optimized|check PATH."""
+"""The tables of the tests of reclaim: reclaim.py imported|pinned|cloned|narrowed|optimized|check PATH."""
 
 import sys
 from datetime import timedelta
@@ -27,6 +27,14 @@ def pinned(path: str) -> None:
     ds.tags.create("first", 1)
     ds.create_branch("dev", 2)
     ds.shallow_clone(str(Path(path).with_name("clone.lance")), 3)
+
+
+def cloned(path: str) -> None:
+    """Clone a table of small fragments, and clone the clone. Both have deleted rows, and no data file of their own."""
+    ds = lance.write_dataset(rows(BATCH * BATCHES), path, max_rows_per_file=100)
+    for name in ("child", "grandchild"):
+        ds = ds.shallow_clone(str(Path(path).with_name(f"{name}.lance")), ds.version)
+        ds.delete("id % 3 = 0")
 
 
 def narrowed(path: str) -> None:

@@ -121,6 +121,20 @@ func TestReclaim(t *testing.T) {
 	d.says(0, "never cleanup", "run", kept)
 }
 
+func TestReclaimCopiesNoRowsIntoAClone(t *testing.T) {
+	t.Parallel()
+	d, db := disk{t: t}, t.TempDir()
+	d.lance("cloned", db+"/source.lance")
+	d.says(0, "Freed", "reclaim", db, "--yes")
+	for _, clone := range []string{db + "/child.lance", db + "/grandchild.lance"} {
+		d.versions(clone, "1")
+		if copied, _ := filepath.Glob(clone + "/data/*"); len(copied) > 0 {
+			t.Errorf("a clone has got the data files %q", copied)
+		}
+	}
+	d.says(0, "3 tables, nothing to free", "reclaim", db)
+}
+
 func TestReclaimInABucket(t *testing.T) {
 	t.Parallel()
 	s3 := programs.LaunchS3(t)
