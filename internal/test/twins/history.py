@@ -53,6 +53,7 @@ class History:
             events = {event: self.dice.randrange(1, ROUNDS) for event in self.scenario.events}
             for turn in range(ROUNDS):
                 if turn == ROUNDS - 1:  # so that a compaction comes after the last write
+                    self.outspend()
                     self.master("keep", self.name, "--never=compact")
                 for _ in range(WRITES):
                     self.write()
@@ -69,8 +70,6 @@ class History:
             self.check_work(before)
             self.own_optimize()
             self.compare(fresh=False)
-        if self.scenario.outspends and not self.budget_bound:
-            raise Failed("the history proves nothing: no task has waited for the space budget")
         space = f"space {self.peak:.2f} of the twin's at most, {rest:.2f} after retention"
         return f"{space}; idled {behind} versions behind; {self.recall}{self.work()}"
 
@@ -126,6 +125,16 @@ class History:
             if method == "upsert":
                 new["ids"] += range(start, start + count)
             self.both(method, **new)
+
+    def outspend(self) -> None:
+        """Call for rewrites until one waits for space. Random deletes may overlap, or share one compaction."""
+        eighths = 0
+        while self.scenario.outspends and not self.budget_bound:
+            if eighths == 4:
+                raise Failed("the history proves nothing: no task has waited for the space budget")
+            self.both("delete", where=f"id % 8 = {eighths}")
+            eighths += 1
+            wait(self.pending)
 
     def happen(self, event: str) -> None:
         if event == "replace":
