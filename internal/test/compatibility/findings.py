@@ -22,6 +22,7 @@ WORDS = {
 
 # By case and job, the symptoms. A job that did no harm is missing, and one that was not tried has an empty list.
 Results = dict[str, dict[str, list[str]]]
+Shared = dict[str, list[str]]  # by case, the jobs whose symptoms the application's own call has, too
 
 
 class Measured(TypedDict):
@@ -31,7 +32,7 @@ class Measured(TypedDict):
     writer_flags: list[int]
     checks_metric: bool  # a query for another metric does not use the index
     cases: Results
-    shared: dict[str, list[str]]  # by case, the jobs whose symptoms the application's own call has, too
+    shared: Shared
 
 
 def numbers(version: str) -> list[int]:

@@ -8,7 +8,10 @@ import re
 import sys
 import tempfile
 import time
-from contextlib import closing
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import closing, contextmanager
+from multiprocessing import get_context
 from pathlib import Path
 
 os.environ |= {"LANCE_LOG": "error", "LANCEDB_LOG": "error", "RUST_BACKTRACE": "0", "AWS_EC2_METADATA_DISABLED": "true"}
@@ -22,10 +25,11 @@ import repairs
 from cases import CASES, Case
 from client import Client
 from engine.lancelib import manifest
-from findings import Measured, Results
+from findings import Measured, Results, Shared
 from release import Release, Wrong, is_shared
 
 UNSUPPORTED = {"no such table", "cannot build it itself"}
+PROCESSES = min((os.cpu_count() or 1) + 1, 8)  # one more, since some wait for a release that hangs
 
 
 class Measurement:
@@ -43,10 +47,12 @@ class Measurement:
         self.newer = [m for n, m in known.items() if findings.rank(n, m["lance"]) > rank]
         self.has_sibling = findings.has_sibling(known, name, release.lance)
 
-    def run(self, cases: list[Case]) -> Measured:
+    def forget(self, cases: list[Case]) -> None:
         for case in cases:
             self.results.pop(str(case), None)
             self.shared.pop(str(case), None)
+
+    def run(self, cases: list[Case]) -> None:
         for case in cases:
             started = time.monotonic()
             self.try_pack(case, cases)
@@ -56,6 +62,8 @@ class Measurement:
             shared = f", shared: {self.shared[str(case)]}" if str(case) in self.shared else ""
             took = time.monotonic() - started
             print(f"{self.name} {case}: {outcome or 'no finding'}{shared} ({took:.1f} s)", flush=True)
+
+    def summary(self) -> Measured:
         return {
             "pylance": lance.__version__,
             "lance": self.release.lance,
@@ -102,10 +110,33 @@ class Measurement:
         return bool(affected) and all(job in m["shared"].get(str(case), []) for m in affected)
 
 
-def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
+@contextmanager
+def measurement(environment: Path, verbose: bool) -> Iterator[Measurement]:
     with tempfile.TemporaryDirectory(prefix="compatibility-") as folder, closing(Client(environment)) as client:
-        measured = Measurement(environment.name, Release(client, Path(folder)), verbose).run(cases)
-    findings.write(findings.MEASURED / f"{environment.name}.json", measured)
+        yield Measurement(environment.name, Release(client, Path(folder)), verbose)
+
+
+def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
+    """The findings of a table without indexes hold for every type. The types are independent, and run in parallel."""
+    types = list(dict.fromkeys(case.type for case in cases if case.type))
+    shares = [[case for case in cases if case.type in types[n::PROCESSES]] for n in range(min(PROCESSES, len(types)))]
+    with measurement(environment, verbose) as whole, ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
+        whole.forget(cases)
+        whole.run([case for case in cases if not case.type])
+        parts = [pool.submit(measure_share, environment, share, dict(whole.results), verbose) for share in shares]
+        for part in parts:
+            results, shared = part.result()
+            whole.results |= results
+            whole.shared |= shared
+        findings.write(findings.MEASURED / f"{environment.name}.json", whole.summary())
+
+
+def measure_share(environment: Path, cases: list[Case], known: Results, verbose: bool) -> tuple[Results, Shared]:
+    with measurement(environment, verbose) as part:
+        part.results = known
+        part.shared = {}
+        part.run(cases)
+        return part.results, part.shared
 
 
 def age(environment: Path) -> tuple[bool, list[int]]:
