@@ -21,6 +21,7 @@ from scenarios import CURRENT, MAINTAINED, RIGHT_FILTERS, Scenario, Version
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
+MOST_EIGHTHS = 4  # of the rows, that are deleted to spend that space
 RECALL_SLACK = 0.1
 TARGET, TARGET_SLACK = 0.95, 0.04  # of an index that the worker chooses; the slack is for 200 neighbours
 
@@ -130,7 +131,7 @@ class History:
         """Call for rewrites until one waits for space. Random deletes may overlap, or share one compaction."""
         eighths = 0
         while self.scenario.outspends and not self.budget_bound:
-            if eighths == 4:
+            if eighths == MOST_EIGHTHS:
                 raise Failed("the history proves nothing: no task has waited for the space budget")
             self.both("delete", where=f"id % 8 = {eighths}")
             eighths += 1
