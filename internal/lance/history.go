@@ -3,6 +3,7 @@ package lance
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -18,8 +19,9 @@ type History struct {
 	AutoCleanup bool         // the table has Lance clean up within commits
 	// Builds are the application's recent builds of indexes. DoubtfulBuilds may be an optimize of ours instead.
 	Builds, DoubtfulBuilds []job.AppBuild
-	Version                int64     // the newest one that was considered
-	through                time.Time // manifests that were stored earlier have been considered
+	Version                int64                // the newest one that was considered
+	marked                 readers.LanceVersion // the oldest reader at the last cleanup, if no version shows a writer
+	through                time.Time            // manifests that were stored earlier have been considered
 }
 
 const (
@@ -45,6 +47,7 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		for _, m := range list {
 			finder.known[m.version] = m.version <= h.Version && m.modified.Equal(h.through)
 		}
+		firstRead := h.through.IsZero()
 		h.Writers, h.through = slices.Clone(h.Writers), newest.modified
 		h.Version = newest.version
 		opens := false
@@ -62,12 +65,28 @@ func (r *Reader) History(ctx context.Context, locator string, options map[string
 		if err == nil {
 			err = eachOutline(ctx, in, finder.skipped(list), false, finder.add)
 		}
+		if err == nil && firstRead && len(h.Writers) == 0 {
+			h.marked, err = markedReader(ctx, in)
+		}
 		h.Writers = job.WriterSteps(h.with(nil))
 		certain, doubtful := finder.builds()
 		h.Builds = h.recentBuilds(h.Builds, certain)
 		h.DoubtfulBuilds = h.recentBuilds(h.DoubtfulBuilds, doubtful)
 		return h, err
 	})
+}
+
+// markedReader reads the marker of the engine's maintenance/marker.py. It returns 0 if there is none.
+func markedReader(ctx context.Context, in folder) (oldest readers.LanceVersion, _ error) {
+	const markers = "_lancemaster/oldest-reader/"
+	err := in.walk(ctx, markers, func(f entry) bool {
+		var named readers.LanceVersion
+		if named.UnmarshalText([]byte(strings.TrimPrefix(f.path, markers))) == nil {
+			oldest = readers.Older(oldest, named)
+		}
+		return true
+	})
+	return oldest, err
 }
 
 func (o *outline) addTo(h *History) {
@@ -140,7 +159,11 @@ func (h History) LastWriter(remembered []job.Writer) job.Writer {
 
 // Recent returns the writers that count now, of these and the remembered ones.
 func (h History) Recent(remembered []job.Writer, now time.Time) []job.Writer {
-	return job.RecentWriters(h.with(remembered), times.Millis(now.UnixMilli()))
+	writers := h.with(remembered)
+	if len(writers) == 0 && h.marked != 0 {
+		writers = []job.Writer{{Version: h.marked, At: 1}} // so long ago that any other writer replaces it
+	}
+	return job.RecentWriters(writers, times.Millis(now.UnixMilli()))
 }
 
 // with adds writers, and leaves out those of an earlier table of the same name.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 from datetime import datetime, timedelta
@@ -17,7 +18,7 @@ from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.errors import DENIED
 from engine.lancelib.table import Table
-from engine.maintenance import orphans
+from engine.maintenance import marker, orphans
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
@@ -52,7 +53,8 @@ def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
     if unpinned := going - pinned(ds):
         gates.check_cleanup(job, ds, unpinned)
     parts = shelf.sweep(job.table, ds, files)
-    stats = commit.cleanup(job, ds, age, going)
+    with marker.kept(job, files) if going else contextlib.nullcontext():
+        stats = commit.cleanup(job, ds, age, going)
     job.count(bytes_freed=stats.bytes_removed + parts)
     orphaned = orphans.sweep(job, age) if "orphan_age_ms" in job.request and not stats.failed_deletes else 0
     done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
