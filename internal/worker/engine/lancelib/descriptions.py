@@ -36,7 +36,18 @@ def is_filter(index_type: str) -> bool:
 
 
 def type_of(index: IndexDescription) -> str:
-    return str(index.index_type).upper().replace("LABELLIST", "LABEL_LIST")
+    return spelled(index.index_type)
+
+
+def stored_type(ds: LanceDataset, index: IndexDescription) -> str:
+    """Return the type from the index's files where the manifest lacks it, as for a scalar index of Lance 0.19."""
+    if index.type_url:
+        return type_of(index)
+    return spelled(ds.stats.index_stats(index.name)["index_type"])
+
+
+def spelled(index_type: object) -> str:
+    return str(index_type).upper().replace("LABELLIST", "LABEL_LIST")
 
 
 def flattened(details: Parameters, prefix: str = "") -> Parameters:

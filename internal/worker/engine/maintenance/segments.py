@@ -11,12 +11,13 @@ from lance import LanceDataset
 from engine import budget, commit, figures
 from engine.job import Job
 from engine.lancelib import errors, widths
-from engine.lancelib.descriptions import parameters_of, type_of
+from engine.lancelib.descriptions import parameters_of, stored_type, type_of
 from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
 from engine.maintenance import tiers
 from engine.outcome import Failure, Outcome
 from engine.safety import readers
+from engine.safety.features import Features
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 # The first major versions of Lance that handle an index of several segments. Older ones fail to optimize it, and with
 # a scalar index they miss text hits and duplicate rows in upserts. The measured table rules out more.
 VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
+IGNORES_STALE_VECTORS_SINCE = 7  # older ones return such rows twice, and find them by their old vectors
 SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
 SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
 
@@ -69,7 +71,7 @@ class Index:
 
     def segmented(self) -> bool:
         """Say whether the index may have several segments."""
-        if not readers.handle_segments(self.job.request, type_of(self.description)):
+        if not readers.handle_segments(self.job.request, stored_type(self.ds, self.description)):
             return False
         if reader := self.job.request.get("oldest_reader"):
             major = int(reader.split(".")[0])
@@ -77,10 +79,21 @@ class Index:
             old = self.ds.data_storage_version in ("0.1", "2.0", "2.1")
             major = VECTOR_SEGMENTS_SINCE if old else SCALAR_SEGMENTS_SINCE
         if self.description.type_url.endswith("VectorIndexDetails"):
-            return major >= VECTOR_SEGMENTS_SINCE and not self.partitioned_graph()
+            if major < VECTOR_SEGMENTS_SINCE or self.partitioned_graph():
+                return False
+            return major >= IGNORES_STALE_VECTORS_SINCE or not self.may_have_stale_vectors()
         # With stable row ids, only a merge removes the old values of updated rows.
         known = self.description.index_type in SEGMENTED_SCALARS and not self.ds.has_stable_row_ids
         return known and major >= SCALAR_SEGMENTS_SINCE
+
+    def may_have_stale_vectors(self) -> bool:
+        """A partial upsert takes its fragments out of a segment, but only a merge removes their old vectors."""
+        if Features.of(self.ds, self.description).rewritten_columns:
+            return True
+        # After a compaction, only the number of entries shows it.
+        covered = {number for segment in self.description.segments for number in segment.fragment_ids}
+        rows = sum(f.physical_rows for f in self.ds.get_fragments() if f.fragment_id in covered)
+        return rows > 0 and sum(map(sum, self.partition_sizes())) > rows
 
     def partitioned_graph(self) -> bool:
         """A small segment of such an index has empty partitions, and Lance's compaction then resets its graph."""

@@ -88,11 +88,16 @@ class Features:
         later = self.nullable(before=False) if self.any_order else []
         return any(map(self.any_null, self.nullable(before=True) + later))
 
-    @functools.cached_property
+    @property
     def rewritten_columns(self) -> bool:
+        return bool(self.rewritten_fragments)
+
+    @functools.cached_property
+    def rewritten_fragments(self) -> set[int]:
         """A partial upsert adds a file with the new values to each fragment that it changes."""
         ids = {self.field.id(), *(child.id() for child in self.field.children())}
-        return any(ids.intersection(file.fields) for f in self.ds.get_fragments() for file in f.metadata.files[1:])
+        fragments = [f.metadata for f in self.ds.get_fragments()]
+        return {f.id for f in fragments if any(ids.intersection(file.fields) for file in f.files[1:])}
 
     def any_null(self, path: str) -> bool:
         return any(batch.column(0).null_count for batch in self.ds.to_batches(columns={"value": path}, **STREAMED))
