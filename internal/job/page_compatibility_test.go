@@ -18,7 +18,13 @@ func TestCompatibilityPage(t *testing.T) {
 	var b strings.Builder
 	table := readers.Measured()
 	fmt.Fprintf(&b, compatibilityIntroduction, table.Pylance)
-	for _, section := range []struct{ job, title string }{{"build", "Builds"}, {"optimize", "Optimize"}, {"compact", "Compaction"}, {"cleanup", "Cleanup"}} {
+	for _, section := range []struct{ job, title string }{
+		{"build", "Builds"},
+		{"optimize", "Optimize"},
+		{"compact", "Compaction"},
+		{"compact_unindexed", "Compaction of unindexed fragments"},
+		{"cleanup", "Cleanup"},
+	} {
 		fmt.Fprintf(&b, "\n## %s\n\n", section.title)
 		writeFindings(&b, slices.DeleteFunc(slices.Clone(table.Findings), func(f readers.Finding) bool { return f.Job != section.job }))
 	}
@@ -84,6 +90,8 @@ all older releases, since an application may run any Lance from its oldest reade
 
 - Without ` + "`--type`" + `, the worker chooses among the types that are left.
 - An optimize skips the affected index. Where only several segments are at fault, it merges them instead.
+- A compaction leaves out the fragments in the affected index, and merges the others, unless
+  [that is at fault, too](#compaction-of-unindexed-fragments).
 - A rule rebuilds a vector index that it cannot optimize as a safe type, if it has a recall target and names no type.
 - A full-text index gets format 1 where format 2 is at fault.
 - Only a [recognized application](rules.md#recognized-applications) is known to send no distance ranges.
@@ -133,13 +141,17 @@ whole and partial rows, and optimize. Each answer is judged by the rows of a pla
 Two kinds of faults of maintenance do not count if the second twin has them, too: right rows with distances of another scale, and
 what happens only after the application has called ` + "`optimize()`" + ` itself.
 
-Compaction by binary copy is tried on tables without indexes and deleted rows.
+Compaction by binary copy is tried on tables without indexes and deleted rows. That of unindexed fragments is tried where a whole
+compaction is unsafe.
 
 If a release cannot build a type itself, our index stands in. If that is unsafe, so is every job that rewrites such an index.
 
 To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other
 column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
 plain build and shared faults. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
+
+With the finished table, the worker then maintains each release's own BTREE, BITMAP, LABEL_LIST, full-text and IVF_PQ indexes. Any
+harm fails the run; ` + "`ONLY=guards`" + ` runs only this.
 
 Repair and undo are tried with the Python clients, and with their guards on, so they add no findings: a refusal is printed, and any harm fails the run. The
 table has the application's BTREE, BITMAP, full-text and vector indexes, with and without stable row ids. The cases drop a fragment,

@@ -96,7 +96,7 @@ type Spec struct {
 	// result takes their place.
 	Queries string `cbor:"17,keyasint,omitzero" json:"-" level:"2" max:"393216"`
 
-	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build"`
+	Extended bool `cbor:"18,keyasint,omitzero" json:"extended,omitzero" level:"2" doc:"the index has a type, column type or parameter that other backends and older workers do not build, or the compaction must spare an index"`
 
 	FreshHandles bool `cbor:"19,keyasint,omitzero" json:"fresh_handles,omitzero" level:"3" doc:"CLEANUP: it keeps no versions for open handles"`
 

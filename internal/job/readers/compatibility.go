@@ -34,7 +34,7 @@ type LanceDBRelease struct {
 
 // Finding says that a job harms applications up to a version of Lance, on tables that have all of the features.
 type Finding struct {
-	Job      string         // build, optimize, compact or cleanup
+	Job      string         // build, optimize, compact, compact_unindexed or cleanup
 	Type     indextype.Type // empty: whatever indexes the table has
 	Features Features
 	UpTo     measuredVersion `json:"up_to"`

@@ -29,6 +29,8 @@ const (
 	oldTextFormat  = "format_version=1"
 	newTextFormat  = "format_version=2"
 	stableRowIDBit = 2 // in a manifest's feature flags
+
+	compactUnindexed = "compact_unindexed" // the job of a compaction that leaves out the fragments of an index
 )
 
 var (
@@ -77,23 +79,33 @@ func worst(applies func(Finding) bool) (n need) {
 
 // need returns what a job needs of a reader on a table with these features and indexes of these types.
 func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indextype.Type) need {
-	format := newTextFormat
-	if reader.NeedsOldTextFormat() {
-		format = oldTextFormat
-	}
-	lacks := func(feature string) bool { return feature != format && !slices.Contains(have, feature) }
 	n := worst(func(f Finding) bool {
 		// The index that a rebuild replaces has the same fault with distance ranges.
 		had := m == mutation.Replace && slices.Contains(f.Features, DistanceRanges)
 		if f.sharedBy(reader) && (had || slices.Contains(have, ByName)) {
 			return false
 		}
-		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && !slices.ContainsFunc(f.Features, lacks)
+		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && have.meet(f, reader)
 	})
 	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && measuredJobs[m] != "" {
 		return need{oldest, Finding{Symptoms: []string{"not measured"}}}
 	}
 	return n
+}
+
+// meet reports whether these are all the features that a finding asks for.
+func (have Features) meet(f Finding, reader LanceVersion) bool {
+	format := newTextFormat
+	if reader.NeedsOldTextFormat() {
+		format = oldTextFormat
+	}
+	return !slices.ContainsFunc(f.Features, func(feature string) bool { return feature != format && !slices.Contains(have, feature) })
+}
+
+// CompactsAround reports whether a compaction must not rewrite an index of a type, but can merge the fragments outside of it.
+func (have Features) CompactsAround(reader LanceVersion, t indextype.Type) bool {
+	around := worst(func(f Finding) bool { return f.Job == compactUnindexed && f.Type == t && have.meet(f, reader) })
+	return have.Check(reader, mutation.Compact, t) != nil && !cmp.Or(reader, CurrentLance).Before(around.since)
 }
 
 // Check refuses work after which an application would be worse off. types are those of the indexes that the work writes.

@@ -26,22 +26,13 @@ type fragment struct {
 	segments []int // positions in the dataset's indexes
 }
 
-// leastSaving is the share of a table for which its large fragments are rewritten to free space.
-const leastSaving = 0.02
-
-// CompactionSaves reports whether a compaction and a cleanup would make a table smaller. Small fragments may gain much more
-// than the estimate, which knows nothing of compression.
-func CompactionSaves(d *lance.Dataset, s lance.Space) bool {
-	saved := s.DeletedRows + s.Overhead
-	worth := float64(saved) >= leastSaving*float64(s.Live) || Of(d).SmallFragments > 1
-	merges := NextCompaction(d).Saves > 0 || slices.ContainsFunc(d.Fragments, worn)
-	return s.Pinned <= saved && (worth && merges || s.DroppedColumns && len(d.Fragments) > 1)
-}
-
-// NextCompaction predicts the next compaction of a table.
-func NextCompaction(d *lance.Dataset) Compaction {
+// NextCompaction predicts the next compaction of a table. It leaves out the fragments of the spared indexes.
+func NextCompaction(d *lance.Dataset, spared ...string) Compaction {
 	all := describe(d)
-	runs := runsOf(all, func(f fragment) bool { return f.Rows < fullRows && f.size < fullBytes })
+	movable := func(f fragment) bool {
+		return !slices.ContainsFunc(f.segments, func(n int) bool { return slices.Contains(spared, d.Indexes[n].Name) })
+	}
+	runs := runsOf(all, func(f fragment) bool { return f.Rows < fullRows && f.size < fullBytes && movable(f) })
 	groups := tier(runs, leastGrowth)
 	most := saved(groups)
 	if lowest := lowestTier(runs, groups); 2*total(slices.Concat(lowest...)) <= total(slices.Concat(groups...)) {
@@ -54,7 +45,7 @@ func NextCompaction(d *lance.Dataset) Compaction {
 	}
 	for _, f := range all {
 		waits := most >= crowd && f.size > mergedSize && 2*f.Deleted < f.Rows
-		if !merged[f.ID] && worn(f.Fragment) && !waits {
+		if !merged[f.ID] && worn(f.Fragment) && !waits && movable(f) {
 			groups = append(groups, []fragment{f})
 		}
 	}

@@ -65,7 +65,13 @@ func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refu
 	if slices.ContainsFunc(p.choices, func(t indextype.Type) bool { return have.Check(reader, p.spec.Mutation, t) == nil }) {
 		return nil
 	}
-	return have.Check(reader, p.spec.Mutation, written(p, d)...)
+	types := written(p, d)
+	spared := func(t indextype.Type) bool { return have.CompactsAround(reader, t) }
+	if p.spec.Mutation == mutation.Compact && slices.ContainsFunc(types, spared) {
+		types = slices.DeleteFunc(types, spared)
+		p.spec.Extended = true // the oldest workers would rewrite the index
+	}
+	return have.Check(reader, p.spec.Mutation, types...)
 }
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker

@@ -32,7 +32,7 @@ func (p *planner) worseThan(f job.Fragments) bool {
 	return !p.report.Tiered && now.Small-f.Small >= health.SmallFragments || now.ManyDeleted > f.ManyDeleted
 }
 
-func (p *planner) compact() []Chore {
+func (p *planner) compact(builds []Chore) []Chore {
 	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
 	if !p.worseThan(job.Fragments{}) {
 		return nil
@@ -61,8 +61,23 @@ func (p *planner) compact() []Chore {
 	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
 		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
 	}
-	c.notBefore(p.roomToCompact(), waitsForSpace)
+	c.spared = p.sparedIndexes(builds)
+	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, c.spared...)), waitsForSpace)
 	return []Chore{c}
+}
+
+// sparedIndexes returns those that a compaction must not rewrite, if it has work outside of them. It waits for one that is
+// about to be rebuilt as a safe type.
+func (p *planner) sparedIndexes(builds []Chore) (names []string) {
+	for _, x := range p.report.Indexes {
+		if p.Manifest.Features().CompactsAround(p.reader, p.typeOf(x)) && (!p.needsOtherType(x) || !p.rebuilds(builds, x.Name)) {
+			names = append(names, x.Name)
+		}
+	}
+	if len(names) == 0 || health.NextCompaction(p.Manifest, names...).Bytes == 0 {
+		return nil
+	}
+	return names
 }
 
 // appWrote is when somebody else last wrote the table. Unless its history is read to the end, any commit counts.

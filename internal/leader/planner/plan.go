@@ -141,7 +141,7 @@ func (p *planner) nextStatus() (_ *job.PlannerStatus, changed bool) {
 
 func (p *planner) tasks() []Chore {
 	builds := p.build()
-	list := slices.Concat(p.compact(), builds, p.optimize(builds))
+	list := slices.Concat(p.compact(builds), builds, p.optimize(builds))
 	cleanup, overdue := p.cleanup()
 	cleanup = append(p.verify(cleanup), cleanup...)
 	if overdue {

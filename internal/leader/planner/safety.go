@@ -65,7 +65,7 @@ func (p *planner) check(c *Chore) {
 	} else if err != nil {
 		c.scope = joinedOnly
 	}
-	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind}
+	spec := job.Spec{Mutation: c.Mutation, OldestReader: p.reader, IndexType: c.kind, Extended: len(c.spared) > 0}
 	if c.Mutation == mutation.Replace && p.index(c.Index).Set != nil {
 		spec.PropertiesJSON = "{}" // it inherits them
 	}
@@ -94,7 +94,7 @@ func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 	}
 	types := []indextype.Type{c.kind}
 	for _, x := range p.report.Indexes {
-		if c.Mutation == mutation.Compact || x.Name == c.Index && c.kind == "" {
+		if c.Mutation == mutation.Compact && !slices.Contains(c.spared, x.Name) || x.Name == c.Index && c.kind == "" {
 			types = append(types, p.typeOf(x))
 		}
 	}
@@ -106,13 +106,15 @@ func (p *planner) otherCure(c *Chore) string {
 	column := p.index(c.Index).Column
 	switch {
 	case c.Mutation == mutation.Compact:
-		return ", or give the rule --never compact"
-	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column):
+		return ", or have it compact the table itself, and give this table a rule with --never compact"
+	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
 		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
+	case c.Mutation == mutation.Optimize:
+		return ", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize"
+	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):
+		return ", or take the index out of the rule, as with --index '' and no --recall: no other type is safe either"
 	case c.kind == "": // no new index
 		return ""
-	case c.leavesChoice():
-		return ", or take the index out of the rule: no other type is safe either"
 	}
 	return ", or leave the choice of its type to the worker"
 }

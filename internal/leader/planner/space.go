@@ -111,7 +111,7 @@ func (p *planner) expiry(charged times.Millis) time.Time {
 
 // roomToCompact returns when the budget allows a compaction at the latest; the zero time is now. One that rewrites nearly
 // all of a table never fits beside other work, so none waits longer than a charge lasts.
-func (p *planner) roomToCompact() time.Time {
+func (p *planner) roomToCompact(next health.Compaction) time.Time {
 	a, binds := p.account()
 	if !binds {
 		return time.Time{}
@@ -121,7 +121,7 @@ func (p *planner) roomToCompact() time.Time {
 		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}
 	room = max(room, a.granted())
-	if compactionMargin*float64(health.NextCompaction(p.Manifest).Bytes) <= room {
+	if compactionMargin*float64(next.Bytes) <= room {
 		return time.Time{}
 	}
 	return p.expiry(cmp.Or(p.status.Compaction.NeededSince, times.MillisOf(p.Now)))

@@ -37,6 +37,7 @@ type Chore struct {
 	options integrity.Options // of a verification or a repair
 	build   *rule.Index       // the definition of what it builds
 	kind    indextype.Type    // that a new index gets
+	spared  []string          // the indexes whose fragments a compaction leaves out
 	scope   scope
 }
 

@@ -183,3 +183,25 @@ func TestAnIndexThatCannotBeOptimizedIsRebuiltAsASafeType(t *testing.T) {
 		})
 	}
 }
+
+func TestARuleCompactsAroundAnIndexThatItMustNotRewrite(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(60)
+		w.withColumns()
+		w.foreign(indextype.IVFPQ)
+		w.writtenBy(readers.Lance(0, 10))
+		w.keep(rule.Rule{Tables: "lake/**", Never: []string{"CHECK"}})
+		w.expectRun("s3://lake", map[string]int{})
+
+		for range 5 {
+			w.write("t", 10)
+		}
+		w.expectRun("s3://lake", map[string]int{"compact t": 1})
+		w.locked(func() {
+			if last := w.done[len(w.done)-1]; last.Spec.UnreadableTypes(last.Snapshot)["IVF_PQ"] == "" || !last.Spec.Extended {
+				t.Errorf("a worker could rewrite the index in %+v", last.Spec)
+			}
+		})
+	})
+}

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-JOBS = ("build", "optimize", "compact", "cleanup")
+UNINDEXED = "compact_unindexed"  # a compaction that leaves out the fragments of the index
+JOBS = ("build", "optimize", "compact", UNINDEXED, "cleanup")
 NO_INDEX = ""
 STABLE, NULLS, LEADING = "stable_row_ids", "nulls", "leading_nulls"
 REWRITTEN, SEGMENTS, POSITIONS = "rewritten_columns", "segments", "with_position=true"

@@ -1,4 +1,4 @@
-"""Runs the engine's jobs without the table of findings, so that none is refused for an old reader."""
+"""Runs the engine's jobs. Those that are measured lack the table of findings, so that none is refused."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from unittest import mock
 import lance
 from lance.file import LanceFileReader
 
-from cases import Case
+from cases import UNINDEXED, Case
 from client import Failed
 from engine import commit, operations
 from engine.attempts import Attempts
@@ -23,7 +23,7 @@ from engine.maintenance import copying, tiers
 from engine.maintenance.segments import Index
 from engine.outcome import Outcome
 from engine.protocol import Request, Supervisor
-from engine.safety import compatibility
+from engine.safety import compatibility, readers
 
 NO_FINDINGS = {"pylance": lance.__version__, "releases": [], "findings": []}
 unguarded = mock.patch.object(compatibility, "table", lambda: NO_FINDINGS)
@@ -60,14 +60,25 @@ def index(table: Path, case: Case) -> None:
 @unguarded
 def maintain(table: Path, job: str, split: bool) -> None:
     """With `split`, new rows get a segment of their own, as they do in a large index. Otherwise they are merged."""
-    asked = request(table, job.upper())
+    asked = request(table, "COMPACT" if job == UNINDEXED else job.upper())
+    unsafe = {d.name: "a finding" for d in lance.dataset(table).describe_indices()} if job == UNINDEXED else {}
     with (
+        mock.patch.object(readers, "unreadable", return_value=unsafe),
         mock.patch.object(tiers, "cheap_tail", return_value=0),
         contextlib.nullcontext() if split else mock.patch.object(Index, "segmented", return_value=False),
     ):
         result = operations.run(asked, Supervisor())
     # A job that does nothing proves nothing, unless the engine leaves that index alone for every reader.
     if result["outcome"] != Outcome.DONE and not spoiled(lance.dataset(table)):
+        raise Failed(result["message"])
+
+
+def guarded(table: Path, job: str, reader: str) -> None:
+    """Run a job with the table of findings. It may be refused, but must not fail."""
+    asked = request(table, job.upper())
+    asked["oldest_reader"] = reader
+    result = operations.run(asked, Supervisor())
+    if result["outcome"] not in (Outcome.DONE, Outcome.NOTHING_TO_DO, Outcome.REFUSED):
         raise Failed(result["message"])
 
 

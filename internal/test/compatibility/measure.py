@@ -21,6 +21,7 @@ sys.path.insert(0, str(Path(__file__).parents[2] / "worker"))
 import lance
 
 import findings
+import guards
 import repairs
 from cases import CASES, Case
 from client import Client
@@ -163,7 +164,8 @@ def main() -> None:
     pythons = [e for e in newest_first if findings.is_python(e.name)]
     scenarios = {(e, case): repairs.selected(e, case, args.only) for e in pythons for case in repairs.TABLES}
     identified = [e for e in args.identify if re.search(args.only, e.name)]
-    if work and not any(work.values()) and not any(scenarios.values()) and not identified:
+    guarded = {e: cases for e in newest_first if (cases := guards.selected(e, args.only))}
+    if work and not any([*work.values(), *scenarios.values(), identified, guarded]):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
@@ -174,12 +176,12 @@ def main() -> None:
     for environment in identified:
         measure(environment, [], args.verbose)
     findings.write(findings.TABLE, findings.table())
-    harmful = 0
-    for (environment, case), names in scenarios.items():
-        if names:
-            harmful += repairs.check(environment, case, names)
+    with ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
+        checks = [pool.submit(guards.check, environment, cases) for environment, cases in guarded.items()]
+        checks += [pool.submit(repairs.check, *table, names) for table, names in scenarios.items() if names]
+        harmful = sum(check.result() for check in checks)
     if harmful:
-        sys.exit(f"{harmful} repairs or undos have failed or done harm")
+        sys.exit(f"{harmful} guarded jobs have failed or done harm")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,21 @@ import lance
 
 import flags
 import jobs
-from cases import FIRST, JOBS, NO_INDEX, NULLS, OPTIMIZED, RANGE, SCORES, SEGMENTS, STABLE, TEXT_SEARCH, VECTORS, Case
+from cases import (
+    FIRST,
+    JOBS,
+    NO_INDEX,
+    NULLS,
+    OPTIMIZED,
+    RANGE,
+    SCORES,
+    SEGMENTS,
+    STABLE,
+    TEXT_SEARCH,
+    UNINDEXED,
+    VECTORS,
+    Case,
+)
 from client import Client, Failed
 from engine.lancelib import manifest
 from engine.lancelib.errors import brief
@@ -168,10 +182,13 @@ class Release:
             return {} if attempt(lambda: self.client.call("optimize", table, case)) else self.probe(table, case)
 
         @functools.cache
-        def worse(*row: str, split: bool = False) -> Wrong:
+        def worse(*row: str, split: bool = False, guarded: bool = False) -> Wrong:
             table = self.copy(twin)
             for job in row:
-                if failed := attempt(functools.partial(jobs.maintain, table, job, split)):
+                work = functools.partial(jobs.maintain, table, job, split)
+                if guarded:
+                    work = functools.partial(jobs.guarded, table, job, self.lance)
+                if failed := attempt(work):
                     return failed
             wrong = {probe: error for probe, error in self.probe(table, case).items() if is_new(probe, excused())}
             return beside_cron(wrong, after_cron()) if wrong else {}
@@ -196,21 +213,29 @@ class Release:
         return self.trial(case, indexed)("optimize", split=True)
 
     def after_maintenance(self, case: Case, indexed: Path, wanted: list[str]) -> dict[str, Wrong]:
-        """Run the jobs in a row, and the first alone. Only if that does harm, find out which of them does."""
+        """Return what each job makes worse. Unindexed fragments alone are compacted only where all would do harm."""
         if not wanted:
             return {}
         worse = self.trial(case, indexed)
-        if not worse(*wanted) and not worse(wanted[0]):  # a compaction rewrites what an optimize has written
-            return {}
-        found: dict[str, Wrong] = {}
-        harmless: list[str] = []
-        for job in wanted:
-            found[job] = worse(*harmless, job)
-            if job == "cleanup":  # it only removes files, so other differences are chance
-                found[job] = {probe: error for probe, error in found[job].items() if re.search(MISSING, error)}
-            if not found[job]:
-                harmless.append(job)
+        found = in_a_row(worse, [job for job in wanted if job != UNINDEXED])
+        if UNINDEXED in wanted and ("compact" not in wanted or found.get("compact")):
+            found[UNINDEXED] = worse(UNINDEXED)
         return found
+
+
+def in_a_row(worse: Callable[..., Wrong], row: list[str]) -> dict[str, Wrong]:
+    """Run the jobs in a row, and the first alone. Only if that does harm, find out which of them does."""
+    if not row or not (worse(*row) or worse(row[0])):  # a compaction rewrites what an optimize has written
+        return {}
+    found: dict[str, Wrong] = {}
+    harmless: list[str] = []
+    for job in row:
+        found[job] = worse(*harmless, job)
+        if job == "cleanup":  # it only removes files, so other differences are chance
+            found[job] = {probe: error for probe, error in found[job].items() if re.search(MISSING, error)}
+        if not found[job]:
+            harmless.append(job)
+    return found
 
 
 def beside_cron(wrong: Wrong, cron: Wrong) -> Wrong:

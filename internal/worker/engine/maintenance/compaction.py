@@ -22,11 +22,11 @@ from engine import budget, commit, figures
 from engine.commit import Change
 from engine.damage import gates
 from engine.job import Job
-from engine.lancelib import disk, pages, remap, widths
+from engine.lancelib import disk, pages, remap, reuse, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.table import Table
-from engine.maintenance import copying, deferred, purge, tiers
+from engine.maintenance import copying, deferred, purge, tiers, waste
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome
@@ -42,23 +42,26 @@ def compact(job: Job) -> Result:
     """Compact the table. Fragments that others are changing are left out."""
     ds = job.table.open()
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
-    for name, why in readers.unreadable(job.request, ds).items():
-        raise Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {why}")
+    unsafe = readers.unreadable(job.request, ds)
+    if unsafe and reuse.entry(job.table, ds):  # to finish a deferred remap rewrites every index
+        raise would_rewrite(unsafe)
     caught_up = deferred.finish(job, ds)
     if caught_up:
         ds = job.table.open()
     blobs = Blobs(job.table, ds)
     bases = own_bases(job.table, ds)
     fragments = describe(ds, blobs, bases)
-    wanted = {f.id for group in tiers.compaction(fragments) for f in group}
+    spared = readers.spared_fragments(job.request, ds)
+    wanted = set().union(*choose(job, ds, fragments, spared))
+    if unsafe and not wanted:
+        raise would_rewrite(unsafe)
     if purged := purge.merge(job, ds, wanted):
         caught_up += purged
         ds = job.table.open()
         fragments = describe(ds, blobs, bases)
     stale = purge.stale(job, ds)
-    held = set().union(*stale.values())
-    movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
-    run = Run(job, ds, blobs, [{f.id for f in group} for group in tiers.compaction(movable)])
+    held = spared.union(*stale.values())
+    run = Run(job, ds, blobs, choose(job, ds, fragments, held))
     chosen = set().union(*run.groups)
     run.leave_out(changed_since(ds, job.admitted) & chosen)
     gates.check_compaction(job, ds, set().union(*run.groups))
@@ -72,23 +75,34 @@ def compact(job: Job) -> Result:
         raise Failure(
             Outcome.CONFLICT, f"others were changing {len(run.busy):,} fragments; try again when the table is less busy"
         ).after(caught_up)
-    rewritten = "1 fragment" if run.removed == 1 else f"{run.removed:,} fragments"
-    done = [f"rewrote {rewritten} into {run.added:,}"] if run.removed else []
-    if run.busy:
-        done.append(f"left out {len(run.busy):,} that others were changing")
-    if run.postponed:
-        done.append(run.postponed)
+    done = run.summary()
     if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)):
         done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
     if run.removed:
-        done += readers.warnings(job.request, ds, [d.name for d in ds.describe_indices()])
-    stay = why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted))
+        done += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
+    stay = why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
+    if run.bloating:
+        stay.append(f"{run.bloating:,} fragments stay, since they would take more space once rewritten")
     idle = f"nothing to compact: {'; '.join(stay)}" if stay else IDLE
     done = caught_up + done
     return report(job, run.ds, done + stay if done else [], idle, run.written)
 
 
-def why_some_stay(fragments: list[tiers.Fragment], stale: list[str]) -> list[str]:
+def would_rewrite(unsafe: dict[str, str]) -> Failure:
+    name = next(iter(unsafe))
+    return Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {unsafe[name]}")
+
+
+def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int]) -> list[set[int]]:
+    """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
+    movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
+    groups = tiers.compaction(movable)
+    if not groups and job.request.get("reclaim"):
+        groups = waste.groups(ds, movable)
+    return [{f.id for f in group} for group in groups]
+
+
+def why_some_stay(fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]) -> list[str]:
     reasons = []
     if placed := sum(f.placed for f in fragments):
         reasons.append(
@@ -99,6 +113,8 @@ def why_some_stay(fragments: list[tiers.Fragment], stale: list[str]) -> list[str
             f"fragments with deleted rows stay until the next optimize or rebuild of {', '.join(stale)}, since with "
             "stable row ids, searches of a Lance before 15 would lose hits"
         )
+    if unsafe:
+        reasons.append(f"the fragments in {', '.join(unsafe)} stay, since a rewritten index would harm the application")
     return reasons
 
 
@@ -114,6 +130,16 @@ class Run:
         self.written: set[str] = set()  # index segments
         self.busy: set[int] = set()  # fragments that others were changing
         self.removed = self.added = 0
+        self.bloating = 0  # fragments that a reclaim has given up
+
+    def summary(self) -> list[str]:
+        rewritten = "1 fragment" if self.removed == 1 else f"{self.removed:,} fragments"
+        done = [f"rewrote {rewritten} into {self.added:,}"] if self.removed else []
+        if self.busy:
+            done.append(f"left out {len(self.busy):,} that others were changing")
+        if self.postponed:
+            done.append(self.postponed)
+        return done
 
     def take(self, ids: set[int]) -> None:
         self.groups = [rest for group in self.groups if (rest := group - ids)]
@@ -153,7 +179,7 @@ class Run:
                 return
             if self.writers.waited:
                 self.ds = self.job.table.open()
-                results = self.unchanged(results)
+            results = self.unchanged(results)
             if not results:
                 return
             send = commit.prepare_compaction(self.job, self.ds, results)
@@ -222,11 +248,23 @@ class Run:
             self.leave_out({f.id for f in task.fragments})
             return []
         self.writers.own.update(figures.data(result.new_fragments))
+        if self.job.request.get("reclaim") and self.grows(result):
+            self.bloating += len(task.fragments)
+            self.take({f.id for f in task.fragments})
+            self.discard([result])
+            return []
         return [result]
 
+    def grows(self, result: RewriteResult) -> bool:
+        """Say whether the new files are larger. A column that was added as NULLs had no files, for example."""
+        before = figures.total(self.job.table, self.sizes(result.original_fragments))
+        return figures.total(self.job.table, self.sizes(result.new_fragments)) > before
+
     def unchanged(self, results: list[RewriteResult], offered: bool = False) -> list[RewriteResult]:
-        """Give up the results whose fragments others have changed, and return the rest."""
-        stored, valid = metadata(self.ds), []
+        """Give up the results whose fragments others have changed, or put into an unsafe index. Return the rest."""
+        spared = readers.spared_fragments(self.job.request, self.ds)
+        stored = {number: f for number, f in metadata(self.ds).items() if number not in spared}
+        valid = []
         for result in results:
             if not (ids := changed(result.original_fragments, stored)):
                 valid.append(result)

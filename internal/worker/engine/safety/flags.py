@@ -17,7 +17,7 @@ from engine.lancelib.clone import previewed
 from engine.lancelib.manifest import Flags
 from engine.lancelib.transactions import no_change, stub
 from engine.outcome import Failure, Outcome
-from engine.safety import compatibility
+from engine.safety import compatibility, readers
 
 ROWS = 256  # that stay of a fragment
 COPIED_ROWS = 2  # likewise for a compaction, which copies whole rows with their blobs into memory
@@ -88,6 +88,7 @@ def of_compaction(job: Job, ds: LanceDataset) -> Flags:
     if key in job.compaction_flags:
         return job.compaction_flags[key]
     dropped = {d.name for d in ds.describe_indices() if (d.total_size_bytes or LARGE) >= LARGE or d.name == reuse.NAME}
+    dropped.update(readers.unreadable(job.request, ds))  # the job spares them, and their remap may fail
     with previewed(job.table, ds, no_change(), LARGE) as whole:
         clone = shrunk(without(whole, dropped), {f.fragment_id for f in ds.get_fragments()[:2]}, COPIED_ROWS)
         before = manifest.flags(clone)

@@ -10,7 +10,7 @@ from lance import LanceDataset
 
 from engine.job import Job
 from engine.lancelib import manifest
-from engine.lancelib.descriptions import Parameters, is_filter, type_of
+from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request
@@ -19,6 +19,7 @@ from engine.safety.compatibility import Finding
 from engine.safety.features import Features, described
 
 JOBS = {"OPTIMIZE": "optimize", "COMPACT": "compact", "CLEANUP": "cleanup"}  # by mutation
+COMPACT_UNINDEXED = "compact_unindexed"  # a compaction that leaves out the fragments of an index
 WORK = {"build": "building", "optimize": "optimizing", "compact": "compacting", "cleanup": "cleaning up"}
 
 
@@ -103,15 +104,34 @@ def foreign_indexes(table: Table) -> list[str]:
 def unreadable(request: Request, ds: LanceDataset) -> dict[str, str]:
     """Return the indexes with which the job would harm the application, each with the reason."""
     job = JOBS[request["mutation_type"]]
-    reasons = {d.name: objection(request, job, type_of(d), Features.of(ds, d), {}) for d in ds.describe_indices()}
-    return {name: why for name, why in reasons.items() if why}
+    reasons = {}
+    for index in ds.describe_indices():
+        if why := objection(request, job, stored_type(ds, index), Features.of(ds, index), {}):
+            reasons[index.name] = why
+    return reasons
+
+
+def spared_fragments(request: Request, ds: LanceDataset) -> set[int]:
+    """Return the fragments that a compaction must leave out, since it would rewrite their index unsafely."""
+    unsafe = unreadable(request, ds)
+    spared: set[int] = set()
+    for index in ds.describe_indices():
+        if index.name not in unsafe:
+            continue
+        features = Features.of(ds, index)
+        if any(applying(request, COMPACT_UNINDEXED, stored_type(ds, index), features, {})):
+            return {fragment.fragment_id for fragment in ds.get_fragments()}
+        for segment in index.segments:
+            spared.update(segment.fragment_ids)
+        spared |= features.rewritten_fragments  # the index no longer names them, but may still have their old values
+    return spared
 
 
 def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list[str]:
     """Return the tolerated faults of an optimize or a compaction that rewrites these indexes."""
     job = JOBS[request["mutation_type"]]
     indexes = [d for d in ds.describe_indices() if d.name in names]
-    found = [why for d in indexes for why in tolerated(request, job, type_of(d), Features.of(ds, d), {})]
+    found = [why for d in indexes for why in tolerated(request, job, stored_type(ds, d), Features.of(ds, d), {})]
     return [f"warning: {why}" for why in dict.fromkeys(found)]
 
 

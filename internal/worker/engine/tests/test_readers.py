@@ -10,6 +10,8 @@ import pyarrow as pa
 import pytest
 
 from engine import operations, selftest
+from engine.lancelib import pages
+from engine.maintenance import tiers
 from engine.outcome import Outcome
 from engine.safety import applications, compatibility
 from engine.safety.features import Features
@@ -129,6 +131,56 @@ def test_maintenance_skips_only_the_affected_index(uri, findings):
     assert ("rows in l2" in message, "skipped cosine" in message) == (True, True), message
     assert "metric=cosine" in refusal(uri, "COMPACT", "9.0.0", index_name="")
     done(uri, "COMPACT", "10.0.0", index_name="")
+
+
+def append_small(uri: str) -> None:
+    lance.write_dataset(rows(50, ROWS), uri, mode="append", max_rows_per_file=10)
+
+
+def test_a_compaction_leaves_out_the_fragments_of_an_unsafe_index(uri, findings):
+    findings += [finding("compact", "BTREE"), finding("compact_unindexed", "BTREE", up_to="lance-4.0")]
+    ds = lance.dataset(uri)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id % 2 = 0")
+    indexed = [f.fragment_id for f in ds.get_fragments()]
+    append_small(uri)
+    refusal(uri, "COMPACT", "4.0.0", index_name="")
+
+    assert "the fragments in id_idx stay" in done(uri, "COMPACT", "9.0.0", index_name="")["message"]
+    after = lance.dataset(uri)
+    assert [f.fragment_id for f in after.get_fragments()][:-1] == indexed
+    assert after.describe_indices()[0].segments[0].uuid == ds.describe_indices()[0].segments[0].uuid
+    assert "would rewrite id_idx" in refusal(uri, "COMPACT", "9.0.0", index_name="")
+
+
+def test_a_compaction_gives_up_fragments_that_get_an_unsafe_index_meanwhile(uri, findings, monkeypatch):
+    findings.append(finding("compact", "BTREE"))
+    append_small(uri)
+    before = len(lance.dataset(uri).get_fragments())
+    rewrite = pages.compact
+
+    def while_the_application_indexes(*arguments):
+        lance.dataset(uri).create_scalar_index("id", "BTREE")
+        return rewrite(*arguments)
+
+    monkeypatch.setattr(pages, "compact", while_the_application_indexes)
+    ended = job(uri, "COMPACT", "9.0.0", index_name="")
+    assert (ended["outcome"], len(lance.dataset(uri).get_fragments())) == (Outcome.CONFLICT, before)
+
+
+@pytest.mark.parametrize("compacted", [False, True])
+def test_an_optimize_for_an_old_reader_leaves_no_vector_that_a_partial_upsert_replaced(uri, compacted, monkeypatch):
+    monkeypatch.setattr(tiers, "cheap_tail", lambda _: 0)  # as in a large index
+    ds = lance.dataset(uri)
+    ds.create_index("vector", "IVF_FLAT", num_partitions=1)
+    ds.create_scalar_index("id", "BTREE")  # so that the upsert rewrites the column in place
+    ds.merge_insert("id").when_matched_update_all().execute(rows(5).select(["id", "vector"]))
+    if compacted:
+        ds.delete("id % 5 = 0")
+        ds.optimize.compact_files()
+    done(uri, "OPTIMIZE", "6.0.0", index_name="")
+    segments = lance.dataset(uri).stats.index_stats("vector_idx")["indices"]
+    assert sum(p["size"] for s in segments for p in s["partitions"]) == ds.count_rows("vector IS NOT NULL")
 
 
 def test_features_are_found_in_the_table(uri):
