@@ -236,10 +236,17 @@ func (r *reclaimer) compactOnce(ctx context.Context, tables []*reclaimedTable) (
 func (t *reclaimedTable) takeCompaction(o *order) {
 	t.State, t.Message, t.Next = reclaimDone, "", ""
 	failure := o.failure()
+	lead := "not compacted: "
+	if t.compacted {
+		lead = "not compacted further: "
+	}
 	switch {
+	case o.job != nil && o.job.Result != nil && o.job.Result.Outcome == job.OutcomeNothingToDo:
+		t.Message = lead + strings.TrimPrefix(o.job.Result.Message, "nothing to compact: ")
 	case failure == nil:
+		t.compacted = true
 	case o.job == nil || o.job.Result.Outcome == job.OutcomeRefused || o.job.Result.Outcome == job.OutcomeConflict:
-		t.Message = "not compacted: " + failure.message
+		t.Message = lead + failure.message
 		t.Next, _, _ = strings.Cut(failure.next, "; if you have, say so") // with a flag of other commands
 	default:
 		t.fail(failure)

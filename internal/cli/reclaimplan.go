@@ -43,6 +43,7 @@ type reclaimedTable struct {
 
 	cleanup   job.Submission
 	protected bool // its rule has held something back
+	compacted bool // at least once
 	status    int  // the exit status of a failure
 }
 

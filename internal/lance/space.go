@@ -32,8 +32,7 @@ type Space struct {
 	ExpiredVersions int64 `json:"expired_versions,omitzero"`
 	DeletedRows     int64 `json:"deleted_row_bytes,omitzero" doc:"the part of live_bytes that deleted rows take, estimated"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
-	// Pinned are the bytes of its rows that stay after a compaction: in the source of a clone, or for a tag, a branch, a clone or a job.
-	Pinned          int64 `json:"-"`
+	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a branch, a clone or a job"`
 	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped; they count as live"`
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
 }
@@ -78,6 +77,9 @@ func (r *Reader) Space(ctx context.Context, locator string, options map[string]s
 		}
 		a.addUnnamed()
 		d, err := openSource(ctx, in, true)
+		if err == nil {
+			d, err = r.withBlobs(ctx, in, d)
+		}
 		if err != nil {
 			return Space{}, err
 		}
@@ -189,14 +191,14 @@ func (a *account) kinds(ctx context.Context) ([]kind, error) {
 // addVersions counts each file for the first kind of versions that names it.
 func (a *account) addVersions(ctx context.Context, kinds []kind) error {
 	newest := kinds[0].versions[0].version
-	unpinned := map[string]int64{} // the data files of the newest version
+	unpinned := map[string]int64{} // the data files and indexes of the newest version
 	for i, k := range kinds {
 		units, err := a.unitsOf(ctx, k.versions)
 		if err != nil {
 			return err
 		}
 		for u := range units {
-			if i == 0 && folderOf(u) == dataDir {
+			if i == 0 && rewritable(u) {
 				unpinned[u] = a.left[u].size
 			}
 			*k.bytes += a.left[u].size
@@ -252,11 +254,14 @@ func (a *account) addUnnamed() {
 	}
 }
 
-// addBorrowed counts the data files that a compaction would copy from the source of a clone. One without a noted size
+// rewritable reports whether a compaction may write the content of a file again.
+func rewritable(path string) bool { return folderOf(path) == dataDir || folderOf(path) == indicesDir }
+
+// addBorrowed counts the files that a compaction would copy from the source of a clone. One without a noted size
 // may outweigh any saving.
 func (a *account) addBorrowed(newest *outline) {
 	for _, r := range newest.refs {
-		if r.borrowed && newest.bases[r.base].dataset && folderOf(r.path) == dataDir {
+		if r.borrowed && newest.bases[r.base].dataset && rewritable(r.path) {
 			a.space.Pinned += cmp.Or(r.size, a.space.Stored+1)
 		}
 	}

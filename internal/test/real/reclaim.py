@@ -1,10 +1,12 @@
-"""The tables of the tests of reclaim: reclaim.py imported|pinned|cloned|narrowed|optimized|check PATH."""
+"""The tables of the tests of reclaim: reclaim.py FUNCTION PATH."""
 
+import os
 import sys
 from datetime import timedelta
 from pathlib import Path
 
 import lance
+import pyarrow as pa
 
 from table import rows
 
@@ -18,6 +20,10 @@ def imported(path: str) -> None:
     for batch in range(1, BATCHES):
         ds.insert(rows(BATCH, batch * BATCH))
     ds.delete("id % 3 = 0")
+
+
+def appended(path: str) -> None:
+    lance.dataset(path).insert(rows(BATCH))
 
 
 def pinned(path: str) -> None:
@@ -40,6 +46,35 @@ def cloned(path: str) -> None:
 def narrowed(path: str) -> None:
     """Drop the largest column of a large fragment and a small one."""
     lance.write_dataset(rows(ROWS), path, max_rows_per_file=ROWS - 10).drop_columns(["vec"])
+
+
+def skewed(path: str) -> None:
+    """Delete a few rows that hold most of the bytes."""
+    values = [os.urandom(10_000) for _ in range(200)] + [os.urandom(50) for _ in range(ROWS)]
+    table = pa.table({"id": range(len(values)), "value": values})
+    lance.write_dataset(table, path, max_rows_per_file=len(values) - 10).delete("id < 200")
+
+
+def blobs(path: str) -> None:
+    table = pa.table({"id": range(20), "blob": lance.blob_array([os.urandom(200_000) for _ in range(20)])})
+    lance.write_dataset(table, path, data_storage_version="2.2").delete("id % 4 > 0")
+
+
+def widened(path: str) -> None:
+    """Add a column of NULLs, which takes space only once it is merged with values."""
+    wide = pa.field("wide", pa.list_(pa.float32(), 256))
+    ds = lance.write_dataset(rows(ROWS - 10), path, max_rows_per_file=1000)
+    ds.add_columns(wide)
+    ds.insert(rows(10, ROWS).append_column(wide, pa.array([[0.5] * 256] * 10, wide.type)))
+
+
+def tagged(path: str) -> None:
+    """Delete more bytes than the tag has in rows, and fewer than it has with its index."""
+    ds = lance.write_dataset(rows(ROWS), path)
+    ds.create_index("vec", "IVF_HNSW_FLAT", num_partitions=1)
+    ds.tags.create("indexed", ds.version)
+    ds.insert(rows(ROWS + 500, ROWS))
+    ds.delete(f"id < 500 OR id >= {ROWS + 500}")
 
 
 def optimized(path: str) -> None:

@@ -83,7 +83,9 @@ func TestReclaim(t *testing.T) {
 	d.lance("pinned", pinned)
 	must(t, os.CopyFS(kept, os.DirFS(items)))
 	d.lance("narrowed", db+"/narrow.lance")
-	compared := []string{"/items.lance", "/narrow.lance"}
+	d.lance("skewed", db+"/skewed.lance")
+	d.lance("blobs", db+"/blobs.lance")
+	compared := []string{"/items.lance", "/narrow.lance", "/skewed.lance", "/blobs.lance"}
 	for _, table := range compared {
 		must(t, os.CopyFS(twins+table, os.DirFS(db+table)))
 		d.lance("optimized", twins+table)
@@ -115,24 +117,49 @@ func TestReclaim(t *testing.T) {
 	d.versions(kept, "241")
 	d.versions(pinned, "4")
 	d.versions(db+"/clone.lance", "1")
-	d.says(0, "5 tables, nothing to free", "reclaim", db)
+	d.says(0, "7 tables, nothing to free", "reclaim", db)
 	d.says(0, "Freed", "reclaim", kept, "--ignore-rules", "--keep-handles", "--yes")
 	d.versions(kept, "1")
 	d.says(0, "never cleanup", "run", kept)
 }
 
-func TestReclaimCopiesNoRowsIntoAClone(t *testing.T) {
+func TestReclaimGrowsNoTable(t *testing.T) {
 	t.Parallel()
 	d, db := disk{t: t}, t.TempDir()
-	d.lance("cloned", db+"/source.lance")
-	d.says(0, "Freed", "reclaim", db, "--yes")
-	for _, clone := range []string{db + "/child.lance", db + "/grandchild.lance"} {
-		d.versions(clone, "1")
-		if copied, _ := filepath.Glob(clone + "/data/*"); len(copied) > 0 {
-			t.Errorf("a clone has got the data files %q", copied)
+	for _, kind := range []string{"cloned", "widened", "tagged"} {
+		d.lance(kind, db+"/"+kind+".lance")
+	}
+	tables, err := filepath.Glob(db + "/*.lance")
+	must(t, err)
+	before := map[string]int64{}
+	for _, table := range tables {
+		before[table] = sizeOf(t, table)
+	}
+	d.says(0, "would take more space", "reclaim", db, "--yes")
+	for _, table := range tables {
+		if after := sizeOf(t, table); after > before[table] {
+			t.Errorf("%s has grown from %d to %d bytes", table, before[table], after)
 		}
 	}
-	d.says(0, "3 tables, nothing to free", "reclaim", db)
+	d.versions(db+"/grandchild.lance", "1")
+}
+
+// Only versions that a job could have made are left, and the copy has another journal.
+func TestAnOldReaderIsKnownAfterAReclaim(t *testing.T) {
+	t.Parallel()
+	d, db, copied := disk{t: t}, t.TempDir(), t.TempDir()
+	d.lance("imported", db+"/items.lance")
+	d.says(0, "", "run", db, "--oldest-reader", "node-0.15.0")
+	d.says(0, "Freed", "reclaim", db, "--yes")
+	must(t, os.CopyFS(copied+"/items.lance", os.DirFS(db+"/items.lance")))
+	d.says(3, "used with Lance 0.22", "run", copied, "--index", "id:btree")
+
+	d.lance("appended", copied+"/items.lance")
+	d.says(0, "id_idx", "run", copied)
+	d.says(0, "Freed", "reclaim", copied, "--yes")
+	if left, _ := filepath.Glob(copied + "/items.lance/_lancemaster/*/*"); len(left) > 0 {
+		t.Errorf("after a write of the current Lance, the table still has %q", left)
+	}
 }
 
 func TestReclaimInABucket(t *testing.T) {
