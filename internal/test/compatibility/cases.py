@@ -13,6 +13,7 @@ STABLE, NULLS, LEADING = "stable_row_ids", "nulls", "leading_nulls"
 REWRITTEN, SEGMENTS, POSITIONS = "rewritten_columns", "segments", "with_position=true"
 TEXT_SEARCH, FIRST = "text search", "at first"  # a symptom, and the stage before the application writes
 OPTIMIZED = "after its own optimize"  # the last stage
+VECTOR_SEARCH = "vector search"  # a symptom that may show with one training, and not with the next
 RANGE = "distance range"  # a symptom that only applications with such queries can have
 SCORES = ("_distance", RANGE)  # symptoms of right rows with distances of another scale
 

@@ -23,7 +23,7 @@ import lance
 import findings
 import guards
 import repairs
-from cases import CASES, Case
+from cases import CASES, VECTOR_SEARCH, Case
 from client import Client
 from engine.lancelib import manifest
 from findings import Measured, Results, Shared
@@ -122,6 +122,7 @@ def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
     types = list(dict.fromkeys(case.type for case in cases if case.type))
     shares = [[case for case in cases if case.type in types[n::PROCESSES]] for n in range(min(PROCESSES, len(types)))]
     with measurement(environment, verbose) as whole, ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
+        earlier = dict(whole.results)
         whole.forget(cases)
         whole.run([case for case in cases if not case.type])
         parts = [pool.submit(measure_share, environment, share, dict(whole.results), verbose) for share in shares]
@@ -129,6 +130,7 @@ def measure(environment: Path, cases: list[Case], verbose: bool) -> None:
             results, shared = part.result()
             whole.results |= results
             whole.shared |= shared
+        keep_missed_rows(earlier, whole.results)
         findings.write(findings.MEASURED / f"{environment.name}.json", whole.summary())
 
 
@@ -138,6 +140,14 @@ def measure_share(environment: Path, cases: list[Case], known: Results, verbose:
         part.shared = {}
         part.run(cases)
         return part.results, part.shared
+
+
+def keep_missed_rows(earlier: Results, results: Results) -> None:
+    """Keep the findings of missed rows: they depend on the training, so one run without them proves nothing."""
+    for case, jobs in earlier.items():
+        for job, seen in jobs.items():
+            if VECTOR_SEARCH in seen:
+                results[case].setdefault(job, seen)
 
 
 def age(environment: Path) -> tuple[bool, list[int]]:

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 import rows
-from cases import FIRST, LEADING, NULLS, OPTIMIZED, RANGE, TEXT_SEARCH, VECTORS, Case
+from cases import FIRST, LEADING, NULLS, OPTIMIZED, RANGE, TEXT_SEARCH, VECTOR_SEARCH, VECTORS, Case
 from library import lancedb
 from rows import GROUPS, Filter, Row, on
 
@@ -118,9 +118,9 @@ class Probes:
     def vectors(self) -> None:
         # The groups of rows that the writes add, move, delete, and leave alone.
         for seed in (1, 6, 22, 35):
-            self.check("vector search", f"group {seed}", functools.partial(self.finds, seed, None))
+            self.check(VECTOR_SEARCH, f"group {seed}", functools.partial(self.finds, seed, None))
         self.check("prefilter", LATE.sql, functools.partial(self.finds, 6, ~LATE))
-        self.check("vector search", "changed rows", self.finds_once)
+        self.check(VECTOR_SEARCH, "changed rows", self.finds_once)
         if self.case.column not in ("uint8", "multivector"):
             self.check("_distance", "far rows", self.measures)
             self.check(RANGE, "one group", self.bounds)
@@ -166,25 +166,30 @@ class Probes:
         near = len(narrow & group) >= 0.7 * len(group) and len(narrow - group) <= FEW
         return near and len(wide - group) >= FEW and len(outer & group) <= FEW < len(outer)
 
-    def texts(self) -> None:
+    def texts(self, suffix: str = "") -> None:
+        """A suffix makes them probes of their own, which the twin's faults at other stages do not excuse."""
+        for probe, right in self.text_probes():
+            self.check(TEXT_SEARCH, probe + suffix, right)
+
+    def text_probes(self) -> Iterator[tuple[str, Callable[[], bool]]]:
         def has(words: str) -> Filter:
             return Filter(words, lambda r: r["value"] is not None and words in str(r["value"]))
 
         if self.case.column == "json":
-            self.check(TEXT_SEARCH, "a key", functools.partial(self.hits, "colour,str,green", has("green")))
+            yield "a key", functools.partial(self.hits, "colour,str,green", has("green"))
             return
         if self.case.named.get("base_tokenizer") == "ngram":
-            self.check(TEXT_SEARCH, "a trigram", functools.partial(self.hits, "cra", has("crab")))
+            yield "a trigram", functools.partial(self.hits, "cra", has("crab"))
             return
-        self.check(TEXT_SEARCH, "a word", functools.partial(self.hits, "crab", has("crab")))
-        self.check(TEXT_SEARCH, "two words", functools.partial(self.hits, "owl green", has("owl") | has("green")))
-        self.check(TEXT_SEARCH, "a prefilter", functools.partial(self.hits, "crab", has("crab"), LATE))
-        self.check(TEXT_SEARCH, "the best hits", functools.partial(self.ranks, "owl green", has("owl") & has("green")))
+        yield "a word", functools.partial(self.hits, "crab", has("crab"))
+        yield "two words", functools.partial(self.hits, "owl green", has("owl") | has("green"))
+        yield "a prefilter", functools.partial(self.hits, "crab", has("crab"), LATE)
+        yield "the best hits", functools.partial(self.ranks, "owl green", has("owl") & has("green"))
         if "with_position" in self.case.named:
             phrase = (
                 lancedb.query.PhraseQuery("red fox", "value") if hasattr(lancedb.query, "PhraseQuery") else '"red fox"'
             )
-            self.check(TEXT_SEARCH, "a phrase", functools.partial(self.hits, phrase, has("red fox")))
+            yield "a phrase", functools.partial(self.hits, phrase, has("red fox"))
 
     def hits(self, words: Any, expected: Filter, where: Filter | None = None) -> bool:
         query = self.table.search(words, query_type="fts", fts_columns="value")
@@ -211,8 +216,13 @@ class Probes:
         self.partial_upsert("id", ["first", "id", "note"], [r | {"note": 8} for r in self.some(160)])
         if LEADING in self.case.features:  # with the key first, as people write it
             self.partial_upsert("id", ["id", "first", "note"], [r | {"note": 6} for r in self.some(240)])
+        if self.case.type == "INVERTED":
+            self.texts(", before the column is rewritten")
         if self.case.rewrites:
             self.rewrite(330)
+        # Lance 3 and 4 now panic, on the twin too. The next write hides that if it leaves no fragment indexed.
+        if self.case.type == "INVERTED":
+            self.texts()
         if self.case.column == "text":
             named = [r | {"note": 7} for r in self.some(60) if r["value"]]
             self.partial_upsert("value", ["value", "first", "note"], named)

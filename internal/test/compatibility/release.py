@@ -28,6 +28,7 @@ from cases import (
     STABLE,
     TEXT_SEARCH,
     UNINDEXED,
+    VECTOR_SEARCH,
     VECTORS,
     Case,
 )
@@ -42,6 +43,7 @@ UNUSABLE = "table unusable: any use"
 MAINTENANCE = JOBS[1:]
 COPIED = ("LABEL_LIST", "NGRAM", "IVF_FLAT")  # for their columns: lists, texts and vectors
 MISSING = r"(?i)not ?found|no such file"
+PAGED = r"^filter with (limit|offset)"
 TRIES = 3  # some releases hang at random, on the twin as well
 
 
@@ -251,13 +253,15 @@ def beside_cron(wrong: Wrong, cron: Wrong) -> Wrong:
 
 def is_shared(wrong: Wrong) -> bool:
     """Which vector searches miss rows depends on the training, so a match with the second twin would be chance."""
-    shared = (error.startswith(SHARED) and not probe.startswith("vector search") for probe, error in wrong.items())
+    shared = (error.startswith(SHARED) and not probe.startswith(VECTOR_SEARCH) for probe, error in wrong.items())
     return bool(wrong) and all(shared)
 
 
 def is_new(probe: str, twin: Wrong) -> bool:
     """After writes, the layout decides when a fault of the release shows, so any stage of the twin counts."""
     query, _, stage = probe.partition(" @ ")
+    if twin.get(re.sub(PAGED, "filter", probe)):  # a page is sometimes full before the filter reaches its error
+        return False
     if stage == FIRST:
         return probe not in twin
     return all(known.partition(" @ ")[0] != query for known in twin)

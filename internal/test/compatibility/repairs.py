@@ -18,7 +18,7 @@ from client import Client, Failed
 from engine.damage import sandbox
 from engine.integrity import survey
 from engine.quality import truth
-from release import Release, Wrong, index_names, is_new
+from release import TRIES, Release, Wrong, index_names, is_new
 from scenarios import SCENARIOS, NotDone, Scenario
 
 TABLES = (Case("INVERTED"), Case("INVERTED", (STABLE,)))  # their probes use each of the common indexes
@@ -77,10 +77,19 @@ def judge(scenario: Scenario, name: str, probe: Callable[[Path], Wrong]) -> tupl
         harm.append("its rows are not those of the twin")
     if index_names(scenario.table) != index_names(scenario.twin):
         harm.append("its indexes are not those of the twin")
-    for query, error in probe(scenario.table).items():
-        if is_new(query, probe(scenario.twin)):
-            harm.append(f"{query} {error}")
+    harm += [f"{query} {error}" for query, error in new_faults(scenario, probe).items()]
     return "HARM" if harm else "no harm", harm
+
+
+def new_faults(scenario: Scenario, probe: Callable[[Path], Wrong]) -> Wrong:
+    """Some faults of old releases are races, so the twin gets several tries to show them."""
+    wrong = probe(scenario.table)
+    for tries in range(TRIES):
+        if not wrong:
+            break
+        twin = probe(scenario.release.copy(scenario.twin) if tries else scenario.twin)  # results are cached by path
+        wrong = {query: error for query, error in wrong.items() if is_new(query, twin)}
+    return wrong
 
 
 def content(table: Path) -> list[dict[str, object]]:

@@ -32,6 +32,7 @@ class Scenario:
         self.table = release.copy(indexed)
         self.twin = indexed
         self.notes: list[str] = []
+        self.recreated: list[str] = []  # index types, by the application
 
     def repair_by_drop(self) -> None:
         self.twin = self.release.copy(self.table)
@@ -45,10 +46,15 @@ class Scenario:
         self._repair(strategy="rollback")
 
     def repair_of_compaction(self) -> None:
+        """A release's own faults vary with the layout, so the twin is compacted unless the repair takes that back."""
         self._write("optimize", self.table)
-        self.twin = self.release.copy(self.table)
+        compacted = self.release.copy(self.table)
         os.truncate(self._data_file(0), 0)
         self._repair()
+        if fragment_ids(self.table) != fragment_ids(self.twin):
+            self.twin = compacted
+            for kind in self.recreated:  # its own optimize had broken them
+                self.release.client.call("common_index", compacted, Case(kind))
 
     def repair_of_manifest(self) -> None:
         written = self._write("upsert", self.table)
@@ -134,6 +140,7 @@ class Scenario:
             if f"{column}_idx" in text:
                 self.notes.append(f"the application has to create its {kind} again")
                 self.release.client.call("common_index", self.table, Case(kind))
+                self.recreated.append(kind)
 
     def _undo(self, job: Result) -> Result:
         undone = {key: job.get(key) for key in ("job_id", "index_name", "version", "transaction")}
@@ -160,6 +167,10 @@ class Scenario:
         if result["outcome"] != Outcome.DONE and not asks_again:
             raise Failed(f"{mutation}: {result['message']}")
         return dict(request | result)
+
+
+def fragment_ids(table: Path) -> list[int]:
+    return [fragment.fragment_id for fragment in lance.dataset(table).get_fragments()]
 
 
 SCENARIOS = {
