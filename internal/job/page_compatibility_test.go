@@ -149,6 +149,8 @@ If a release cannot build a type itself, our index stands in. If that is unsafe,
 To save time, several features are first tried on one table, and one by one only if that fails. Maintenance is tried with other
 column types and parameters only if their build fails. What a newer release already rules out is not tried on older ones, except the
 plain build and shared faults. ` + "`ONLY=regexp`" + ` measures some cases again, such as ` + "`ONLY='0.36.0 BTREE'`" + `, and keeps the rest.
+Whether a vector search misses rows depends on the training, so such a finding stays until pylance changes, or until it is removed
+from the release's file in ` + "`measured/`" + `.
 
 With the finished table, the worker then maintains each release's own BTREE, BITMAP, LABEL_LIST, full-text and IVF_PQ indexes. Any
 harm fails the run; ` + "`ONLY=guards`" + ` runs only this.
