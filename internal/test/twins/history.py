@@ -17,7 +17,7 @@ from typing import Any
 import lance
 
 from processes import Failed, wait
-from scenarios import CURRENT, MAINTAINED, RIGHT_FILTERS, Scenario, Version
+from scenarios import CURRENT, MAINTAINED, RETRIES_DELETES, RIGHT_FILTERS, Scenario, Version
 
 ROUNDS, WRITES = 4, 30  # in an epoch, and in a round
 SPACE_FLOOR = 100e6  # maintenance may add as many bytes as the twin takes, or so many
@@ -120,12 +120,23 @@ class History:
         # Half are recent rows, which are in the newest fragments and index segments.
         start = self.dice.randrange(self.dice.choice([0, self.next_id - 200]), self.next_id - count)
         if method == "delete":
-            self.both(method, where=f"id >= {start} AND id < {start + count}")
+            self.delete(f"id >= {start} AND id < {start + count}")
         else:
             new = self.new_rows(count)
             if method == "upsert":
                 new["ids"] += range(start, start + count)
             self.both(method, **new)
+
+    def delete(self, where: str) -> None:
+        """An old client must refresh its handle after any other program's compaction, as after a cron job's."""
+        self.app("delete", self.twin, where=where)
+        try:
+            self.app("delete", self.kept, where=where)
+        except Failed as failure:
+            if self.version >= RETRIES_DELETES or "operation: Rewrite" not in str(failure):
+                raise
+            self.app("refresh", self.kept)
+            self.app("delete", self.kept, where=where)
 
     def outspend(self) -> None:
         """Call for rewrites until one waits for space. Random deletes may overlap, or share one compaction."""

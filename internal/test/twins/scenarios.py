@@ -9,6 +9,7 @@ from typing import Any
 Version = tuple[int, ...]  # of lancedb
 
 MAINTAINED = (0, 30)  # the tables of older applications may only get cleanup
+RETRIES_DELETES = (0, 25)
 STABLE_IDS = (0, 30)
 RIGHT_FILTERS, RIGHT_COSINE = (0, 34), (0, 41)  # older ones get no BITMAP, and no work on quantized cosine indexes
 CURRENT = (0, 42)  # has branches, blobs and the icu tokenizer
