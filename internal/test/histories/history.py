@@ -27,6 +27,8 @@ APPLICATION = by_name(
     writes.upsert,
     writes.update,
     writes.delete,
+    writes.lose,
+    writes.lost_write,
     writes.overwrite,
     writes.restore,
     writes.tag,
@@ -52,6 +54,7 @@ class History:
         self.table = Table(self.folder, clients[release], stable=row_ids == "stable")
         self.table.log.append(first)
         self.steps = [first]  # without the skipped ones
+        self.losses: dict[int, list[int]] = {}  # the keys that each repair gave up, by its position in the steps
         self.violation: Violation | None = None
 
     def play(self, *steps: str) -> None:
@@ -81,6 +84,8 @@ class History:
         before = set(table.files())
         STEPS[name](table, *(int(word) if word.isdigit() else word for word in words))
         after = set(table.files())
+        if name == "repair" and rows - table.model.rows:
+            self.losses[len(self.steps) - 1] = sorted(row.id for row in rows - table.model.rows)
         if name not in APPLICATION or before - after:  # our jobs sync, and a crash does not undo a cleanup
             table.model.unsynced.clear()
         elif after != before:

@@ -13,6 +13,7 @@ from values import INDEX_TYPES
 # What an application would do without us. A text search needs an index, so it would build that one itself.
 EQUIVALENTS = {"maintain optimize": "optimize", "build text": "index text"}
 DROPS = {f"drop {column}": f"drop-index {column}" for column in INDEX_TYPES}
+NUMBERED = ("append", "held-append", "upsert", "update", "overwrite", "tag")  # the steps that take a write number
 
 
 class Stop(BaseException):
@@ -73,6 +74,8 @@ class Runner:
         twins = [steps, maintained, undropped, own_drops, without_crashed(steps), without_crashed(undropped)]
         if any(outcome.endswith("rebuild_index") for outcome in history.table.outcomes):  # that indexes new rows too
             twins.append(["optimize" if step.startswith("repair") else step for step in maintained])
+        if history.losses:
+            twins += [with_losses(twin, history) for twin in (steps, maintained, own_drops)]
         for twin in twins:
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
@@ -114,11 +117,21 @@ def without_crashed(steps: list[str]) -> list[str]:
     kept: list[str] = []
     for step in steps:
         name, *words = step.split()
+        lost = []
         for _ in range(int(words[0]) if name == "crash" else 0):
             if len(kept) > 1 and kept[-1].split()[0] in APPLICATION:
-                kept.pop()
+                lost.append(kept.pop().split()[0])
+        kept += ["lost-write" for write in lost if write in NUMBERED]
         kept.append(step)
     return kept
+
+
+def with_losses(steps: list[str], history: History) -> list[str]:
+    """Replace each repair that gave up rows with a delete, so that later steps meet the same keys."""
+    twin = list(steps)
+    for position, keys in history.losses.items():
+        twin[position - 1] = " ".join(["lose", *map(str, keys)])
+    return twin
 
 
 def signature(history: History) -> str:

@@ -54,6 +54,18 @@ def delete(table: Table, percent: int, count: int) -> None:
     model.rewrite("delete", model.rows - model.rows_in(keys))
 
 
+def lose(table: Table, *keys: int) -> None:
+    """Delete the rows that a repair would give up. Only twins do this."""
+    model = table.model
+    table.call("delete", f"id IN ({', '.join(map(str, keys))})")
+    model.rewrite("delete", frozenset(row for row in model.rows if row.id not in keys))
+
+
+def lost_write(table: Table) -> None:
+    """Stand in for a write that a crash would destroy, so that later rows get the same values. Only twins do this."""
+    table.model.next_write()
+
+
 def between(keys: range) -> str:
     return f"id >= {keys.start} AND id < {keys.stop}"
 
