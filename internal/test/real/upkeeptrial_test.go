@@ -84,6 +84,8 @@ func runUpkeepTrial(t *testing.T, length time.Duration) *upkeepTrial {
 	u := newUpkeepTrial(t, seed)
 	u.run("keep", "lake/**", "--lag", ruleLag.String(), "--keep-versions", "60s", "--index", "vec", "--index", "id")
 	u.await(`"ready"`, 10*time.Minute)
+	// A short deadline soon frees the table of a killed job. The first builds share the cores, and need a longer one.
+	u.run("settings", "set", "dispatch.execute_deadline=30s", "dispatch.max_execute_deadline=30s")
 	u.disturb(length)
 	u.catchUp(time.Now())
 	u.users.Signal(syscall.SIGTERM)
@@ -99,7 +101,7 @@ func runUpkeepTrial(t *testing.T, length time.Duration) *upkeepTrial {
 func newUpkeepTrial(t *testing.T, seed uint64) *upkeepTrial {
 	t.Helper()
 	u := &upkeepTrial{dice: rand.New(rand.NewPCG(seed, 0)), cluster: newCluster(t, "upkeep.interval="+oneRound.String(), "dispatch.interval=1s",
-		"dispatch.execute_deadline=30s", "dispatch.max_execute_deadline=30s")}
+		"dispatch.execute_deadline=4m", "dispatch.max_execute_deadline=4m")}
 	script, err := filepath.Abs("upkeep.py")
 	if err != nil {
 		t.Fatal(err)
