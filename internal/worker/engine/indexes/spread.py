@@ -19,6 +19,7 @@ from typing import Any
 import lance
 import ray
 from lance import Index, LanceDataset
+from lance.file import LanceFileSession
 from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 
 from engine.indexes import parts
@@ -26,7 +27,6 @@ from engine.indexes.assembly import OWN_IDS, Assembly
 from engine.indexes.parts import Part, Resources
 from engine.lancelib import disk
 from engine.lancelib.descriptions import Parameters
-from engine.lancelib.files import open_store
 from engine.outcome import Failure, Outcome, size
 
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
@@ -63,9 +63,9 @@ class Access:
 
     def remove(self, part: str) -> None:
         self.hide_variables()
-        files = open_store(f"{self.uri}/_indices/{part}", self.options)
-        for file in files.under(""):
-            files.remove(file)
+        files = LanceFileSession(f"{self.uri}/_indices/{part}", storage_options=self.options)
+        for file in files.list():
+            files.delete_file(file)
 
     def hide_variables(self) -> None:
         for name in [name for name in os.environ if name.upper() in self.hidden]:
@@ -139,7 +139,7 @@ def declared(needs: Resources) -> Parameters:
 
 
 def collect(assembly: Assembly, sweeper: Any, running: dict[Any, Part]) -> None:
-    """Wait for the tasks, and take each out of running when it has built its part."""
+    """Wait for the tasks, and take each out of running when it has ended."""
     while running:
         idle = ray.get(sweeper.idle.remote())
         if idle > PATIENCE:
@@ -151,10 +151,10 @@ def collect(assembly: Assembly, sweeper: Any, running: dict[Any, Part]) -> None:
         stage = "waiting for Ray nodes" if idle > 10 * PULSE else "build_parts"
         assembly.report(stage)
         for done in ray.wait(list(running), timeout=PULSE)[0]:
+            del running[done]  # even if it failed: Ray can abort a process that cancels a task as it ends
             part = ray.get(done)
             assembly.add(part)
             ray.get(sweeper.forget.remote(part.uuid))
-            del running[done]
 
 
 def build_part(sweeper: Any, access: Access, fragments: list[int], settings: Parameters) -> Index:
