@@ -191,6 +191,23 @@ func TestSnapshotsOfOneMoment(t *testing.T) {
 	})
 }
 
+// The store removes a snapshot at once if newer ones have overtaken it, as they can on a slow network.
+func TestOvertakenSnapshotIsNoDiskFailure(t *testing.T) {
+	w := NewDiskWatch(time.Minute, make(fatals, 10).tell)
+	defer w.Close()
+	dir := t.TempDir()
+	files := must(raft.NewFileSnapshotStoreWithLogger(dir, 2, newRaftLogger(Config{}.withDefaults().Logger)))(t)
+	store := &guardedSnapshots{SnapshotStore: files, guard: &guard{watch: w}, dir: filepath.Join(dir, snapshotDir)}
+	_, transport := raft.NewInmemTransport("")
+	for _, index := range []uint64{20, 30, 10} {
+		ok(t, must(store.Create(1, index, 1, raft.Configuration{}, 1, transport))(t).Close())
+	}
+	ok(t, w.Err())
+	if list := must(store.List())(t); len(list) != 2 || list[0].Index != 30 || list[1].Index != 20 {
+		t.Errorf("snapshots: %+v", list)
+	}
+}
+
 // A snapshot that cannot be written is fatal; one under way is given up when the node stops.
 func TestSnapshotWrites(t *testing.T) {
 	told := make(fatals, 10)

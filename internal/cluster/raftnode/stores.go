@@ -287,13 +287,13 @@ func (s *guardedSink) Close() error {
 	s.closed = true
 	extra := time.Duration(s.size/slowestDisk) * time.Second
 	err := s.guard.writeSnapshot("making a snapshot durable", extra, func() error {
-		if err := s.SnapshotSink.Close(); err != nil {
-			return err
+		// The entries come first: closing removes the oldest snapshots, and this may be one of them.
+		if s.dir != "" {
+			if err := syncDir(filepath.Join(s.dir, s.ID()+unfinished)); err != nil {
+				return err
+			}
 		}
-		if s.dir == "" {
-			return nil
-		}
-		return syncDir(filepath.Join(s.dir, s.ID()))
+		return s.SnapshotSink.Close()
 	})
 	if err != nil {
 		s.guard.events.snapshotEnded(snapshotFailed)
