@@ -28,6 +28,7 @@ TABLES = ("first", "second", "third")
 ROWS, BATCH = 300, 20
 PATIENCE = 600  # seconds
 BOOT_EVERY = 4  # cuts
+STAGE = {".txn": 1, ".manifest": 2}  # a commit writes these last, often within one tick of the file system's clock
 
 
 def rows(keys: range | list[int], text: str = "old") -> pa.Table:
@@ -89,7 +90,7 @@ def crash(system: filesystem.FileSystem, db: Path, dice: random.Random, in_order
     for file in set(db.rglob("*")) - settled:
         with suppress(FileNotFoundError):
             written[file] = file.stat().st_mtime_ns if file.is_file() else 0
-    files = sorted(filter(written.get, written), key=lambda file: (written[file], file.suffix == ".manifest"))
+    files = sorted(filter(written.get, written), key=lambda file: (written[file], STAGE.get(file.suffix, 0)))
     for file in files[: dice.randint(0, len(files))] if in_order else dice.sample(files, len(files) // 2):
         system.write_back(file)
     system.commit_journal()
