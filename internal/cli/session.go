@@ -144,6 +144,7 @@ func (s *folderSession) stopped(cause error) error {
 func (s *folderSession) startWorker(ctx context.Context) error {
 	o := s.local
 	o.data, o.readOnly, o.onlyCleanup = s.data, s.needs == anyJournal, s.copied
+	o.brief = true
 	s.hasWorker = true
 	w, err := s.localWorker(ctx, o, s.log, worker.QuickCheck)
 	if err != nil {

@@ -43,6 +43,7 @@ type up struct {
 	stub, withStdin             bool
 	readOnly                    bool   // the worker takes only jobs that change no table, and so starts faster
 	onlyCleanup                 bool   // likewise
+	brief                       bool   // likewise
 	temp                        string // for temporary files; empty: TMPDIR
 	memory                      int64  // MB
 	slots, shortSlots           int
@@ -288,6 +289,6 @@ func (a *cli) localWorker(ctx context.Context, o up, log *slog.Logger, check wor
 	private.ListenWith = app.ListenPrivately
 	return worker.New(worker.Config{
 		Endpoint: private, Python: python, LocalFiles: true, JobMemory: memory, MemoryShare: upMemoryShare, Slots: o.slots, ShortSlots: o.shortSlots,
-		ReadOnly: o.readOnly, OnlyCleanup: o.onlyCleanup, Folder: o.temp,
+		ReadOnly: o.readOnly, OnlyCleanup: o.onlyCleanup, Brief: o.brief, Folder: o.temp,
 	})
 }

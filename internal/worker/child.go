@@ -3,7 +3,6 @@ package worker
 import (
 	"bufio"
 	"context"
-	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,13 +19,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/application"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
-
-//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/lancelib/*.py
-//go:embed engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
-var engine embed.FS
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
 var ErrNoPylance = errors.New("pylance is missing")
@@ -60,6 +53,7 @@ type event struct {
 	Outcome     job.WorkerOutcome // of "result"
 	Message     string
 	Retry       bool
+	Starved     bool // the job would not fit its memory
 	Back        bool // the worker stopped
 	Version     int64
 	Transaction string
@@ -94,6 +88,7 @@ type child struct {
 // launch says how a child is started.
 type launch struct {
 	ray     bool
+	compile bool     // it leaves the engine's bytecode in its folder
 	hidden  []string // variables that it must not see
 	retries int      // how often its job has run out of memory
 }
@@ -112,13 +107,8 @@ func (w *Worker) start(how launch) (*child, error) {
 }
 
 func (c *child) start(w *Worker, dir string, how launch) (err error) {
-	if err := errors.Join(os.CopyFS(dir, engine), os.Mkdir(c.temp, 0o700)); err != nil {
+	if err := errors.Join(unpack(dir, w.bytecode), os.Mkdir(c.temp, 0o700)); err != nil {
 		return err
-	}
-	for name, content := range map[string]string{"compatibility.json": readers.CompatibilityJSON, "applications.json": application.FactsJSON} {
-		if err := os.WriteFile(filepath.Join(dir, "engine", "safety", name), []byte(content), 0o600); err != nil {
-			return err
-		}
 	}
 	if c.group, err = w.limits.group(); err != nil {
 		return err
@@ -126,6 +116,9 @@ func (c *child) start(w *Worker, dir string, how launch) (err error) {
 	args := []string{"-E", "-B", "-m", "engine"}
 	if how.ray {
 		args = append(args, "--ray")
+	}
+	if how.compile {
+		args = append(args, "--compile")
 	}
 	cmd := exec.CommandContext(context.Background(), w.python, args...) //nolint:gosec // the operator names it, and end kills it
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.SysProcAttr = dir, environment(c.temp, how.hidden), &c.stderr, attributes()
@@ -251,23 +244,24 @@ func (c *child) send(line any) {
 
 // selftest has pylance build, commit and query an index of each type.
 func (w *Worker) selftest(ctx context.Context) (_ event, err error) {
-	c, err := w.start(launch{ray: w.cfg.Ray})
+	c, err := w.start(launch{ray: w.cfg.Ray, compile: true})
 	if err != nil {
 		return event{}, err
 	}
 	defer func() {
-		if err == nil && (w.cfg.ReadOnly || w.cfg.OnlyCleanup) { // it has only loaded pylance, which takes longer than most checks
+		if err == nil && (w.cfg.ReadOnly || w.cfg.OnlyCleanup || w.cfg.Brief && !c.spent()) { // loading pylance takes longer than most jobs
 			w.pool.add(access{}.credentials(), c)
 		} else {
 			c.end()
 		}
 	}()
 	defer context.AfterFunc(ctx, c.kill)()
-	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly, "only_cleanup": w.cfg.OnlyCleanup})
+	c.send(map[string]bool{"selftest": true, "read_only": w.cfg.ReadOnly, "only_cleanup": w.cfg.OnlyCleanup, "brief": w.cfg.Brief})
 	for e := range c.events {
 		switch {
 		case e.Event != "result":
 		case e.Outcome == job.OutcomeDone:
+			w.bytecode = readBytecode(filepath.Dir(c.temp))
 			return e, nil
 		default:
 			return event{}, errors.New(e.Message)

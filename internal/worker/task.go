@@ -137,7 +137,7 @@ func (w *Worker) conclude(t *task, c *child, end event) *report.TLanceIndexJobRe
 		w.abandon(t)
 	}
 	r := t.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
-	if c.starved.Load() {
+	if c.starved.Load() || end.Starved {
 		r.MemoryBytes = new(c.limit) // what the child had, whatever a cluster has
 	}
 	return r

@@ -30,6 +30,8 @@ type Config struct {
 	ReadOnly   bool            // take only jobs that change no table, and so start without building test indexes
 	// OnlyCleanup is the same for cleanups, which need no room on the table's disk.
 	OnlyCleanup bool
+	// Brief is for the only worker of a short session. It offers all index types untried, since no other worker could take one.
+	Brief bool
 	// LocalFiles says that a path names the same file here as on the masters.
 	LocalFiles bool
 	// MemoryShare is the percentage of this machine's or container's memory that is for jobs; default 80.
@@ -46,6 +48,7 @@ type Worker struct {
 	limits   *limits // nil: no cgroups
 	sizes    sizes
 	found    event         // by the self-test
+	bytecode bytecode      // from the self-test
 	calls    chan struct{} // from masters
 	probes   probes
 	slots    slots

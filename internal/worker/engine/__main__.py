@@ -1,8 +1,11 @@
-"""Serves the worker that started this process: python -m engine [--ray]."""
+"""Serves the worker that started this process: python -m engine [--ray] [--compile]."""
 
 from __future__ import annotations
 
+import compileall
 import sys
+from pathlib import Path
+from py_compile import PycInvalidationMode
 
 from engine import budget
 from engine.protocol import Pipes
@@ -10,6 +13,8 @@ from engine.protocol import Pipes
 OLDEST = 13  # of pylance, even to check indexes; what is older was never tried
 MISSING_PACKAGE = 3  # exit code
 
+if "--compile" in sys.argv:  # for the worker's later processes, whose copies of the source have other timestamps
+    compileall.compile_dir(Path(__file__).parent, quiet=2, invalidation_mode=PycInvalidationMode.UNCHECKED_HASH)
 budget.apply()
 try:
     import lance
@@ -39,6 +44,6 @@ worker = Pipes()
 while True:
     request = worker.request()
     if "selftest" in request:
-        worker.result(selftest.run(cluster, request.get("read_only", False), request.get("only_cleanup", False)))
+        worker.result(selftest.run(request, cluster))
     else:
         worker.result(operations.run(request, worker, cluster))

@@ -52,6 +52,10 @@ class Request(TypedDict, total=False):
     keep_since_ms: int
     reclaim: bool
     orphan_age_ms: int
+    merge_floor_bytes: int
+    merge_room_bytes: int
+    merge_only: bool
+    routine: bool
     choose: bool
     min_recall: float
     max_index_bytes: int
@@ -66,6 +70,7 @@ class Request(TypedDict, total=False):
     selftest: bool  # in place of a job
     read_only: bool  # with selftest: the worker will change no table
     only_cleanup: bool  # with selftest: the worker will only delete files
+    brief: bool  # with selftest: try no index type
 
 
 class QueryOptions(TypedDict, total=False):
@@ -120,6 +125,7 @@ class Result(TypedDict, total=False):
     outcome: Outcome
     message: str
     retry: bool  # another attempt may do better
+    starved: bool  # but only with more memory
     version: int  # that the job committed
     transaction: str
     figures: dict[str, int]

@@ -45,18 +45,18 @@ QUERIES: dict[str, Query] = {
 }
 
 
-def run(cluster: Cluster | None = None, read_only: bool = False, only_cleanup: bool = False) -> Result:
+def run(request: Request, cluster: Cluster | None = None) -> Result:
     """Say what this worker can do. One that only reads or cleans up has nothing to try."""
     try:
-        if read_only or not compatibility.may_write():
+        if request.get("read_only") or not compatibility.may_write():
             does = [name for name in offered() if OPERATIONS[name].read_only]
             return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": does}
-        if only_cleanup:
+        if request.get("only_cleanup"):
             return {"outcome": Outcome.DONE, "pylance": lance.__version__, "types": [], "does": ["CLEANUP"]}
         if cluster:
             cluster.connect()
         with tempfile.TemporaryDirectory() as folder:
-            types = [name for name in KINDS if works(f"{folder}/{name}", name)]
+            types = [name for name in KINDS if request.get("brief") or works(f"{folder}/{name}", name)]
             check_seal(f"{folder}/sealed")
     except BaseException as error:  # a panic in Lance is no Exception
         return {"outcome": Outcome.FAILED, "message": brief(error)}

@@ -76,6 +76,7 @@ class Syncer:
         self._table = table
         self._roots = {table}
         self._known: dict[Path, Folder] = {}
+        self._delay = longest_delay()
         self._lock = threading.Lock()
         self._failure: OSError | None = None  # the kernel reports a lost write only once
 
@@ -96,7 +97,7 @@ class Syncer:
                 raise
 
     def _sync_changes(self) -> bool:
-        changes = Changes(self._known)
+        changes = Changes(self._known, self._delay)
         for root in self._roots:
             changes.collect(root)
         changes.sync()
@@ -131,14 +132,14 @@ class Syncer:
 class Changes:
     """The files and folders that may not be on disk yet."""
 
-    def __init__(self, known: dict[Path, Folder]) -> None:
+    def __init__(self, known: dict[Path, Folder], delay: float) -> None:
         self.files: list[Path] = []
         self.folders: dict[Path, Folder] = {}  # all of them, as they are once this is synced
         self._known = known
         self._changed: list[Path] = []
         self._visited: set[tuple[int, int]] = set()  # links may lead in circles
         self._now = time.time()
-        self._horizon = self._now - longest_delay()
+        self._horizon = self._now - delay
 
     def collect(self, root: Path) -> None:
         self._walk(root)

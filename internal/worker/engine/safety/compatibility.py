@@ -45,6 +45,7 @@ def table() -> dict[str, Any]:
     return dict(json.loads(Path(__file__).with_suffix(".json").read_text()))
 
 
+@functools.cache
 def version(text: str) -> Version:
     return tuple(map(int, text.removeprefix("lance-").split(".")[:2]))
 

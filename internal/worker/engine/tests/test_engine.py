@@ -334,6 +334,6 @@ def test_files_that_a_cleanup_took_are_missed(uri, monkeypatch):
 
 
 def test_the_selftest():
-    found = selftest.run()
+    found = selftest.run({})
     newest = int(lance.__version__.split(".")[0]) >= 15
     assert found["types"] == list(KINDS) if newest else set(found["types"]).issuperset(NEEDED)

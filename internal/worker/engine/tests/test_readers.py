@@ -235,7 +235,7 @@ def test_the_segments_of_a_table_with_the_first_naming_scheme_are_read(tmp_path)
 def test_another_pylance_only_checks(uri, monkeypatch, version):
     done(uri, "CREATE", None)
     monkeypatch.setattr(lance, "__version__", version)
-    assert (selftest.run()["does"], selftest.run()["types"]) == (["CHECK"], [])
+    assert (selftest.run({})["does"], selftest.run({})["types"]) == (["CHECK"], [])
     for mutation in operations.OPERATIONS.keys() - {"CHECK"}:
         assert "changes tables only with 15" in job(uri, mutation, None)["message"]
     assert "changes tables only with 15" in job(uri, "CREATE", None, settle=True)["message"]

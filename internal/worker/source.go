@@ -1,0 +1,48 @@
+package worker
+
+import (
+	"embed"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+)
+
+//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/lancelib/*.py
+//go:embed engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
+var engine embed.FS
+
+// bytecode is the compiled engine, by path. To compile it takes each process as long as to load pylance.
+type bytecode map[string][]byte
+
+// unpack writes the engine into a child's folder.
+func unpack(dir string, compiled bytecode) error {
+	err := os.CopyFS(dir, engine)
+	write := func(path string, content []byte) {
+		path = filepath.Join(dir, path)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600))
+	}
+	write("engine/safety/compatibility.json", []byte(readers.CompatibilityJSON))
+	write("engine/safety/applications.json", []byte(application.FactsJSON))
+	for path, content := range compiled {
+		write(path, content)
+	}
+	return err
+}
+
+// readBytecode returns what a child has compiled in its folder. Later ones compile for themselves what is missing.
+func readBytecode(dir string) bytecode {
+	compiled, files := bytecode{}, os.DirFS(dir)
+	for _, pattern := range []string{"engine/__pycache__/*.pyc", "engine/*/__pycache__/*.pyc"} {
+		paths, _ := fs.Glob(files, pattern) // the patterns are valid
+		for _, path := range paths {
+			if content, err := fs.ReadFile(files, path); err == nil {
+				compiled[path] = content
+			}
+		}
+	}
+	return compiled
+}
