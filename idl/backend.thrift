@@ -99,6 +99,20 @@ struct TLanceIndexJobDispatch {
    * for so long. Absent: each goes after 7 days.
    */
   20022: optional i64 orphan_age_ms
+  /**
+   * OPTIMIZE and COMPACT: segments and fragments below this size are merged eagerly.
+   * 0: the table's space budget allows only the merges that it needs. Absent: 16 MB.
+   */
+  20023: optional i64 merge_floor_bytes
+  /**
+   * OPTIMIZE and COMPACT: the job only makes queries faster, so a refusal is no
+   * failure. A compaction rewrites only fragments below the floor.
+   */
+  20024: optional bool merge_only
+  /** CHECK: a rule has ordered it, and needs the verdict on min_recall, but no table of query options. */
+  20025: optional bool routine
+  /** OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any. */
+  20026: optional i64 merge_room_bytes
 }
 
 /**

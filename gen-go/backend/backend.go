@@ -81,6 +81,14 @@ var _ = shared.GoUnusedProtection__
 //   - OrphanAgeMs: CLEANUP: remove the files that no version names, once none of them was written
 //
 // for so long. Absent: each goes after 7 days.
+//   - MergeFloorBytes: OPTIMIZE and COMPACT: segments and fragments below this size are merged eagerly.
+//
+// 0: the table's space budget allows only the merges that it needs. Absent: 16 MB.
+//   - MergeOnly: OPTIMIZE and COMPACT: the job only makes queries faster, so a refusal is no
+//
+// failure. A compaction rewrites only fragments below the floor.
+//   - Routine: CHECK: a rule has ordered it, and needs the verdict on min_recall, but no table of query options.
+//   - MergeRoomBytes: OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -124,6 +132,10 @@ type TLanceIndexJobDispatch struct {
 	ByName               *bool             `thrift:"by_name,20020" db:"by_name" json:"by_name,omitempty"`
 	Reclaim              *bool             `thrift:"reclaim,20021" db:"reclaim" json:"reclaim,omitempty"`
 	OrphanAgeMs          *int64            `thrift:"orphan_age_ms,20022" db:"orphan_age_ms" json:"orphan_age_ms,omitempty"`
+	MergeFloorBytes      *int64            `thrift:"merge_floor_bytes,20023" db:"merge_floor_bytes" json:"merge_floor_bytes,omitempty"`
+	MergeOnly            *bool             `thrift:"merge_only,20024" db:"merge_only" json:"merge_only,omitempty"`
+	Routine              *bool             `thrift:"routine,20025" db:"routine" json:"routine,omitempty"`
+	MergeRoomBytes       *int64            `thrift:"merge_room_bytes,20026" db:"merge_room_bytes" json:"merge_room_bytes,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -426,6 +438,42 @@ func (p *TLanceIndexJobDispatch) GetOrphanAgeMs() int64 {
 	}
 	return *p.OrphanAgeMs
 }
+
+var TLanceIndexJobDispatch_MergeFloorBytes_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetMergeFloorBytes() int64 {
+	if !p.IsSetMergeFloorBytes() {
+		return TLanceIndexJobDispatch_MergeFloorBytes_DEFAULT
+	}
+	return *p.MergeFloorBytes
+}
+
+var TLanceIndexJobDispatch_MergeOnly_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetMergeOnly() bool {
+	if !p.IsSetMergeOnly() {
+		return TLanceIndexJobDispatch_MergeOnly_DEFAULT
+	}
+	return *p.MergeOnly
+}
+
+var TLanceIndexJobDispatch_Routine_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetRoutine() bool {
+	if !p.IsSetRoutine() {
+		return TLanceIndexJobDispatch_Routine_DEFAULT
+	}
+	return *p.Routine
+}
+
+var TLanceIndexJobDispatch_MergeRoomBytes_DEFAULT int64
+
+func (p *TLanceIndexJobDispatch) GetMergeRoomBytes() int64 {
+	if !p.IsSetMergeRoomBytes() {
+		return TLanceIndexJobDispatch_MergeRoomBytes_DEFAULT
+	}
+	return *p.MergeRoomBytes
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -540,6 +588,22 @@ func (p *TLanceIndexJobDispatch) IsSetReclaim() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetOrphanAgeMs() bool {
 	return p.OrphanAgeMs != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMergeFloorBytes() bool {
+	return p.MergeFloorBytes != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMergeOnly() bool {
+	return p.MergeOnly != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetRoutine() bool {
+	return p.Routine != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMergeRoomBytes() bool {
+	return p.MergeRoomBytes != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -984,6 +1048,46 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20022:
 			if fieldTypeId == thrift.I64 {
 				if err := p.ReadField20022(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20023:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20023(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20024:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20024(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20025:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20025(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20026:
+			if fieldTypeId == thrift.I64 {
+				if err := p.ReadField20026(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1476,6 +1580,42 @@ func (p *TLanceIndexJobDispatch) ReadField20022(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20023(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20023: ", err)
+	} else {
+		p.MergeFloorBytes = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20024(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20024: ", err)
+	} else {
+		p.MergeOnly = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20025(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20025: ", err)
+	} else {
+		p.Routine = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20026(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadI64(ctx); err != nil {
+		return thrift.PrependError("error reading field 20026: ", err)
+	} else {
+		p.MergeRoomBytes = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1602,6 +1742,18 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20022(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20023(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20024(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20025(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20026(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2243,6 +2395,66 @@ func (p *TLanceIndexJobDispatch) writeField20022(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20023(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMergeFloorBytes() {
+		if err := oprot.WriteFieldBegin(ctx, "merge_floor_bytes", thrift.I64, 20023); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20023:merge_floor_bytes: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.MergeFloorBytes)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.merge_floor_bytes (20023) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20023:merge_floor_bytes: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20024(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMergeOnly() {
+		if err := oprot.WriteFieldBegin(ctx, "merge_only", thrift.BOOL, 20024); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20024:merge_only: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.MergeOnly)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.merge_only (20024) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20024:merge_only: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20025(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetRoutine() {
+		if err := oprot.WriteFieldBegin(ctx, "routine", thrift.BOOL, 20025); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20025:routine: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.Routine)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.routine (20025) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20025:routine: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20026(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMergeRoomBytes() {
+		if err := oprot.WriteFieldBegin(ctx, "merge_room_bytes", thrift.I64, 20026); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20026:merge_room_bytes: ", p), err)
+		}
+		if err := oprot.WriteI64(ctx, int64(*p.MergeRoomBytes)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.merge_room_bytes (20026) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20026:merge_room_bytes: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2518,6 +2730,38 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.OrphanAgeMs) != (*other.OrphanAgeMs) {
+			return false
+		}
+	}
+	if p.MergeFloorBytes != other.MergeFloorBytes {
+		if p.MergeFloorBytes == nil || other.MergeFloorBytes == nil {
+			return false
+		}
+		if (*p.MergeFloorBytes) != (*other.MergeFloorBytes) {
+			return false
+		}
+	}
+	if p.MergeOnly != other.MergeOnly {
+		if p.MergeOnly == nil || other.MergeOnly == nil {
+			return false
+		}
+		if (*p.MergeOnly) != (*other.MergeOnly) {
+			return false
+		}
+	}
+	if p.Routine != other.Routine {
+		if p.Routine == nil || other.Routine == nil {
+			return false
+		}
+		if (*p.Routine) != (*other.Routine) {
+			return false
+		}
+	}
+	if p.MergeRoomBytes != other.MergeRoomBytes {
+		if p.MergeRoomBytes == nil || other.MergeRoomBytes == nil {
+			return false
+		}
+		if (*p.MergeRoomBytes) != (*other.MergeRoomBytes) {
 			return false
 		}
 	}

@@ -23,6 +23,8 @@ const (
 	CurrentLevel int32 = 4
 	// NextLevel is that of the build tag nextlevel. Its fields are tagged level:"next".
 	NextLevel = CurrentLevel + 1
+	// RoutineLevel is the first with Spec.Routine and Quality.ChosenRows.
+	RoutineLevel int32 = 4
 )
 
 // FieldLevel returns the feature level that added a field.

@@ -105,6 +105,16 @@ type Spec struct {
 
 	Reclaim   bool           `cbor:"22,keyasint,omitzero" json:"reclaim,omitzero" level:"4" doc:"CLEANUP and COMPACT: it is to free space at once"`
 	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"4" doc:"CLEANUP: files that no version names go once none of them was written for so long"`
+
+	Routine Routine `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" doc:"of a rule's OPTIMIZE, COMPACT or CHECK"`
+}
+
+// Routine is what a rule's plan tells a job, so that it does no more than pays.
+type Routine struct {
+	MergeFloor int64   `cbor:"1,keyasint,omitzero" json:"merge_floor,omitzero" doc:"segments and fragments below so many bytes are merged eagerly"`
+	MergeOnly  bool    `cbor:"2,keyasint,omitzero" json:"merge_only,omitzero" doc:"it only merges what is small, and the table can do without it"`
+	Target     float64 `cbor:"3,keyasint,omitzero" json:"target,omitzero" doc:"CHECK: it stops once it is certain on which side of this the recall is"`
+	MergeRoom  int64   `cbor:"4,keyasint,omitzero" json:"merge_room,omitzero" doc:"OPTIMIZE: the bytes that the space budget has left for merges"`
 }
 
 // Undone is what a worker needs to know of the job that an UNDO takes back.

@@ -43,13 +43,13 @@ func TestRequestHash(t *testing.T) {
 			if name == "Integrity" {
 				changed.Integrity.Accept = "x"
 			} else {
-				changed.Origin.Reason = "x"
+				changed.Origin.Reason, changed.Routine.MergeOnly = "x", true
 			}
 		default:
 			t.Fatalf("no way to change %s", name)
 		}
 		got := job.RequestHash(changed)
-		if name == "Actor" || name == "Origin" || name == "RequestID" || name == "DryRun" {
+		if name == "Actor" || name == "Origin" || name == "Routine" || name == "RequestID" || name == "DryRun" {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

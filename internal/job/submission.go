@@ -22,6 +22,7 @@ import (
 type Submission struct {
 	Actor           string               `json:"-"` // who asks; becomes the job's creator
 	Origin          Origin               `json:"-"`
+	Routine         Routine              `json:"-"`
 	RequestID       string               `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
 	Table           string               `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
 	Column          string               `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`

@@ -32,6 +32,9 @@ func (c *Change) noteEnd(v View) {
 		if v.Cluster().Level >= 3 {
 			status.noteRefusals(r, v.Settings().UpkeepInterval)
 		}
+		if v.Cluster().Level >= RoutineLevel {
+			status.noteChoice(r)
+		}
 		if r.hasUndone() {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}
@@ -73,7 +76,7 @@ func (s *PlannerStatus) succeeded(r *Record) {
 		s.optimized(r)
 	case m == mutation.Check:
 		s.checked(r)
-	case m == mutation.Compact:
+	case m == mutation.Compact && !r.Spec.Routine.MergeOnly: // that says nothing of the fragments which it has left
 		s.Compaction.Ended = r.State
 	case m == mutation.Cleanup:
 		s.CleanedBefore = times.MillisOf(r.CreatedAt.Time().Add(-time.Duration(r.Spec.OlderThan)))
@@ -117,6 +120,13 @@ func (s *PlannerStatus) built(r *Record) {
 		TrainedAt: r.Result.At, TrainedRows: rows, CoveredRows: rows,
 		Futile: x.Futile, Rebuilt: r.Creator == ActorSystem && r.Spec.Mutation == mutation.Replace,
 		Quality: x.Quality.afterBuild(r),
+	}
+}
+
+// noteChoice keeps the size of the table for which a worker has chosen an index. It follows After.
+func (s *PlannerStatus) noteChoice(r *Record) {
+	if x := s.Index(r.Target.IndexName); x != nil && r.Spec.Goal.Choose && r.Result != nil && r.WentWell() {
+		x.Quality.ChosenRows = max(x.TrainedRows, 1)
 	}
 }
 
@@ -184,6 +194,9 @@ func (s *PlannerStatus) charge(r *Record) {
 	if r.Spec.Mutation == mutation.Optimize {
 		// The estimate grows slowly, since a large merge is rare. The forecast covers the indexes that had no work this time.
 		usual := min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
+		if r.Spec.Routine.MergeFloor > 0 { // what it has merged was a choice
+			usual = max(c.Written-c.Replaced, 1)
+		}
 		if !r.WentWell() { // it may have stopped before the large indexes
 			usual = max(usual, s.OptimizeBytes)
 		}
@@ -192,6 +205,8 @@ func (s *PlannerStatus) charge(r *Record) {
 	}
 	if r.Spec.Mutation == mutation.Compact && r.Result.Work.Amount > 0 {
 		c.Fragments = r.Result.Work.Amount
+	}
+	if c.Fragments > 0 && !r.Spec.Routine.MergeOnly {
 		s.Compaction.NeededSince = 0
 	}
 	s.Charges = append(s.Charges, c)

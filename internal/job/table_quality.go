@@ -33,6 +33,9 @@ type Quality struct {
 
 	Wrong    string `cbor:"7,keyasint,omitzero"` // what the newest sample found
 	Repaired bool   `cbor:"8,keyasint,omitzero"` // maintenance rebuilt it for being wrong, and no check has passed since
+
+	// ChosenRows are those of the table when a worker chose the definition. 0: it did not, or a release up to 0.4.0 did.
+	ChosenRows int64 `cbor:"9,keyasint,omitzero" level:"4"`
 }
 
 // Sample is the part of a Measurement that a table's status keeps.
@@ -110,7 +113,7 @@ func (q Quality) Voided() Quality {
 	for i := range history {
 		history[i].Version = 0
 	}
-	return Quality{Goal: q.Goal, History: history}
+	return Quality{Goal: q.Goal, History: history, ChosenRows: q.ChosenRows}
 }
 
 func (q Quality) with(s Sample) Quality {

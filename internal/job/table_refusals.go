@@ -19,7 +19,7 @@ func (s *PlannerStatus) noteRefusals(r *Record, interval time.Duration) {
 				s.Backoffs[i].OutOfMemory = r.Memory > 0
 			}
 		}
-	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted:
+	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly:
 		s.Compaction.Why = r.Result.Message
 	case r.Spec.Mutation == mutation.Optimize:
 		s.noteSkipped(r, interval)

@@ -23,8 +23,8 @@ type Estimate struct {
 }
 
 const (
-	// losslessRows is the size of a table up to which a worker chooses an index that loses nothing.
-	losslessRows = 10_000
+	// LosslessRows is the size of a table up to which a worker chooses an index that loses nothing.
+	LosslessRows = 10_000
 	// textBytes stands for the stored bytes of a string, where the data files do not tell.
 	textBytes = 60
 	// startSeconds is what a job takes on any table.
@@ -80,7 +80,7 @@ func Of(b Build, c indextype.Column) *Estimate {
 		memory = vectorMemory(b.room(), rows*row.memory, rows*row.bytes, sample, row.partitions)
 		fixed += trialSeconds
 	}
-	if vector && b.Goal.Choose && c.Rows > losslessRows {
+	if vector && b.Goal.Choose && c.Rows > LosslessRows {
 		fixed += trialSeconds
 	}
 	return &Estimate{
@@ -109,7 +109,7 @@ func candidates(b Build, c indextype.Column) (all []candidate) {
 	if c.ElementBytes() == 1 {
 		return []candidate{{kind: indextype.IVFFlat}}
 	}
-	if c.Rows <= losslessRows || b.Goal.Recall == 1 {
+	if c.Rows <= LosslessRows || b.Goal.Recall == 1 {
 		all = append(all, candidate{kind: indextype.IVFFlat})
 	}
 	if c.Dimension%8 != 0 || b.OldestReader.Before(readers.Since(indextype.IVFRQ, b.Mutation)) {

@@ -99,7 +99,7 @@ func Of(d *lance.Dataset) Report {
 			t.DeletedBytes += int64(float64(f.Bytes) * float64(f.Deleted) / float64(f.Rows))
 		}
 	}
-	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d).Saves < crowd
+	t.Tiered = t.SmallFragments >= SmallFragments && NextCompaction(d, Policy{}).Saves < crowd
 	segments := map[string][]lance.Index{}
 	for _, x := range d.Indexes {
 		t.LiveBytes = sum(t.LiveBytes, x.Bytes)

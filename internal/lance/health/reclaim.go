@@ -21,7 +21,7 @@ func CompactionSaves(d *lance.Dataset, s lance.Space) bool {
 		return false
 	}
 	worth := float64(saved) >= leastSaving*float64(s.Live)
-	if (worth || Of(d).SmallFragments > 1) && NextCompaction(d).Bytes > 0 {
+	if (worth || Of(d).SmallFragments > 1) && NextCompaction(d, Policy{Floor: HighestFloor}).Bytes > 0 {
 		return true
 	}
 	// Beyond the size tiers, as in the engine's maintenance/waste.py.

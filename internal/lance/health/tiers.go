@@ -1,6 +1,7 @@
 package health
 
 import (
+	"math"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -8,9 +9,15 @@ import (
 
 // The worker's policy, which internal/worker/engine/maintenance/tiers.py explains. testdata/tiers.json holds both to the same answers.
 const (
-	fullRows, fullBytes = 500_000, 1e9
+	fullRows, fullBytes = 500_000, 256e6
+	fullSegment         = 1e9
 	leastGrowth         = 1.5
 	crowd               = SmallFragments / 2
+	smallRun            = 8
+	eagerness           = 32
+
+	// HighestFloor is the size below which segments and fragments are merged eagerly, if the space budget allows.
+	HighestFloor = 16e6
 )
 
 // Compaction predicts what compacting a table does.
@@ -23,29 +30,64 @@ type fragment struct {
 	lance.Fragment
 
 	size     float64
-	segments []int // positions in the dataset's indexes
+	weight   float64 // the size of the largest piece that its rewrite writes: itself, or one of its segments
+	segments []int   // positions in the dataset's indexes
 }
 
-// NextCompaction predicts the next compaction of a table. It leaves out the fragments of the spared indexes.
-func NextCompaction(d *lance.Dataset, spared ...string) Compaction {
-	all := describe(d)
-	movable := func(f fragment) bool {
-		return !slices.ContainsFunc(f.segments, func(n int) bool { return slices.Contains(spared, d.Indexes[n].Name) })
+// Policy is what a compaction is told.
+type Policy struct {
+	Floor  int64
+	Spared []string // the indexes whose fragments it leaves out
+}
+
+func (p Policy) moves(d *lance.Dataset, f fragment) bool {
+	return !slices.ContainsFunc(f.segments, func(n int) bool { return slices.Contains(p.Spared, d.Indexes[n].Name) })
+}
+
+func (p Policy) merges(d *lance.Dataset, f fragment) bool {
+	return f.Rows < fullRows && f.size < fullBytes && p.moves(d, f)
+}
+
+func (p Policy) belowFloor(d *lance.Dataset, all []fragment) [][]fragment {
+	runs := runsOf(all, func(f fragment) bool { return f.weight < float64(p.Floor) && p.merges(d, f) })
+	return slices.DeleteFunc(runs, func(run []fragment) bool { return len(run) < smallRun })
+}
+
+// NextMerge predicts a compaction that merges only fragments below the floor.
+func NextMerge(d *lance.Dataset, policy Policy) Compaction {
+	if len(d.Fragments) < smallRun {
+		return Compaction{}
 	}
-	runs := runsOf(all, func(f fragment) bool { return f.Rows < fullRows && f.size < fullBytes && movable(f) })
+	groups := policy.belowFloor(d, describe(d))
+	return Compaction{Saves: saved(groups), Bytes: written(d, groups)}
+}
+
+// NextCompaction predicts the next compaction of a table.
+func NextCompaction(d *lance.Dataset, policy Policy) Compaction {
+	all := describe(d)
+	runs := runsOf(all, func(f fragment) bool { return policy.merges(d, f) })
 	groups := tier(runs, leastGrowth)
 	most := saved(groups)
 	if lowest := lowestTier(runs, groups); 2*total(slices.Concat(lowest...)) <= total(slices.Concat(groups...)) {
 		groups = lowest
 	}
 	merged, mergedSize := map[uint32]bool{}, 0.0
-	for _, f := range slices.Concat(groups...) {
-		merged[f.ID] = true
-		mergedSize += f.size
+	take := func(group []fragment) {
+		for _, f := range group {
+			merged[f.ID] = true
+			mergedSize += f.size
+		}
+	}
+	take(slices.Concat(groups...))
+	for _, run := range policy.belowFloor(d, all) {
+		if !slices.ContainsFunc(run, func(f fragment) bool { return merged[f.ID] }) {
+			groups = append(groups, run)
+			take(run)
+		}
 	}
 	for _, f := range all {
 		waits := most >= crowd && f.size > mergedSize && 2*f.Deleted < f.Rows
-		if !merged[f.ID] && worn(f.Fragment) && !waits && movable(f) {
+		if !merged[f.ID] && worn(f.Fragment) && !waits && policy.moves(d, f) {
 			groups = append(groups, []fragment{f})
 		}
 	}
@@ -73,19 +115,33 @@ func LiveBytes(f lance.Fragment) int64 {
 
 func worn(f lance.Fragment) bool { return float64(f.Deleted) > DeletedShare*float64(f.Rows) }
 
+// DeletedShareOfWorn returns the share of deleted rows in the fragments that have many.
+func DeletedShareOfWorn(d *lance.Dataset) float64 {
+	var deleted, rows int64
+	for _, f := range d.Fragments {
+		if worn(f) {
+			deleted += f.Deleted
+			rows += f.Rows
+		}
+	}
+	return float64(deleted) / float64(max(rows, 1))
+}
+
 // describe lets rows stand in for bytes where an old writer noted no sizes.
 func describe(d *lance.Dataset) []fragment {
 	unsized := slices.ContainsFunc(d.Fragments, func(f lance.Fragment) bool { return f.Bytes == lance.BytesUnknown })
 	all := make([]fragment, len(d.Fragments))
 	for i, f := range d.Fragments {
-		all[i] = fragment{Fragment: f, size: float64(LiveBytes(f))}
+		all[i] = fragment{Fragment: f, size: float64(LiveBytes(f)), weight: float64(LiveBytes(f))}
 		if unsized {
 			all[i].size = float64(f.Rows - f.Deleted)
+			all[i].weight = math.Inf(1)
 		}
 		all[i].size = max(all[i].size, 1)
 		for n, x := range d.Indexes {
 			if x.Covers != nil && x.Covers.Contains(f.ID) {
 				all[i].segments = append(all[i].segments, n)
+				all[i].weight = max(all[i].weight, bytesOf(x))
 			}
 		}
 	}

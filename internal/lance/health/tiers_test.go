@@ -15,19 +15,16 @@ func TestNextCompaction(t *testing.T) {
 	var cases []struct {
 		Compaction
 
-		Name string
-		Runs []struct {
+		Name  string
+		Floor int64
+		Only  bool
+		Runs  []struct {
 			Count, Bytes, Deleted int64
 			Segment               string
+			SegmentBytes          int64 `json:"segment_bytes"`
 		}
 	}
-	text, err := os.ReadFile("../../../testdata/tiers.json")
-	if err == nil {
-		err = json.Unmarshal(text, &cases)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	readCases(t, "tiers.json", &cases)
 	for _, c := range cases {
 		d := &lance.Dataset{}
 		for _, run := range c.Runs {
@@ -38,11 +35,47 @@ func TestNextCompaction(t *testing.T) {
 				d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: 100, Deleted: run.Deleted, Bytes: run.Bytes})
 			}
 			if run.Segment != "" {
-				d.Indexes = append(d.Indexes, lance.Index{Covers: covers})
+				d.Indexes = append(d.Indexes, lance.Index{Covers: covers, Bytes: run.SegmentBytes})
 			}
 		}
-		if got := NextCompaction(d); got != c.Compaction {
+		predict := NextCompaction
+		if c.Only {
+			predict = NextMerge
+		}
+		if got := predict(d, Policy{Floor: c.Floor}); got != c.Compaction {
 			t.Errorf("%s: got %+v, want %+v", c.Name, got, c.Compaction)
 		}
+	}
+}
+
+func TestSegmentsToMerge(t *testing.T) {
+	var cases []struct {
+		Name     string
+		Floor    int64
+		Segments [][2]int64 // rows and bytes
+		Merged   int
+	}
+	readCases(t, "segments.json", &cases)
+	for _, c := range cases {
+		d := &lance.Dataset{}
+		for _, s := range c.Segments {
+			id := uint32(len(d.Fragments))
+			d.Fragments = append(d.Fragments, lance.Fragment{ID: id, Rows: s[0]})
+			d.Indexes = append(d.Indexes, lance.Index{Name: "x", Covers: roaring.BitmapOf(id), Bytes: s[1]})
+		}
+		if got := SegmentsToMerge(d, "x", c.Floor); got != c.Merged {
+			t.Errorf("%s: got %d, want %d", c.Name, got, c.Merged)
+		}
+	}
+}
+
+func readCases(t *testing.T, name string, cases any) {
+	t.Helper()
+	text, err := os.ReadFile("../../../testdata/" + name)
+	if err == nil {
+		err = json.Unmarshal(text, cases)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

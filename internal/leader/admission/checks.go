@@ -55,6 +55,9 @@ func checkRequest(p *plan) error {
 	if p.level >= 2 {
 		p.spec.Origin = sub.Origin
 	}
+	if p.level >= job.RoutineLevel {
+		p.spec.Routine = sub.Routine
+	}
 	if refusal := cmp.Or(mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}

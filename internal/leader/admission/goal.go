@@ -59,8 +59,11 @@ func (p *plan) leavesChoice() bool {
 func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vectors bool) error {
 	// A target may change the type of a vector index. The type of another one says which queries it answers.
 	p.spec.Goal.Choose = p.leavesChoice() && p.asked().Binding() && (old.Vector() || vectors)
-	if p.level < 2 || p.onlyOthers || p.sub.Actor == job.ActorSystem {
+	if p.level < 2 || p.onlyOthers {
 		return nil
+	}
+	if p.sub.Actor == job.ActorSystem {
+		return s.releaseFromPredecessor(p, old)
 	}
 	qualities, err := s.qualities(p, d)
 	if err != nil {
@@ -73,6 +76,19 @@ func (s *Service) rebuildGoal(p *plan, d *lance.Dataset, old lance.Index, vector
 	}
 	if p.sub.Recall == 0 {
 		p.inheritTarget(kept, old)
+	}
+	return nil
+}
+
+// releaseFromPredecessor holds a new choice only to its target, if the old index was a worker's choice, too. What that had
+// beyond the target was nobody's wish.
+func (s *Service) releaseFromPredecessor(p *plan, old lance.Index) error {
+	stored, err := s.state.TableRecord(p.target.TableKey())
+	if err != nil {
+		return err
+	}
+	if st := stored.PlannerStatus().Clone().Index(old.Name); st != nil && st.Quality.Goal.Choose && p.spec.Goal.Choose {
+		p.spec.Goal.NoWorse = false
 	}
 	return nil
 }

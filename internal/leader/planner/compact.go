@@ -18,6 +18,8 @@ const (
 	lossPauses = 6
 	// wastedShare is how much of a table's size, or of leastBudget, the files of lost compactions may have.
 	wastedShare = 0.5
+	// worthAllRoom is the share of deleted rows from which a rewrite may take all that is left of the space budget.
+	worthAllRoom = 0.5
 	// leftovers is how long Lance keeps such files.
 	leftovers = 7 * 24 * time.Hour
 )
@@ -32,7 +34,19 @@ func (p *planner) worseThan(f job.Fragments) bool {
 	return !p.report.Tiered && now.Small-f.Small >= health.SmallFragments || now.ManyDeleted > f.ManyDeleted
 }
 
+// compact returns the compaction that the table needs. While there is none, or it waits, small fragments are merged.
 func (p *planner) compact(builds []Chore) []Chore {
+	needed := p.neededCompaction(builds)
+	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Waits != waitsForSpace) {
+		return needed
+	}
+	if merge, due := p.mergeFragments(builds); due && p.isFree(merge) {
+		return []Chore{merge}
+	}
+	return needed
+}
+
+func (p *planner) neededCompaction(builds []Chore) []Chore {
 	small, manyDeleted, interval := p.report.SmallFragments, p.report.WornFragments, p.Settings.UpkeepInterval
 	if !p.worseThan(job.Fragments{}) {
 		return nil
@@ -41,7 +55,10 @@ func (p *planner) compact(builds []Chore) []Chore {
 		Mutation: mutation.Compact, At: times.MillisOf(p.paced(p.last(mutation.Compact), p.interval())),
 		Text: "compact " + counted(small, "small fragment"), Reason: fmt.Sprintf("the table has %d small fragments, and the limit is %d", small, health.SmallFragments),
 	}
+	c.routine.MergeFloor = p.floor
+	gain := 1.0
 	if small < health.SmallFragments || p.report.Tiered {
+		gain = min(1, health.DeletedShareOfWorn(p.Manifest)/worthAllRoom)
 		c.Text = "compact " + counted(manyDeleted, "fragment") + " with many deleted rows"
 		c.Reason = fmt.Sprintf("over %.0f %% of the rows are deleted in %s", 100*health.DeletedShare, counted(manyDeleted, "fragment"))
 	}
@@ -51,6 +68,15 @@ func (p *planner) compact(builds []Chore) []Chore {
 	if !p.worseThan(p.status.Compaction.Left) {
 		c.notBefore(p.appWrote().Add(interval), "the last compaction left them, and the table is not quiet yet")
 	}
+	p.waitAfterLosses(&c)
+	c.spared = p.sparedIndexes(builds)
+	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared}), gain), waitsForSpace)
+	return []Chore{c}
+}
+
+// waitAfterLosses puts a compaction off when earlier ones have lost against other writers.
+func (p *planner) waitAfterLosses(c *Chore) {
+	interval := p.Settings.UpkeepInterval
 	if p.Record != nil && p.Record.Lost > 0 {
 		// A table that is quiet since then is tried sooner.
 		lost, pause := p.Record.LostAt.Time(), min(interval<<min(p.Record.Lost-1, 16), leftovers)
@@ -61,9 +87,6 @@ func (p *planner) compact(builds []Chore) []Chore {
 	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
 		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
 	}
-	c.spared = p.sparedIndexes(builds)
-	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, c.spared...)), waitsForSpace)
-	return []Chore{c}
 }
 
 // sparedIndexes returns those that a compaction must not rewrite, if it has work outside of them. It waits for one that is
@@ -74,7 +97,7 @@ func (p *planner) sparedIndexes(builds []Chore) (names []string) {
 			names = append(names, x.Name)
 		}
 	}
-	if len(names) == 0 || health.NextCompaction(p.Manifest, names...).Bytes == 0 {
+	if len(names) == 0 || health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: names}).Bytes == 0 {
 		return nil
 	}
 	return names

@@ -50,7 +50,9 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
 			c.Waits, c.Wrong = why, st.Futile >= attention
 		}
-		list = append(list, c)
+		if !c.routine.MergeOnly || p.isFree(c) {
+			list = append(list, c)
+		}
 	}
 	slices.SortStableFunc(list, func(a, b Chore) int { return cmp.Compare(p.index(a.Index).StaleSince, p.index(b.Index).StaleSince) })
 	return list
@@ -64,6 +66,7 @@ func (p *planner) unoptimizable(x health.IndexHealth) bool {
 // optimizeOf says what an index needs, and when: at once if many rows are unindexed, else before they lag too long.
 func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	c = Chore{Mutation: mutation.Optimize, Index: x.Name, Text: "index new rows in " + x.Name}
+	c.routine = job.Routine{MergeFloor: p.floor, MergeRoom: int64(p.roomToMerge())}
 	st, lag := p.index(x.Name), p.Rule.MaxLag()
 	var at time.Time
 	switch {
@@ -80,7 +83,12 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
 		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
 	default:
-		return c, false
+		count := p.segmentsToMerge(x)
+		if count == 0 {
+			return c, false
+		}
+		c.Text, c.Reason = fmt.Sprintf("merge %d segments of %s", count, x.Name), "each segment of an index slows its queries down"
+		c.routine.MergeOnly = true
 	}
 	if at.After(p.Now) && p.catchesUp(st) {
 		at, c.Reason = p.Now, "a run indexes all new rows"

@@ -100,6 +100,7 @@ type planner struct {
 	missing []missing
 	extra   []string // indexes that the rule does not ask for
 	managed []string // indexes that the application keeps replacing
+	floor   int64    // below which segments and fragments are merged eagerly
 
 	qualities []IndexQuality
 }
@@ -114,6 +115,7 @@ func For(in Input) Plan {
 	appBuilds := p.appBuilds()
 	p.managed = p.appManaged(appBuilds)
 	p.observe()
+	p.floor = p.mergeFloor()
 	p.qualities = Qualities(in.Rule, in.Manifest, p.status)
 	out := Plan{Report: p.report, Problems: p.report.Problems(in.StoredBytes), Blocked: p.blocked(), OldestReader: p.reader, Prunable: p.prunable()}
 	out.Quality, out.Problems = p.qualities, append(out.Problems, p.qualityProblems()...)
@@ -153,21 +155,7 @@ func (p *planner) tasks() []Chore {
 		list = p.despiteDamage(list)
 	}
 	for i := range list {
-		c := &list[i]
-		if !p.Rule.Allows(c.Mutation) {
-			c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
-			c.Refused = false
-			continue
-		}
-		p.leaveAlone(c)
-		if !c.Stuck {
-			p.check(c)
-		}
-		if c.Stuck {
-			c.At = times.MillisOf(p.Now)
-		} else {
-			p.schedule(c)
-		}
+		p.judge(&list[i])
 	}
 	first := p.againstDamage()
 	if len(first) > 0 && first[0].Mutation == mutation.Verify { // one at a time; the next plan has the other, if it is still due
@@ -181,6 +169,24 @@ func (p *planner) tasks() []Chore {
 		list[i].Refused = c.Refused || c.Wrong
 	}
 	return list
+}
+
+// judge stops a task that must not be done, and schedules any other.
+func (p *planner) judge(c *Chore) {
+	if !p.Rule.Allows(c.Mutation) {
+		c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
+		c.Refused = false
+		return
+	}
+	p.leaveAlone(c)
+	if !c.Stuck {
+		p.check(c)
+	}
+	if c.Stuck {
+		c.At = times.MillisOf(p.Now)
+	} else {
+		p.schedule(c)
+	}
 }
 
 // schedule puts a task off while it backs off, and until the hours of the rule.

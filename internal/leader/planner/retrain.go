@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -19,9 +18,6 @@ const (
 	slower, noticeMillis = 3, 5
 	// outgrown is by what factor a table must have grown, if the scan has slowed down along with the index.
 	outgrown = 4
-	// A flat index is as large as its column, and a query reads all of an index with one partition. If the worker chose
-	// either, it chooses again once the table is so many times larger, and has so many rows.
-	choiceOutgrown, choiceRows = 10, 100_000
 )
 
 // retraining says why a vector index is to be trained again, in a few words and in full; or nothing.
@@ -37,29 +33,10 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	case known && p.slowSamples(st) > 1:
 		return "its queries have become slow", fmt.Sprintf("a query takes %.0f ms on %d rows, and took %.0f ms on %d",
 			q.Current.QueryMillis, q.Current.Rows, st.Quality.Baseline.QueryMillis, st.Quality.Baseline.Rows)
-	case known && q.Target != 0 && outgrewChoice(st):
-		if drawback := drawbackOf(q, st.Quality); drawback != "" {
-			return "it was chosen for a small table", fmt.Sprintf("the index was chosen for %d rows, and %s", st.TrainedRows, drawback)
-		}
+	case known && q.Target != 0 && st.Quality.Goal.Choose && st.Quality.Baseline != nil:
+		return p.choosingAgain(q, st)
 	}
 	return "", ""
-}
-
-// outgrewChoice counts from the rows that the index was trained on, since a check may replace the baseline.
-func outgrewChoice(st job.IndexStatus) bool {
-	q := st.Quality
-	return q.Goal.Choose && q.Baseline != nil && q.Newest().Rows >= max(choiceOutgrown*st.TrainedRows, choiceRows)
-}
-
-// drawbackOf says why an index suits only a small table, or nothing. Filter columns may need a single partition at any size.
-func drawbackOf(q IndexQuality, kept job.Quality) string {
-	switch {
-	case kept.Baseline.Type == string(indextype.IVFFlat):
-		return fmt.Sprintf("is as large as %d vectors now", q.Current.Rows)
-	case len(q.Filters) == 0 && slices.Contains(strings.Fields(kept.Set), "num_partitions=1"):
-		return fmt.Sprintf("has one partition, so each query goes through %d rows now", q.Current.Rows)
-	}
-	return ""
 }
 
 // ScaleAdvice precedes the rebuild of an index with distances of another scale. That must let the worker choose the type, since

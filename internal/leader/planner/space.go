@@ -20,6 +20,9 @@ const (
 	leastCompaction = 1e6
 	// indexShare of the budget is reserved for indexing new rows.
 	indexShare = 0.1
+	// mergeShare of the budget may be spent before merges stop that only make queries faster. The floor is a part of what
+	// is left of that, so it sinks as they go on, and a busy table ends at plain tiers.
+	mergeShare, floorParts = 0.7, 12
 	// compactionMargin covers what the prediction of a compaction leaves out: its manifests, and the metadata of its files.
 	compactionMargin = 1.02
 	// manifestEntry is the least that a fragment adds to each manifest.
@@ -46,9 +49,6 @@ func (p *planner) account() (a account, binds bool) {
 	for _, c := range p.status.Charges {
 		a.spent = a.spent.Plus(c)
 	}
-	if a.spent.Written == 0 {
-		return a, false
-	}
 	for _, f := range p.Manifest.Fragments {
 		switch {
 		case f.Bytes != lance.BytesUnknown:
@@ -73,7 +73,21 @@ func (p *planner) account() (a account, binds bool) {
 	a.optimize = float64(p.status.OptimizeBytes) * p.growth()
 	appends := float64(min(p.Manifest.Version, a.spent.Fragments+int64(p.report.Fragments)))
 	a.budget = max(float64(live-a.spent.Written+a.spent.Replaced)+manifestEntry*appends*appends/2, leastBudget)
-	return a, a.data > 0
+	return a, a.data > 0 && a.spent.Written > 0
+}
+
+// roomToMerge returns the bytes that are left for merges which the table can do without. New rows come first.
+func (p *planner) roomToMerge() float64 {
+	a, _ := p.account()
+	return max(mergeShare*max(a.budget, leastBudget)-float64(a.spent.Written)-2*a.optimize, 0)
+}
+
+// mergeFloor returns the size below which pieces are merged eagerly, or 0. One job may merge in each of its indexes.
+func (p *planner) mergeFloor() int64 {
+	if p.Level < job.RoutineLevel {
+		return 0
+	}
+	return int64(min(p.roomToMerge()/float64(max(floorParts, 2*len(p.report.Indexes))), health.HighestFloor))
 }
 
 // growth is by what factor the unindexed rows enlarge an index. It is bounded, as one that covers few rows is small.
@@ -110,8 +124,9 @@ func (p *planner) expiry(charged times.Millis) time.Time {
 }
 
 // roomToCompact returns when the budget allows a compaction at the latest; the zero time is now. One that rewrites nearly
-// all of a table never fits beside other work, so none waits longer than a charge lasts.
-func (p *planner) roomToCompact(next health.Compaction) time.Time {
+// all of a table never fits beside other work, so none waits longer than a charge lasts. One that gains
+// little gets only that share of the room.
+func (p *planner) roomToCompact(next health.Compaction, gain float64) time.Time {
 	a, binds := p.account()
 	if !binds {
 		return time.Time{}
@@ -120,7 +135,7 @@ func (p *planner) roomToCompact(next health.Compaction) time.Time {
 	if len(p.report.Indexes) > 0 { // new rows come first
 		room -= max(a.reserved(), indexShare*a.budget+2*a.optimize)
 	}
-	room = max(room, a.granted())
+	room = max(gain*room, a.granted())
 	if compactionMargin*float64(next.Bytes) <= room {
 		return time.Time{}
 	}

@@ -35,6 +35,7 @@ type Chore struct {
 	exclusive bool // no other task begins while it is due
 
 	options integrity.Options // of a verification or a repair
+	routine job.Routine       // of an optimize, a compaction or a check
 	build   *rule.Index       // the definition of what it builds
 	kind    indextype.Type    // that a new index gets
 	spared  []string          // the indexes whose fragments a compaction leaves out
@@ -100,7 +101,7 @@ func (c *Chore) notBefore(at time.Time, why string) {
 func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 	s := job.Submission{
 		Actor: job.ActorSystem, Table: table.Locator, Catalog: table.Catalog, Mutation: c.Mutation, IndexName: c.Index, OlderThan: c.OlderThan,
-		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Integrity: c.options,
+		Origin: job.Origin{Rule: rule.Tables, Reason: safetext.SanitizeMessage(c.Reason)}, Integrity: c.options, Routine: c.routine,
 	}
 	if c.scope == joinedOnly {
 		s.IndexName = ""
@@ -131,8 +132,9 @@ func Candidates(tasks []Chore, now time.Time) []Chore {
 			continue
 		}
 		if reasons = append(reasons, c.Reason); first < 0 {
-			first = i
+			first, all.routine = i, c.routine
 		}
+		all.routine.MergeOnly = all.routine.MergeOnly && c.routine.MergeOnly
 	}
 	if len(reasons) < 2 {
 		return due

@@ -90,7 +90,7 @@ func TestAPersonsFilterStaysWithTheIndex(t *testing.T) {
 func TestATableWithoutTheFilterColumnGetsItsIndex(t *testing.T) {
 	play(t, func(w *world) {
 		e := measuring(w)
-		w.fill(20)
+		w.fill(5)
 		plan, err := w.service.Plan(w.t.Context(), []rule.Rule{filtering("tenant")}, false)
 		if err != nil || len(plan.Work) != 1 || plan.Work[0].Stuck || !strings.Contains(strings.Join(plan.IgnoredFilters, ""), `no column "tenant"`) {
 			t.Errorf("the plan is %+v, %v", plan, err)
@@ -148,7 +148,7 @@ func TestASinglePartitionIsChosenAgainUnlessFiltersNeedIt(t *testing.T) {
 			w.keep(r)
 			for range 12 {
 				w.wait(day)
-				w.write("t", 10_000)
+				w.write("t", 80_000)
 			}
 			if got := w.builds(); len(got) != builds || builds == 2 && !strings.Contains(got[1].Origin.Reason, "chosen for 10000 rows, and has one partition") {
 				t.Errorf("with %+v the builds were %+v", r.Indexes, got)
@@ -189,7 +189,7 @@ func TestTheFirstCheckAfterAnUpgradeKeepsTheRowsOfTheChoice(t *testing.T) {
 		for i := range 12 {
 			w.wait(day)
 			w.locked(func() { e.fetches = i >= 5 })
-			w.write("t", 10_000)
+			w.write("t", 80_000)
 		}
 		if got := w.builds(); len(got) != 2 || !strings.Contains(got[1].Origin.Reason, "chosen for 10000 rows") {
 			t.Errorf("the builds were %+v", got)

@@ -114,7 +114,7 @@ func TestADriftingTableKeepsItsTarget(t *testing.T) {
 			if len(builds) < fewest || len(builds) > int(0.2*3/(0.98-c.target)) {
 				t.Fatalf("with a target %s there were %d builds", name, len(builds))
 			}
-			if b := builds[len(builds)-1]; !reflect.DeepEqual(b.Goal, indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: true}) || !c.chosen && b.IndexType != indextype.IVFSQ {
+			if b := builds[len(builds)-1]; !reflect.DeepEqual(b.Goal, indextype.Goal{Choose: c.chosen, Recall: c.target, NoWorse: !c.chosen}) || !c.chosen && b.IndexType != indextype.IVFSQ {
 				t.Errorf("with a target %s the last build was %+v", name, b)
 			}
 			if q := w.quality(); q.Target != c.target || len(q.History) != job.MaxSamples || q.Low != "" {

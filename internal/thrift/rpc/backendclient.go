@@ -246,6 +246,22 @@ func addCleanup(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
 	}
 }
 
+// addRoutine tells a worker how much of a rule's job pays.
+func addRoutine(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
+	if spec.Origin.Rule == "" {
+		return
+	}
+	switch routine := spec.Routine; spec.Mutation {
+	case mutation.Optimize, mutation.Compact:
+		d.MergeFloorBytes = &routine.MergeFloor
+		d.MergeRoomBytes = &routine.MergeRoom
+		d.MergeOnly = &routine.MergeOnly
+	case mutation.Check:
+		d.Routine, d.MinRecall = new(true), &routine.Target
+	default:
+	}
+}
+
 // addGoal tells a worker what the index has to achieve, and with which queries.
 func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if goal := spec.Goal; !goal.IsZero() && spec.Mutation.Builds() {
@@ -293,6 +309,7 @@ func dispatchOf(inv *job.Invocation) *backend.TLanceIndexJobDispatch {
 		MaxNumSubVectors:       &rec.Spec.MaxNumSubVectors,
 	}
 	addCleanup(d, inv)
+	addRoutine(d, &rec.Spec)
 	addGuards(d, inv)
 	addGoal(d, &rec.Spec)
 	addIntegrity(d, &rec.Spec)

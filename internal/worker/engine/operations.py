@@ -20,7 +20,7 @@ from engine.lancelib import disk
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.compaction import compact
 from engine.maintenance.optimize import optimize
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, LackOfMemory, Outcome
 from engine.protocol import Request, Result, Supervisor
 from engine.quality.check import check
 from engine.safety import compatibility, diskwatch, owner, readers
@@ -113,4 +113,7 @@ def failed(job: Job, failure: Failure) -> Result:
         outcome, retry = Outcome.UNPROVABLE if outcome == Outcome.STALE else outcome, True
     elif job.landed:  # a drop goes on after its first commit
         outcome = Outcome.UNKNOWN
-    return {"outcome": outcome, "message": str(failure), "retry": retry}
+    elif job.request.get("merge_only") and outcome == Outcome.REFUSED:  # the table can do without
+        outcome, retry = Outcome.DONE if job.figures.get("bytes_written") else Outcome.NOTHING_TO_DO, False
+    result: Result = {"outcome": outcome, "message": str(failure), "retry": retry}
+    return result | {"starved": True} if isinstance(failure, LackOfMemory) else result

@@ -39,6 +39,13 @@ class Failure(Exception):
         return Failure(self.outcome, "; ".join([*done, str(self)]), self.retry)
 
 
+class LackOfMemory(Failure):
+    """Ends an attempt before it runs out of memory. A worker with more may take the job."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(Outcome.FAILED, message, retry=True)
+
+
 def size(count: float) -> str:
     for unit in ("bytes", "kB", "MB", "GB"):
         if round(count) < KILO:  # or three digits would be written as 1e+03

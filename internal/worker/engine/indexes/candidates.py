@@ -26,6 +26,10 @@ class Candidate:
     bits: float = 0  # for each dimension; 0: the vectors as they are
 
     @property
+    def graph(self) -> bool:
+        return "HNSW" in self.type
+
+    @property
     def finest_code(self) -> bool:
         return (self.type, self.bits) == CODES[-1]
 
@@ -40,9 +44,11 @@ class Candidate:
 
     def cost(self, space: Space, rows: float) -> float:
         """Estimate the time of a query that searches so many rows, as a multiple of the time of any query."""
-        if self.type not in SPEED:  # a graph
-            return 1
-        return 1 + rows / min(SPEED[self.type] / space.dimension, MOST_ROWS[self.type])
+        return 1 if self.graph else 1 + rows / max(1, self.rows_at(space, 2))
+
+    def rows_at(self, space: Space, cost: float) -> int:
+        """Return how many rows a query of this cost searches."""
+        return int((cost - 1) * min(SPEED[self.type] / space.dimension, MOST_ROWS[self.type]))
 
     def size(self, space: Space, rows: int, partitions: int) -> float:
         kind = space.type.value_type
@@ -51,7 +57,7 @@ class Candidate:
 
 
 def ladder(rows: int) -> Iterator[Candidate]:
-    """List the candidates by the cost of a query, and then by size."""
+    """List the candidates by the cost of a query, and then by size. A graph over whole vectors is slow to maintain."""
 
     def coded(*partitions: int) -> Iterator[Candidate]:
         return (Candidate(name, partition, bits) for partition in partitions for name, bits in CODES)
@@ -60,6 +66,6 @@ def ladder(rows: int) -> Iterator[Candidate]:
     yield Candidate("IVF_HNSW_SQ", WHOLE, 8)
     if rows < WHOLE:
         yield from coded(WIDER)
-    yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDE))
+    yield from (Candidate("IVF_FLAT", NARROW), Candidate("IVF_FLAT", WIDE))
     yield from coded(WIDER, WHOLE)
-    yield from (Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))
+    yield from (Candidate("IVF_HNSW_FLAT", WHOLE), Candidate("IVF_FLAT", WIDER), Candidate("IVF_FLAT", WHOLE))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import math
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pyarrow as pa
 
@@ -15,47 +15,24 @@ from engine.indexes.build import COPIES
 from engine.indexes.candidates import CODES, NARROW, WHOLE, WIDE, Candidate, ladder
 from engine.indexes.recipe import Recipe
 from engine.indexes.training import Trainer
-from engine.indexes.trials import Sample, Trial, unless_refused
+from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
 from engine.job import Job
 from engine.lancelib.descriptions import Parameters
-from engine.outcome import Failure, Outcome, size
+from engine.lancelib.kinds import SPLIT_FACTOR
+from engine.outcome import Failure, LackOfMemory, Outcome, size
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
-ALL_FOUND, HEADROOM = 0.995, 0.015
+ALL_FOUND = 0.995
 # Of k-means. Lance's defaults take four times as long, and bring rows less than 1 % nearer to their centroids.
 RATE, ITERATIONS = 128, 15
 # From so many values in all centroids, Lance assigns rows to them through a graph. That halves the time of a build,
 # which is worth a few more partitions.
 CENTROID_GRAPH, STRETCH = 1_000_000, 1.5
 PRICE = 1.5  # times the query time, which a recall that holds under filters may cost unasked
-
-
-@dataclass(frozen=True)
-class Bar:
-    """What a trial has to show."""
-
-    target: float
-    floor: float  # a second target, which needs no margin
-    binds_filters: bool
-
-    @property
-    def aim(self) -> float:
-        """Real queries may be a little harder than the test's, and the table will change."""
-        return self.target + min(HEADROOM, (1 - self.target) / 3)
-
-    def cleared(self, trial: Trial) -> bool:
-        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and trial.filtered >= self.aim
-
-    def depends_on_filters(self, unfiltered: Trial) -> bool:
-        return self.cleared(unfiltered) or (self.binds_filters and unfiltered.plain.value >= self.target)
-
-    def barely_cleared(self, trial: Trial, even_chance: bool) -> bool:
-        margin = 0 if even_chance else trial.plain.error / 2
-        filtered = trial.filtered >= self.target or not self.binds_filters
-        return trial.plain.value >= max(self.target + margin, self.floor) and filtered
+GRAPH_PRICE = 3  # times the query time, up to which codes come first: each optimize and merge of a graph is slow
 
 
 class Chooser:
@@ -87,15 +64,22 @@ class Chooser:
         exact = Candidate("IVF_FLAT", WHOLE).unpruned(self.rows)
         needs_no_trial = self.rows <= SMALL or self.bar.target >= 1 or not self.workload.plain
         if needs_no_trial and self.usable(exact) and self.fits(exact):
-            yield exact
+            if self.bar.target >= 1 and self.exceeds_budget(exact):
+                raise self.lack_of_memory(exact)
+            yield self.within_budget(exact)
             return
         allowed = self.allowed()
-        unpruned = dict.fromkeys(c.unpruned(self.rows) for c in allowed if "HNSW" not in c.type)
+        unpruned = dict.fromkeys(c.unpruned(self.rows) for c in allowed if not c.graph)
+        wanted = list(unpruned) if self.bar.binds_filters else allowed
+        fitting = self.distinct(self.within_budget(c) for c in wanted if not (c.graph and self.exceeds_budget(c)))
         if self.bar.binds_filters:
-            yield from self.search(unpruned, filters=True)
+            yield from self.search((c for c in fitting if c in unpruned), filters=True)
         else:
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
-            yield from self.search(filter(self.promising, allowed), filters=False)
+            yield from self.search(filter(self.promising, fitting), filters=False)
+        too_large = [c for c in wanted if self.exceeds_budget(c)]
+        if too_large and not self.offered and max(self.recalls.values(), default=0) < self.bar.target:
+            raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))
         if not self.recalls:
             why = self.objection(exact) or "name a --type"
             raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; {why}")
@@ -152,7 +136,36 @@ class Chooser:
 
     def exceeds_budget(self, candidate: Candidate) -> bool:
         """Lance builds and searches a partition as a whole."""
-        return COPIES * self.size(candidate) / self.partitions(candidate) > budget.current().room
+        return self.memory(candidate) > budget.current().room
+
+    def memory(self, candidate: Candidate) -> float:
+        return COPIES * self.size(candidate) / self.partitions(candidate)
+
+    def fitting_rows(self, candidate: Candidate) -> int:
+        """Return the most rows of a partition within the budget. All codes get the same, so that they compare."""
+        largest = replace(candidate, type="IVF_RQ", bits=8) if candidate.bits else candidate
+        return max(1, int(self.rows * budget.current().room / (COPIES * self.size(largest))))
+
+    def within_budget(self, candidate: Candidate) -> Candidate:
+        if not self.exceeds_budget(candidate):
+            return candidate
+        return replace(candidate, partition=self.rows // math.ceil(self.rows / self.fitting_rows(candidate)))
+
+    def lack_of_memory(self, wanted: Candidate) -> Failure:
+        """Say what the budget allows, and how much a better candidate would take."""
+        need = math.ceil(max(budget.LIBRARIES + self.memory(wanted), 2 * budget.current().memory) / budget.MB)
+        why = (
+            f"no index that can be built in {budget.current().memory // budget.MB} MB reaches a recall of "
+            f"{self.bar.target:g}{' under filters' * self.bar.binds_filters}, so none was built"
+        )
+        cure = f"raise --job-memory to {need}"
+        if self.recalls:
+            best = max(self.recalls, key=self.recalls.__getitem__)
+            why += f"; the best is {best.type} in {self.partitions(best)} partitions, with {self.recalls[best]:.2f}"
+            cure += f", or ask for --recall {max(0.01, math.floor(100 * (self.recalls[best] - HEADROOM)) / 100):g}"
+        elif self.bar.binds_filters:
+            cure += ", or leave out --filter"
+        return LackOfMemory(f"{why}; {cure}")
 
     def identity(self, candidate: Candidate) -> tuple[str, float, int]:
         return candidate.type, candidate.bits, self.partitions(candidate)
@@ -170,17 +183,25 @@ class Chooser:
                 f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
                 f"and {size(self.job.request['max_index_bytes'])} are allowed; raise --max-size",
             )
-        distinct: dict[tuple[str, float, int], Candidate] = {}
-        for candidate in filter(self.fits, usable):
-            distinct.setdefault(self.identity(candidate), candidate)
         spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
-        # The last resorts are what the worker would have to build alone, and what may need a larger worker.
-        return sorted(distinct.values(), key=lambda c: (self.exceeds_budget(c), spread and c.type in parts.NOT_SPREAD))
+
+        def rank(c: Candidate) -> tuple[bool, bool]:
+            """The last resorts are what the worker would have to build alone."""
+            cheap = (c.type, c.bits) in CODES and (c.partition <= WIDE or c.cost(self.space, self.rows) <= GRAPH_PRICE)
+            return spread and c.type in parts.NOT_SPREAD, not cheap
+
+        return sorted(self.distinct(usable), key=rank)
+
+    def distinct(self, candidates: Iterable[Candidate]) -> list[Candidate]:
+        found: dict[tuple[str, float, int], Candidate] = {}
+        for candidate in filter(self.fits, candidates):
+            found.setdefault(self.identity(candidate), candidate)
+        return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False
-        if "HNSW" in candidate.type and self.space.reader < GOOD_GRAPHS:
+        if candidate.graph and self.space.reader < GOOD_GRAPHS:
             return False
         if candidate.type == "IVF_PQ" and self.space.metric == "dot":  # it could not be optimized
             return False
@@ -216,7 +237,7 @@ class Chooser:
         narrow = self.trial(Candidate("IVF_FLAT", NARROW), False)
         if candidate.bits and candidate.partition > NARROW and narrow and narrow.plain.value >= max(ALL_FOUND, aim):
             return False
-        if "HNSW" in candidate.type or self.partitions(candidate) == 1:
+        if candidate.graph or self.partitions(candidate) == 1:
             return True
         probes = self.trial(Candidate("IVF_FLAT", candidate.partition), False)
         return not probes or probes.plain.value - probes.plain.error >= min(aim, ALL_FOUND)
@@ -227,8 +248,9 @@ class Chooser:
         # As the table grows, Lance splits a partition at four times this size, and a rebuild keeps it.
         if partitions > 1 or self.bar.binds_filters:
             settings["target_partition_size"] = max(candidate.partition, self.rows // partitions // 2)
-        elif "HNSW" not in candidate.type:
-            settings["target_partition_size"] = max(NARROW, self.rows)
+        elif not candidate.graph:  # a split would encode all rows again, shortly before a new choice does
+            affordable = min(candidate.rows_at(self.space, PRICE), self.fitting_rows(candidate) // SPLIT_FACTOR)
+            settings["target_partition_size"] = max(NARROW, self.rows, affordable)
         if candidate.type == "IVF_RQ":
             settings["num_bits"] = candidate.bits
         if candidate.type == "IVF_PQ":
@@ -245,5 +267,4 @@ class Chooser:
     def _trial(self, candidate: Candidate, filters: bool) -> Trial | None:
         recipe = self.recipe(candidate)
         self.job.supervisor.progress("choosing")
-        least = max(self.bar.target, self.bar.floor)
-        return self.sample(filters).trial(recipe, least, self.bar.depends_on_filters)
+        return self.sample(filters).trial(recipe, self.bar)

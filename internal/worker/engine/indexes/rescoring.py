@@ -36,6 +36,11 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
         )
     elif space.metric == metric and old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
         yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
+    if old and descriptions.type_of(old).endswith("FLAT") and not recipe.type.endswith("FLAT"):
+        yield (
+            "_distance was exact, and is now an estimate; for exact ones, query with .refine_factor(1), or rebuild "
+            "with --recall 1"
+        )
     if descriptions.optimize_ruins(recipe.type, metric):
         yield f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
@@ -47,7 +52,7 @@ def old_scale(job: Job, exam: Exam, space: Space, old: IndexDescription) -> floa
     """An old index that does not work must not keep its repair from being committed."""
     with definition.unless_damaged(job, old.name):
         try:
-            return scores.other_scale(job.request, space, old, exam.workload(space).plain)
+            return scores.other_scale(job.request, space, old, exam.workload(space, few=True).plain)
         except BaseException as error:  # a panic in Lance is no Exception
             if not errors.blames_index(error):
                 raise

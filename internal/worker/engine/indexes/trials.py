@@ -9,19 +9,20 @@ from __future__ import annotations
 
 import contextlib
 import statistics
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from engine.indexes.recipe import Recipe
 from engine.lancelib import errors, fieldpaths
-from engine.quality import columns, truth
+from engine.quality import columns, sampling, truth, vectors
 from engine.quality.query import Query
 from engine.quality.selection import Selection
 from engine.quality.space import Space
-from engine.quality.truth import Graded, Recall
+from engine.quality.truth import Recall
 from engine.quality.workload import Workload
 
 RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
+HEADROOM = 0.015
 GLANCE = 30  # queries, after which a candidate that is far off is given up
 
 
@@ -34,6 +35,31 @@ class Trial:
     @property
     def worst(self) -> float:
         return min(self.plain.value, self.filtered)
+
+
+@dataclass(frozen=True)
+class Bar:
+    """What a trial has to show."""
+
+    target: float
+    floor: float  # a second target, which needs no margin
+    binds_filters: bool
+
+    @property
+    def aim(self) -> float:
+        """Real queries may be a little harder than the test's, and the table will change."""
+        return self.target + min(HEADROOM, (1 - self.target) / 3)
+
+    def cleared(self, trial: Trial) -> bool:
+        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and trial.filtered >= self.aim
+
+    def depends_on_filters(self, unfiltered: Trial) -> bool:
+        return self.cleared(unfiltered) or (self.binds_filters and unfiltered.plain.value >= self.target)
+
+    def barely_cleared(self, trial: Trial, even_chance: bool) -> bool:
+        margin = 0 if even_chance else trial.plain.error / 2
+        filtered = trial.filtered >= self.target or not self.binds_filters
+        return trial.plain.value >= max(self.target + margin, self.floor) and filtered
 
 
 class Sample:
@@ -52,24 +78,24 @@ class Sample:
             filtered=[replace(case, queries=[here[query] for query in case.queries]) for case in cases],
         )
 
-    def trial(self, recipe: Recipe, least: float, wants_filters: Callable[[Trial], bool]) -> Trial | None:
+    def trial(self, recipe: Recipe, bar: Bar) -> Trial | None:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
         with unless_refused():
             self.space.ds.create_index(self.space.column, replace=True, **recipe.arguments())
-            graded = self.graded(self.workload.plain[:GLANCE])
-            glance = truth.recall(graded)
-            probed = statistics.fmean(one.answer.partitions for one in graded) / recipe.settings["num_partitions"]
-            if glance.value + 2 * glance.error < least:
-                return Trial(glance, probed)
-            plain = truth.recall(truth.hardest(truth.graded_lists(self.space, self.workload.plain_lists)))
-            if not wants_filters(Trial(plain, probed)):
-                return Trial(plain, probed)
-            filtered = [truth.recall(self.graded(case.queries)).value for case in self.workload.filtered]
-            return Trial(plain, probed, min(filtered, default=1))
-        return None
+            partitions = recipe.settings["num_partitions"]
+            space = replace(self.space, exhaustive=vectors.is_exhaustive(recipe.type, partitions))
 
-    def graded(self, queries: list[Query]) -> list[Graded]:
-        return truth.grade(self.space, queries, truth.ask(self.space, queries))
+            def far_off(recall: Recall) -> bool:
+                return recall.value + sampling.CLEAR * recall.error < max(bar.target, bar.floor)
+
+            graded = truth.hardest(sampling.graded(space, self.workload.plain_lists, sampling.Stop(GLANCE, far_off)))
+            trial = Trial(truth.recall(graded), statistics.fmean(one.answer.partitions for one in graded) / partitions)
+            if far_off(trial.plain) or not bar.depends_on_filters(trial):
+                return trial
+            stop = sampling.for_filter(space, bar.aim, trial.plain, bar.binds_filters)
+            cases = [sampling.graded(space, [case.queries], stop)[0] for case in self.workload.filtered]
+            return replace(trial, filtered=min((truth.recall(case).value for case in cases), default=1))
+        return None
 
 
 def moved(query: Query, places: dict[int, int]) -> Query:

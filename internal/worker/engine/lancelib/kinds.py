@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 
 Properties = dict[str, Callable[[str], object]]
 
+SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
+
 
 def flag(text: str) -> bool:
     return {"true": True, "false": False}[text.lower()]

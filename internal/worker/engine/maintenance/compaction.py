@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import copy
 import itertools
+import math
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
@@ -55,7 +56,7 @@ def compact(job: Job) -> Result:
     wanted = set().union(*choose(job, ds, fragments, spared))
     if unsafe and not wanted:
         raise would_rewrite(unsafe)
-    if purged := purge.merge(job, ds, wanted):
+    if not job.request.get("merge_only") and (purged := purge.merge(job, ds, wanted)):
         caught_up += purged
         ds = job.table.open()
         fragments = describe(ds, blobs, bases)
@@ -76,7 +77,8 @@ def compact(job: Job) -> Result:
             Outcome.CONFLICT, f"others were changing {len(run.busy):,} fragments; try again when the table is less busy"
         ).after(caught_up)
     done = run.summary()
-    if done and (waiting := sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)):
+    waiting = sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)
+    if done and waiting and not job.request.get("merge_only"):
         done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
     if run.removed:
         done += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
@@ -96,7 +98,9 @@ def would_rewrite(unsafe: dict[str, str]) -> Failure:
 def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int]) -> list[set[int]]:
     """Return the groups of fragment ids to rewrite, if the held ones must stay as they are."""
     movable = [replace(f, placed=f.placed or f.id in held) for f in fragments]
-    groups = tiers.compaction(movable)
+    floor = job.request.get("merge_floor_bytes", tiers.FLOOR)
+    groups = tiers.below_floor(movable, floor) if job.request.get("merge_only") else tiers.compaction(movable, floor)
+    groups = [part for group in groups for part in tiers.bounded(group)]
     if not groups and job.request.get("reclaim"):
         groups = waste.groups(ds, movable)
     return [{f.id for f in group} for group in groups]
@@ -379,20 +383,17 @@ def own_bases(table: Table, ds: LanceDataset) -> set[int]:
 
 def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Fragment]:
     """Describe the fragments for tiers.py. Where an old writer noted no file sizes, rows stand in for bytes."""
-    covering = defaultdict(set)
+    covering: dict[int, dict[str, float]] = defaultdict(dict)  # the bytes of each segment
     for segment in (s for d in ds.describe_indices() for s in d.segments):
         for fragment in segment.fragment_ids:
-            covering[fragment].add(segment.uuid)
+            covering[fragment][segment.uuid] = segment.size_bytes or math.inf
     stored = metadata(ds).values()
     sized = all(file.file_size_bytes for f in stored for file in f.files)
-    return [
-        tiers.Fragment(
-            f.id,
-            f.physical_rows,
-            f.num_deletions,
-            blobs.live_bytes(f) if sized else f.num_rows,
-            frozenset(covering[f.id]),
-            placed=any(file.base_id in bases for file in f.files),
-        )
-        for f in stored
-    ]
+    described = []
+    for f in stored:
+        size = blobs.live_bytes(f) if sized else f.num_rows
+        placed = any(file.base_id in bases for file in f.files)
+        weight = max([size, *covering[f.id].values()]) if sized else math.inf
+        segments = frozenset(covering[f.id])
+        described.append(tiers.Fragment(f.id, f.physical_rows, f.num_deletions, size, segments, placed, weight))
+    return described

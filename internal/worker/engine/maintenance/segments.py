@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+import math
 import os
 from itertools import zip_longest
 from typing import TYPE_CHECKING
@@ -9,10 +11,12 @@ from typing import TYPE_CHECKING
 from lance import LanceDataset
 
 from engine import budget, commit, figures
+from engine.indexes.build import COPIES
+from engine.indexes.candidates import ALWAYS_PROBED
 from engine.job import Job
 from engine.lancelib import errors, widths
 from engine.lancelib.descriptions import parameters_of, stored_type, type_of
-from engine.lancelib.kinds import KINDS
+from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
 from engine.maintenance import tiers
 from engine.outcome import Failure, Outcome
@@ -27,7 +31,7 @@ if TYPE_CHECKING:
 VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
 IGNORES_STALE_VECTORS_SINCE = 7  # older ones return such rows twice, and find them by their old vectors
 SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
-SPLIT_FACTOR = 4  # Lance splits an IVF partition of this many times its target size
+GRAPH_COST = 16  # times the CPU for each byte, since a merge builds a graph again
 
 os.environ.setdefault("LANCE_INCLUDE_VECTOR_CENTROIDS", "false")  # in index statistics
 
@@ -62,7 +66,24 @@ class Index:
                 self.merge(len(self.segments))
             self.optimize(None)
         else:
-            self.merge(tiers.segments_to_merge(self.segments, self.new_rows))
+            self.merge(self.worth_merging())
+
+    def worth_merging(self) -> int:
+        """Return how many of the newest segments to merge, as far as the job's memory and the space budget allow."""
+        floor = self.job.request.get("merge_floor_bytes", tiers.FLOOR)
+        if not self.description.type_url.endswith("VectorIndexDetails"):
+            return tiers.segments_to_merge(self.segments, self.new_rows, floor)
+        partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
+        graph = "HNSW" in self.description.index_type
+        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // GRAPH_COST if graph else floor)]
+        room = self.job.request.get("merge_room_bytes", math.inf)
+        if not graph and tiers.pays_as_one(self.segments, self.new_rows, room) and partitions() <= ALWAYS_PROBED:
+            counts.insert(0, len(self.segments))
+        for count in counts:
+            held = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])
+            if held <= budget.current().room or held <= budget.current().room * partitions():
+                return count
+        return tiers.segments_to_merge(self.segments, self.new_rows, 0)
 
     def recurring(self) -> int:
         """Return the bytes that the next optimize rewrites, however few rows are new."""
@@ -126,12 +147,13 @@ class Index:
         except OSError as error:
             if not errors.says(error, errors.TRAINED_APART):
                 raise
-            if not self.new_rows:
+            if self.new_rows:  # segments that were trained apart can still grow
+                self.optimize(int(len(self.segments) >= tiers.MAX_SEGMENTS or not self.segmented()))
+            elif len(self.segments) > tiers.MAX_SEGMENTS or not self.segmented():
                 raise Failure(
                     Outcome.REFUSED,
                     f"the segments of {self.name} were trained apart and cannot merge; rebuild with --replace",
                 ) from error
-            self.optimize(1)  # segments that were trained apart can still grow
 
     def optimize(self, count: int | None) -> None:
         size = self.need(len(self.segments) if count is None else count)

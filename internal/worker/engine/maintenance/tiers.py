@@ -1,16 +1,30 @@
-"""Chooses the fragments and index segments to merge, so that a small write never causes a large rewrite.
+"""Chooses the fragments and index segments to merge: queries meet few, and no small write causes a large rewrite.
 
-The master predicts compactions in internal/lance/health/tiers.go. testdata/tiers.json holds both to the same answers.
+Both merge in tiers: neighbours are rewritten once that makes the largest of them half as large again. Below a floor,
+which the master takes from the table's space budget, they merge sooner. A segment costs a query as much as twenty
+fragments, so segments merge with each optimize, and fragments once several have gathered.
+
+The master predicts this in internal/lance/health. testdata/tiers.json holds both to the same answers.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import groupby
 
-FULL_ROWS, FULL_BYTES = 500_000, 1_000_000_000  # a fragment of either size is merged no further
-LEAST_GROWTH = 1.5  # of a merged fragment over its largest part
+# A fragment of either size is merged no further, and a compaction writes none of over twice that. A build cannot resume
+# within a fragment.
+FULL_ROWS, FULL_BYTES = 500_000, 256_000_000
+FULL_SEGMENT = 1_000_000_000  # bytes; it is merged only for the limit on segments
+LEAST_GROWTH = 1.5  # of a merge over its largest part
+FLOOR = 16_000_000  # bytes, unless the master names less
+SMALL_RUN = 8  # fragments below the floor, from which they are merged
+EAGERNESS = 32  # a segment below the floor is rewritten for this many times fewer rows than it has
+# With several segments, Lance tests each row that a query probes against its segment's fragments. From so many rows on,
+# that costs a third of a query, which is worth a merge of much less growth.
+MANY_PROBED, GROWTH_IF_PROBED = 75_000, 1.1
 CROWD = 25  # fragments that merging must save before a rule compacts
 DELETED_SHARE = 0.1  # of a fragment's rows; with more it is rewritten
 MAX_SEGMENTS = 10  # of one index
@@ -24,6 +38,7 @@ class Fragment:
     size: float  # bytes of the remaining rows
     segments: frozenset[str]  # that cover it; Lance merges only neighbours that have the same
     placed: bool = False  # it must stay as it is, as where its owner has put it in another base
+    weight: float = math.inf  # bytes of the largest piece that its rewrite writes: itself, or one of its segments
 
 
 @dataclass(frozen=True)
@@ -35,8 +50,8 @@ class Segment:
 Group = list[Fragment]
 
 
-def compaction(fragments: list[Fragment]) -> list[Group]:
-    """Return the groups to rewrite: the lowest tier, and the fragments with many deleted rows.
+def compaction(fragments: list[Fragment], floor: int = 0) -> list[Group]:
+    """Return the groups to rewrite: the lowest tier, those below the floor, and fragments with many deleted rows.
 
     All tiers are merged at once if that writes less than twice as much.
     """
@@ -46,7 +61,8 @@ def compaction(fragments: list[Fragment]) -> list[Group]:
     lowest = lowest_tier(runs, groups)
     if 2 * written(lowest) <= written(groups):
         groups = lowest
-    merged = {f.id for group in groups for f in group}
+    groups += [run for run in below_floor(fragments, floor) if ids(groups).isdisjoint(ids([run]))]
+    merged = ids(groups)
     size = written(groups)
     for f in fragments:
         # A large rewrite that frees little gets a job of its own, or the merges would wait for space along with it.
@@ -54,6 +70,28 @@ def compaction(fragments: list[Fragment]) -> list[Group]:
         if f.id not in merged and sparse(f) and not waits:
             groups.append([f])
     return groups
+
+
+def below_floor(fragments: list[Fragment], floor: int) -> list[Group]:
+    runs = groupby(fragments, lambda f: (f.weight < floor and not full(f), f.segments))
+    return [run for run in (list(run) for (small, _), run in runs if small) if len(run) >= SMALL_RUN]
+
+
+def bounded(group: Group) -> list[Group]:
+    """Cut a group into parts that are just full. A single fragment is rewritten only for its deleted rows."""
+    parts: list[Group] = []
+    size = math.inf
+    for f in group:
+        if size >= FULL_BYTES:
+            parts.append([])
+            size = 0
+        parts[-1].append(f)
+        size += f.size
+    return [part for part in parts if len(part) > 1 or sparse(part[0])]
+
+
+def ids(groups: list[Group]) -> set[int]:
+    return {f.id for group in groups for f in group}
 
 
 def lowest_tier(runs: list[Group], widest: list[Group]) -> list[Group]:
@@ -91,9 +129,12 @@ def tier(runs: list[Group], growth: float) -> Iterator[Group]:
         yield from parts if parts == [run] else tier(parts, growth)
 
 
-def segments_to_merge(segments: list[Segment], new_rows: int) -> int:
-    """Return how many of the newest segments to merge with the new rows. With 0 those get a segment of their own."""
-    count = cheap_tail(segments) if new_rows else 0
+def segments_to_merge(segments: list[Segment], new_rows: int, floor: int) -> int:
+    """Return how many of the newest segments to merge with the new rows. With 0 those get a segment of their own.
+
+    Without a floor, the space budget is spent, and only the limit on segments forces a merge.
+    """
+    count = max(cheap_tail(segments) if new_rows else 0, worthwhile_tail(segments, new_rows, floor) if floor else 0)
     if len(segments) - count + bool(new_rows) <= MAX_SEGMENTS:
         return count
 
@@ -102,6 +143,32 @@ def segments_to_merge(segments: list[Segment], new_rows: int) -> int:
         return sum(rows) / max(*rows, 1)
 
     return max(range(len(segments), len(segments) - MAX_SEGMENTS, -1), key=growth)
+
+
+def worthwhile_tail(segments: list[Segment], new_rows: int, floor: int) -> int:
+    """Return the most of the newest segments of which each is small beside the others."""
+    largest = max(segments, key=lambda s: s.rows)
+
+    def small(s: Segment, others: int) -> bool:
+        size = s.size or math.inf
+        if EAGERNESS * size < floor or (size < floor and s is not largest and s.rows < EAGERNESS * others):
+            return True
+        return s.size < FULL_SEGMENT and LEAST_GROWTH * s.rows < s.rows + others
+
+    for count in range(len(segments), 0 if new_rows else 1, -1):
+        rows = new_rows + sum(s.rows for s in segments[-count:])
+        if all(small(s, rows - s.rows) for s in segments[-count:]):
+            return count
+    return 0
+
+
+def pays_as_one(segments: list[Segment], new_rows: int, room: float) -> bool:
+    """Say whether to merge all of an index whose queries probe every row. `room` is what merges may still write."""
+    largest = max(segments, key=lambda s: s.rows)
+    rows = new_rows + sum(s.rows for s in segments)
+    if largest.rows < MANY_PROBED / GROWTH_IF_PROBED or rows < GROWTH_IF_PROBED * largest.rows:
+        return False
+    return 0 < largest.size * rows / largest.rows <= min(room, FULL_SEGMENT)
 
 
 def cheap_tail(segments: list[Segment]) -> int:

@@ -33,12 +33,22 @@ def check(job: Job) -> Result:
         before, exam.done, exam.total = exam.seconds, len(job.measurements), len(measured)
         found = exam.measure(ds, index)
         if vectors.finds_right_rows(found):
-            found |= {"set": parameters(ds, index), "options": exam.options(ds, index, NEARLY_ALL, OPTIONS)}
-            exam.cure_filters(ds, index, found, job.request.get("min_recall") or vectors.DEFAULT_TARGET)
+            target = job.request.get("min_recall") or vectors.DEFAULT_TARGET
+            found["set"] = parameters(ds, index)
+            if options_pay(job, found, target):
+                found["options"] = exam.options(ds, index, NEARLY_ALL, OPTIONS)
+            exam.cure_filters(ds, index, found, target)
         job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
     job.count(bytes_read=ds.io_stats_snapshot().read_bytes)
     left = f"; {len(indexes) - MOST} more must be checked by name" if len(indexes) > MOST else ""
     return {"outcome": Outcome.DONE, "message": f"checked {', '.join(map(summary, job.measurements))}{left}"}
+
+
+def options_pay(job: Job, found: Measurement, target: float) -> bool:
+    """No option improves exact answers. A rule's check looks for them only where they are the advice."""
+    if found["recall"] == 1 and not found.get("distance_error"):
+        return False
+    return not job.request.get("routine") or found["recall"] + found["recall_error"] < target
 
 
 def chosen(job: Job, ds: LanceDataset) -> list[IndexDescription]:

@@ -35,7 +35,7 @@ class Exam:
         self.done = self.total = 0  # indexes, where a job measures several
         self._fetches = True  # whole rows can be read
         self._rows = ds.count_rows()
-        self._workloads: dict[tuple[str, str], Workload] = {}
+        self._workloads: dict[tuple[str, str, bool], Workload] = {}
 
     @contextmanager
     def timed(self) -> Iterator[None]:
@@ -45,11 +45,14 @@ class Exam:
         yield
         self.seconds = before + time.monotonic() - start
 
-    def workload(self, space: Space) -> Workload:
-        key = (space.column, space.metric)
+    def workload(self, space: Space, few: bool = False) -> Workload:
+        """Return the queries of a column. Few are drawn only if the job has no more yet."""
+        key = (space.column, space.metric, False)
+        key = key if key in self._workloads else (space.column, space.metric, few)
         if key not in self._workloads:
             with self.timed():
-                self._workloads[key] = draw(replace(space, ds=self.ds, segments=None), self.job.request, self._read)
+                table = replace(space, ds=self.ds, segments=None)
+                self._workloads[key] = draw(table, self.job.request, self._read, few)
             self.job.supervisor.progress("verifying", self.done, self.total, "indexes")
         return self._workloads[key]
 
@@ -78,14 +81,15 @@ class Exam:
             space = vectors.space_of(self.job.request, ds, index)
             timed = [fragment.fragment_id for fragment in vectors.scanned_part(space)]
             large = pages.large(self.job.table, self.ds, timed, ds.lance_schema.field(space.column))
-            space = replace(space, large_pages=bool(large))
-            found |= vectors.measure(self.job.request, space, index, self.workload(space))
+            space = vectors.searched(replace(space, large_pages=bool(large)), index)
+            workload = self.workload(space, few=vectors.is_exact(space, index))
+            found |= vectors.measure(self.job.request, space, index, workload)
             self._fetches = found.get("fetches_rows", False)
             warnings = found.setdefault("warnings", [])
             tested = {result.get("column", "").lower() for result in found.get("filters", [])}
             for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
                 if fieldpaths.spelled(ds, name).lower() not in tested:
-                    warnings.append(f"no filter on {name} could be tested, so a synthetic category stands in for it")
+                    warnings.append(f"no filter on {name} could be tested, so only other filters were")
             if found.get("cold_bytes", 0) > budget.current().largest_cache:
                 warnings.append("the query times are too long, since the job had no room to cache the index")
             if space.segments:
@@ -100,7 +104,7 @@ class Exam:
     def options(self, ds: LanceDataset, index: IndexDescription, enough: float, least: int = 1) -> list[QueryOptions]:
         """Try at least so many query options on a vector index, and more until their recall is enough."""
         with self.timed():
-            space = vectors.space_of(self.job.request, ds, index)
+            space = vectors.searched(vectors.space_of(self.job.request, ds, index), index)
             ladder = options.plain_ladder(descriptions.type_of(index), vectors.partitions(ds, index))
             tried = options.tried(space, self.workload(space).plain_lists, ladder, vectors.reads(index), self._fetches)
             return options.until(tried, enough, least)
@@ -116,9 +120,10 @@ class Exam:
             return
         worst = vectors.worst_filter(found)
         with self.timed():
-            space = vectors.space_of(self.job.request, ds, index)
+            space = vectors.searched(vectors.space_of(self.job.request, ds, index), index)
+            workload = self.workload(space, vectors.is_exact(space, index))
             recalls = {result["filter"]: result["recall"] for result in results}
-            case = min(self.workload(space).filtered, key=lambda case: recalls[case.name])
+            case = min(workload.filtered, key=lambda case: recalls[case.name])
             ladder = options.filtered_ladder(descriptions.type_of(index), vectors.partitions(ds, index))
             tried = options.until(
                 options.tried(space, [case.queries], ladder, vectors.reads(index), self._fetches), target

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import pyarrow as pa
@@ -19,15 +19,15 @@ from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import type_of
 from engine.lancelib.pages import STREAMED
 from engine.outcome import Failure, Outcome
-from engine.quality import columns, predicates, shortlist
-from engine.quality.query import K, Vector
-from engine.quality.selection import Region, Selection, in_share
+from engine.quality import columns, predicates
+from engine.quality.query import K
+from engine.quality.selection import Selection, in_share
 from engine.quality.space import Space
 
 SHARES = (0.1, 0.01, 0.001)
 HANDFUL = 6  # rows: fewer than a query asks for
-REGIONS = 12  # stand in for the categories of a column that is not known
 COLUMNS, VALUES, SAMPLE = 4, 8, 256
+GUESSED, SAMPLED = 2, 32  # columns without an index: so many are tested, of so many that are looked at
 MOST_ROWS = 2_000_000  # of a larger table, the filters choose from a random share
 FILTERING = ("BTREE", "BITMAP", "ZONEMAP", "BLOOMFILTER", "LABEL_LIST")
 BATCH = 65_536
@@ -42,19 +42,15 @@ class Prefilter:
     column: str = ""
 
 
-def choose(space: Space, named: Sequence[str], anchors: Sequence[Vector]) -> list[Prefilter]:
-    """Return random filters, and those of the named or else the indexed columns. Regions stand in for unknown ones."""
+def choose(space: Space, named: Sequence[str]) -> list[Prefilter]:
+    """Return random filters, and those of the named columns, or else of the columns that an application may use."""
     share = min(1, MOST_ROWS / space.ds.count_rows())
     real = [
         Prefilter(f"a value of {column} unlike the query's", selections, column)
-        for column in [spelled(space.ds, name) for name in named] or indexed_columns(space.ds)
+        for column in [spelled(space.ds, name) for name in named] or likely_columns(space.ds)
         if (selections := by_value(space.ds, column, share))
     ]
-    found = [*random_filters(space.ds, share), *real]
-    if (not named or len(real) < len(named)) and len(anchors) >= REGIONS and shortlist.possible(space):
-        regions: list[Selection] = [Region(anchors[-REGIONS:], place, share) for place in range(REGIONS)]
-        found.append(Prefilter("a category unlike the query's", regions))
-    return found
+    return [*random_filters(space.ds, share), *real]
 
 
 def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
@@ -77,10 +73,31 @@ def spelled(ds: LanceDataset, name: str) -> str:
     return fieldpaths.spelled(ds, name)
 
 
-def indexed_columns(ds: LanceDataset) -> list[str]:
-    """An application filters on the columns that have a scalar index."""
-    names = [index.field_names[0] for index in ds.describe_indices() if index.fields and type_of(index) in FILTERING]
-    return sorted(set(names))[:COLUMNS]
+def likely_columns(ds: LanceDataset) -> list[str]:
+    """An application filters on the columns that have a scalar index, and on categories."""
+    indexed = {index.field_names[0] for index in ds.describe_indices() if index.fields and type_of(index) in FILTERING}
+    others = [fieldpaths.spelled(ds, f"`{name}`") for name in comparable(ds.schema) if "`" not in name][:SAMPLED]
+    categories = (column for column in others if column not in indexed and is_category(ds, column))
+    return [*sorted(indexed), *itertools.islice(categories, GUESSED)][:COLUMNS]
+
+
+def comparable(schema: pa.Schema) -> Iterator[str]:
+    kinds = (pa.types.is_integer, pa.types.is_boolean, pa.types.is_string, pa.types.is_large_string)
+    for field in schema:
+        kind = field.type.value_type if pa.types.is_dictionary(field.type) else field.type
+        if any(is_kind(kind) for is_kind in kinds):
+            yield field.name
+
+
+def is_category(ds: LanceDataset, column: str) -> bool:
+    """Say whether a column has several values, which repeat in a sample."""
+    try:
+        values = columns.sample(ds, fieldpaths.quoted(column), SAMPLE)["value"]
+    except BaseException as error:  # a panic in Lance is no Exception
+        if errors.may_pass(error):
+            raise
+        return False
+    return 1 < len(values.unique()) <= len(values) // 2
 
 
 def by_value(ds: LanceDataset, column: str, share: float) -> list[Selection]:

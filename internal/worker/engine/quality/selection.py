@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterable, Sequence
-from typing import Any
+from collections.abc import Iterable
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -36,16 +35,6 @@ class Selection:
     @functools.cached_property
     def encoded(self) -> bytes:
         return private.encoded_rows(self.ids.to_pylist())
-
-
-class Region(Selection):
-    """The rows that are nearer to one anchor than to the others. The pass over the column collects them."""
-
-    def __init__(self, anchors: Sequence[list[Any]], place: int, share: float) -> None:
-        super().__init__()
-        self.anchors = anchors
-        self.place = place
-        self.share = share
 
 
 def in_share(ids: pa.Array, share: float) -> pa.Array:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import importlib.util
 import math
 import threading
@@ -17,7 +16,7 @@ from engine import budget
 from engine.lancelib import fieldpaths, pages
 from engine.lancelib.pages import STREAMED
 from engine.quality.query import Hits, Query, Vector
-from engine.quality.selection import Region, Selection, in_share
+from engine.quality.selection import Selection
 from engine.quality.space import Space
 
 VALUES = 1 << 20  # in a batch
@@ -86,8 +85,7 @@ class Pass:
         self.np: Any = np
         self.space = space
         self.queries = queries
-        anchors = [anchor for q in queries if isinstance(q.among, Region) for anchor in q.among.anchors]
-        vectors = {id(vector): vector for vector in [*(query.vector for query in queries), *anchors]}
+        vectors = {id(query.vector): query.vector for query in queries}
         self.places = {key: place for place, key in enumerate(vectors)}
         self.precision = "float64" if pa.types.is_float64(space.type.value_type) else "float32"
         self.aim(self.as_points(np.array(list(vectors.values()))))
@@ -168,32 +166,14 @@ class Pass:
 
     def take(self, vectors: Any, rows: pa.Array) -> None:
         distances, ids = self.distances(vectors), rows.to_numpy()
-        passing = dict(self.passing(distances, rows))
         self.set_copies_aside(vectors, distances, ids)
         for among, group in self.groups.items():
             if among:
-                group.merge(distances[self.np.ix_(group.places, passing[among])], ids[passing[among]])
+                known = among.ids.to_numpy()
+                passing = self.np.flatnonzero(known.searchsorted(ids, "right") > known.searchsorted(ids))
+                group.merge(distances[self.np.ix_(group.places, passing)], ids[passing])
             else:
                 group.merge(distances[group.places], ids)
-
-    def passing(self, distances: Any, rows: pa.Array) -> Iterator[tuple[Selection, Any]]:
-        """Yield each filter with the positions of the rows that pass it."""
-        np, ids = self.np, rows.to_numpy()
-
-        @functools.cache
-        def regions(anchors: tuple[int, ...], share: float) -> Any:
-            places = list(anchors)
-            apart = distances[places] if self.euclidean else distances[places] - self.sizes[places, None]
-            return np.where(in_share(rows, share).to_numpy(zero_copy_only=False), apart.argmin(axis=0), -1)
-
-        for among in filter(None, self.groups):
-            if isinstance(among, Region):
-                inside = np.flatnonzero(regions(tuple(map(self.place, among.anchors)), among.share) == among.place)
-                among.add(pa.array(ids[inside]))
-                yield among, inside
-            else:
-                known = among.ids.to_numpy()
-                yield among, np.flatnonzero(np.searchsorted(known, ids, "right") > np.searchsorted(known, ids))
 
     def set_copies_aside(self, vectors: Any, distances: Any, ids: Any) -> None:
         """Measure close rows by their difference. However many are copies, they take no place in a query's list."""

@@ -1,13 +1,14 @@
-"""A column of vectors with a metric, and the searches in it. Every distance is computed by Lance."""
+"""A column of vectors with a metric, and the searches in it. Distances are as Lance defines them."""
 
 from __future__ import annotations
 
+import importlib.util
 import itertools
 import math
 import uuid
 from collections.abc import Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import lance
@@ -26,7 +27,8 @@ Options = dict[str, Any]  # of a vector query
 # Before GOOD_GRAPHS, a search of HNSW finds far fewer neighbours, and no option imitates that.
 CURRENT, ADAPTIVE_PROBES, WIDE_BEAM, GOOD_GRAPHS = 15, 14, 15, 11
 FIXED_PROBES = 20
-PAIRS = 20_000
+PAIRS, VALUES = 20_000, 1 << 21  # that are compared at once
+FEW_HIDDEN = 10  # rows, for which a longer answer costs less than a filter
 THREADS = 3  # for small searches, each of which leaves the processors idle half of the time
 
 
@@ -38,6 +40,8 @@ class Space:
     reader: int = CURRENT  # the application's Lance, whose defaults the searches have
     segments: list[str] | None = None  # of the index to search, where the column has several
     large_pages: bool = False  # so a search without the index would exceed the budget
+    exhaustive: bool = False  # a search goes through all rows of the index, whatever its limit and its filter
+    threads: int = THREADS  # searches at a time
 
     @property
     def type(self) -> pa.DataType:
@@ -81,8 +85,12 @@ class Space:
     def search(self, query: Query, options: Options | None = None, **more: Any) -> Answer:
         seen: list[Any] = []
         more |= {"columns": ["_distance"], "with_row_id": True, "scan_stats_callback": seen.append}
-        found = self.scanner(query, options, **more).to_table()
+        asked = query
+        if self.exhaustive and not options and len(query.hidden) <= FEW_HIDDEN:
+            asked = replace(query, k=query.k + len(query.hidden), hidden=frozenset())
+        found = self.scanner(asked, options, **more).to_table()
         hits = list(zip(found["_rowid"].to_pylist(), found["_distance"].to_pylist(), strict=True))
+        hits = [hit for hit in hits if hit[0] not in query.hidden][: query.k] if asked is not query else hits
         partitions = sum(stats.all_counts.get("partitions_searched", 0) for stats in seen)
         return Answer(hits, sum(stats.bytes_read for stats in seen), partitions)
 
@@ -107,11 +115,14 @@ class Space:
     def distances(self, vectors: Sequence[Vector], rows: Sequence[Collection[int]]) -> list[dict[int, float]]:
         """Return the exact distances from each vector to its rows, the nearest first. A row without one is left out."""
         asked = [i for i, some in enumerate(rows) if some]
-        # Lance compares each vector of a group with the rows of all, so a group has a bounded number of pairs.
-        size = max(1, math.isqrt(PAIRS * len(asked) // max(1, sum(map(len, rows)))))
+        each = max(1, sum(map(len, rows))) / max(1, len(asked))
+        if self.type.value_type == pa.float32() and importlib.util.find_spec("numpy"):
+            compare, size = self.subtract, max(1, int(VALUES / self.dimension / each))
+        else:  # Lance compares each vector of a group with the rows of all
+            compare, size = self.compare, max(1, int(math.sqrt(PAIRS / each)))
         groups = [asked[start : start + size] for start in range(0, len(asked), size)]
         with ThreadPoolExecutor(THREADS) as pool:
-            compared = pool.map(lambda group: self.compare([(vectors[i], rows[i]) for i in group]), groups)
+            compared = pool.map(lambda group: compare([(vectors[i], rows[i]) for i in group]), groups)
             found = dict(zip(asked, itertools.chain.from_iterable(compared), strict=True))
         return [found.get(i, {}) for i in range(len(vectors))]
 
@@ -129,12 +140,36 @@ class Space:
             found[hit["query_index"]][ids[hit["_rowid"]]] = hit["_distance"]
         return found
 
-    def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
-        """Copy rows into memory. The list has the original id of each row of the copy."""
+    def subtract(self, group: Sequence[tuple[Vector, Collection[int]]]) -> list[dict[int, float]]:
+        """Do what compare does, in NumPy and ten times as fast. Other types than float32 would round differently."""
+        import numpy as np  # noqa: PLC0415
+
+        table = self.read(row for _, rows in group for row in rows)
+        table = table.filter(table["vector"].is_valid())
+        places = {row: place for place, row in enumerate(table["id"].to_pylist())}
+        column = table["vector"].combine_chunks()
+        stored = getattr(column, "storage", column).flatten().to_numpy(zero_copy_only=False).reshape(-1, self.dimension)
+        found = []
+        for vector, rows in group:
+            ids = [row for row in rows if row in places]
+            query, others = np.array(vector, np.float64), stored[[places[row] for row in ids]].astype(np.float64)
+            with np.errstate(all="ignore"):
+                if self.metric == "cosine":
+                    apart = 1 - others @ query / (np.linalg.norm(others, axis=1) * np.linalg.norm(query))
+                else:
+                    apart = 1 - others @ query if self.metric == "dot" else np.square(others - query).sum(axis=1)
+            found.append({ids[i]: float(apart[i]) for i in np.argsort(apart) if math.isfinite(apart[i])})
+        return found
+
+    def read(self, rows: Iterable[int]) -> pa.Table:
+        """Return the `vector` and the `id` of those rows that exist."""
         ids, read = sorted(set(rows)), {"vector": fieldpaths.quoted(self.column), "id": "_rowid"}
         if self.ds.data_storage_version == "0.1":  # it cannot be filtered by row id
-            table = private.take_rows(self.ds, ids, read)
-        else:
-            table = self.ds.to_table(read, f"_rowid IN ({', '.join(map(str, ids))})")
+            return private.take_rows(self.ds, ids, read)
+        return self.ds.to_table(read, f"_rowid IN ({', '.join(map(str, ids))})")
+
+    def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
+        """Copy rows into memory. The list has the original id of each row of the copy."""
+        table = self.read(rows)
         copy = lance.write_dataset(table.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)
         return Space(copy, "vector", self.metric, self.reader), table["id"].to_pylist()

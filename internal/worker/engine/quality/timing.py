@@ -39,10 +39,10 @@ def warm(scans: Iterable[Scan]) -> float:
     return round(statistics.median(min(run(scan), run(scan)) for scan in scans), 2)
 
 
-def settled(scan: Scan) -> float:
+def settled(scan: Scan, hurried: bool = False) -> float:
     """Time a query without an index, as the best of some runs."""
     times: list[float] = []
-    while len(times) < SETTLING and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
+    while len(times) < (1 if hurried else SETTLING) and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
         with budget.ordinary_heap():
             times.append(run(scan))
     return min(times)

@@ -17,7 +17,7 @@ from engine.lancelib import fieldpaths
 from engine.outcome import Failure, Outcome
 from engine.quality import columns, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
-from engine.quality.space import THREADS, Options, Space
+from engine.quality.space import Options, Space
 
 QUERIES, FEW_QUERIES = 200, 20  # the second where each costs a scan
 TOKENS = 32  # vectors in a query of multivectors: a document has many more than a question
@@ -120,7 +120,7 @@ def ask(space: Space, queries: Sequence[Query], options: Options | None = None, 
     """Ask the index, until the queries have read the most bytes: one that probes widely can read all of it."""
     answers: list[Answer] = []
     wide = (options or {}).get("nprobes", 0) > WIDE_PROBES
-    with ThreadPoolExecutor(1 if wide else THREADS) as pool:
+    with ThreadPoolExecutor(1 if wide else space.threads) as pool:
         for start in range(0, len(queries), LEAST_ASKED):
             if sum(answer.bytes_read for answer in answers) > most:
                 break

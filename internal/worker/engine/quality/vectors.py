@@ -19,7 +19,7 @@ from engine.lancelib.descriptions import type_of
 from engine.lancelib.errors import brief
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement, Request
-from engine.quality import columns, scores, timing, truth
+from engine.quality import columns, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 DEFAULT_TARGET = 0.95
-TIMED = 9  # queries
+TIMED, FEW_TIMED = 9, 3  # queries; the second in a check that nobody waits for, or where each is slow
 FEW = 50  # queries that tell a wrong index from a coarse one
 SCANNED = 128 << 20  # values, from which the time of a scan is extrapolated
 READS = 1 << 30
@@ -78,6 +78,29 @@ def space_of(request: Request, ds: LanceDataset, index: IndexDescription) -> Spa
     return space
 
 
+def searched(space: Space, index: IndexDescription) -> Space:
+    """Add what follows from the partitions of an index."""
+    try:
+        count = partitions(space.ds, index)
+    except BaseException as error:  # the test of a damaged index will say so
+        if errors.may_pass(error):
+            raise
+        return space
+    # A search holds the partitions that it loads, beside those in the cache.
+    size = index.total_size_bytes or 0
+    loads = 0 if size < budget.current().largest_cache else size // count * budget.current().threads
+    threads = max(1, min(space.threads, budget.current().cache // max(loads, 1)))
+    return replace(space, exhaustive=is_exhaustive(type_of(index), count) and not space.multivector, threads=threads)
+
+
+def is_exhaustive(index_type: str, partitions: int) -> bool:
+    return partitions == 1 and "HNSW" not in index_type
+
+
+def is_exact(space: Space, index: IndexDescription) -> bool:
+    return space.exhaustive and type_of(index) == "IVF_FLAT"
+
+
 def measure(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
     """Query the index without options. Errors of the store pass as exceptions."""
     if not workload.plain:
@@ -91,8 +114,9 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
     if not finds_right_rows(found):
         return found
     timed = [Query(query.vector) for query in workload.plain[:TIMED]]
-    scans = [partial(space.scanner, query) for query in timed]
-    return timing.add_times(found, partial(timing.warm, scans), partial(scan_time, space, timed[0]))
+    hurried = request.get("routine") or found["cold_bytes"] > budget.current().largest_cache
+    scans = [partial(space.scanner, query) for query in timed[: FEW_TIMED if hurried else None]]
+    return timing.add_times(found, partial(timing.warm, scans), partial(scan_time, space, timed[0], bool(hurried)))
 
 
 def examine(request: Request, space: Space, index: IndexDescription, workload: Workload) -> Measurement:
@@ -101,15 +125,18 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     plan = space.scanner(first, columns=["_distance"]).explain_plan()
     if not re.search(rf"name={re.escape(index.name)},|\bWarp:", plan):  # the search of multivectors names no index
         return found | {"wrong": "the plan of a vector search does not use the index"}
-    lists = truth.graded_lists(space, workload.plain_lists)
+    target = request.get("min_recall") or DEFAULT_TARGET
+    stop = sampling.NEVER if request.get("queries") else sampling.for_plain(target, is_exact(space, index))
+    lists = sampling.graded(space, workload.plain_lists, stop)
     graded = truth.hardest(lists)
     recall = truth.recall(graded)
-    found |= {"recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
+    found |= {"queries": len(graded), "recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
     if wrong := flaw(space, graded, recall.value):
         return found | {"wrong": wrong}
     found |= scores.error(lists, scores.correction(request, space, index))
-    found |= filtered(space, workload.filtered, recall, reads(index))
-    long = truth.grade(space, workload.long, truth.ask(space, workload.long, most=reads(index)))
+    stop = sampling.for_filter(space, target, recall, binding=bool(request.get("filter_columns")))
+    found |= filtered(space, workload.filtered, recall, stop, reads(index))
+    (long,) = sampling.graded(space, [workload.long], replace(stop, least=truth.LEAST_ASKED), reads(index))
     found["recall_at_100"] = round(truth.recall(long).value, 4)
     if factor := scores.other_scale(request, space, index, workload.plain):
         found |= {"wrong": f"its distances are {factor:.1f} times the exact ones", "distance_scale": factor}
@@ -131,10 +158,10 @@ def reads(index: IndexDescription) -> int:
     return max(READS, index.total_size_bytes or 0)
 
 
-def filtered(space: Space, cases: Sequence[Case], plain: Recall, most: int) -> Measurement:
+def filtered(space: Space, cases: Sequence[Case], plain: Recall, stop: sampling.Stop, most: int) -> Measurement:
     results: list[FilteredRecall] = []
     for case in cases:
-        graded = truth.grade(space, case.queries, truth.ask(space, case.queries, most=most))
+        (graded,) = sampling.graded(space, [case.queries], stop, most)
         results.append(described(case, truth.recall(graded), scores.infinite(graded)))
     if not results:
         return {}
@@ -191,12 +218,12 @@ def scanned_part(space: Space) -> list[LanceFragment]:
     return columns.part(space.ds.get_fragments(), SCANNED // space.dimension)
 
 
-def scan_time(space: Space, query: Query) -> float:
+def scan_time(space: Space, query: Query, hurried: bool) -> float:
     """Return the milliseconds of a query without an index."""
     if space.large_pages:  # to read the vectors is most of it
         rows = min(space.ds.count_rows(), 1 + budget.current().page // (4 * space.dimension))
         took = timing.settled(partial(space.ds.scanner, {"vector": fieldpaths.quoted(space.column)}, limit=rows))
         return took * space.ds.count_rows() / rows
     part = scanned_part(space)
-    took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True))
+    took = timing.settled(partial(space.scanner, query, space.exactly, fragments=part, prefilter=True), hurried)
     return took * timing.times_larger(space.ds, part)

@@ -6,14 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from engine.protocol import Request
-from engine.quality import copies, prefilters, shortlist, truth
+from engine.quality import copies, prefilters, sampling, shortlist, truth
 from engine.quality.prefilters import Prefilter
 from engine.quality.query import Hits, K, Query
 from engine.quality.shortlist import Progress, Shortlist
 from engine.quality.space import Space
 
 LONG = 100  # the limit of a query for many rows
-SPARE, FEW_SPARE = 22, 10  # neighbours that are kept beyond the limit; the second for all but plain queries
+# Neighbours that are kept beyond the limit: for the trials of plain queries, for other trials, and against rounding.
+SPARE, FEW_SPARE, LEAST_SPARE = 22, 10, 4
 DEPTH = copies.MOST + LONG + FEW_SPARE
 FILTERED_DEPTH = copies.MOST + K + FEW_SPARE
 REPEATED = 0.25  # of the queries have many copies in a table of duplicates
@@ -47,28 +48,31 @@ class Workload:
         return [self.plain, self.with_near_copies]
 
 
-def draw(space: Space, request: Request, progress: Progress = lambda _: None) -> Workload:
-    """Read the column once, or twice if it is full of duplicates."""
+def draw(space: Space, request: Request, progress: Progress = lambda _: None, few: bool = False) -> Workload:
+    """Read the column once, or twice if it is full of duplicates. Few queries are enough for an exact index."""
     own = request.get("queries")
     drawn = truth.given(space, own) if own else truth.stored(space)
+    if few and not own:
+        drawn = drawn[: sampling.LEAST_IF_EXACT]
     if not drawn:
         return Workload()
-    filters = prefilters.choose(space, request.get("filter_columns", []), [query.vector for query in drawn])
+    filters = prefilters.choose(space, request.get("filter_columns", []))
     probes = {query: replace(query, k=DEPTH) for query in drawn}
     tries = [{query: filtered(query, n, kind) for n, query in enumerate(share(drawn, kind))} for kind in filters]
     asked = [*probes.values(), *(option for kind in tries for options in kind.values() for option in options)]
     found = dict(zip(asked, shortlist.find(space, asked, progress), strict=True))
     lists = {query: found[probe] for query, probe in probes.items()}
     repeated = sum(len(found.copies) > K // 2 for found in lists.values())
-    if repeated > REPEATED * len(drawn) and shortlist.possible(space):
+    if repeated > REPEATED * len(drawn) and shortlist.possible(space) and not few:
         rows = {query.own for query in drawn}
         more = [query for query in truth.stored(space, MORE) if query.own not in rows]
         lists |= zip(more, shortlist.find(space, [replace(query, k=DEPTH) for query in more]), strict=True)
+    spare, few_spare = (SPARE, FEW_SPARE) if request.get("choose") else (LEAST_SPARE, LEAST_SPARE)
     cases = [
-        Case(kind.name, kind.column, under_filter(space, options, lists, found))
+        Case(kind.name, kind.column, answerable(truth.solved(space, *under_filter(options, lists, found), few_spare)))
         for kind, options in zip(filters, tries, strict=True)
     ]
-    return replace(unfiltered(space, lists), filtered=[case for case in cases if case.queries])
+    return replace(unfiltered(space, lists, spare), filtered=[case for case in cases if case.queries])
 
 
 def share(queries: Sequence[Query], kind: Prefilter) -> Sequence[Query]:
@@ -86,28 +90,28 @@ def hiding(query: Query, found: Shortlist) -> Query:
     return replace(query, hidden=found.copies | copies.near(query, found.hits))
 
 
-def unfiltered(space: Space, lists: dict[Query, Shortlist]) -> Workload:
+def unfiltered(space: Space, lists: dict[Query, Shortlist], spare: int) -> Workload:
     hits = [found.hits for found in lists.values()]
-    plain = truth.solved(space, [hiding(query, found) for query, found in lists.items()], hits, SPARE)
+    plain = truth.solved(space, [hiding(query, found) for query, found in lists.items()], hits, spare)
     exact = [found.copies for found in lists.values()]
     places = [place for place, query in enumerate(plain) if query.hidden != exact[place]]
     shown = [replace(plain[place], hidden=exact[place]) for place in places]
-    instead = dict(zip(places, truth.solved(space, shown, [hits[place] for place in places], SPARE), strict=True))
+    instead = dict(zip(places, truth.solved(space, shown, [hits[place] for place in places], spare), strict=True))
     with_near_copies = [instead.get(place, query) for place, query in enumerate(plain)]
     count = max(truth.LEAST_ASKED, truth.QUERIES // 8)
-    long = truth.solved(space, [replace(query, k=LONG) for query in plain[:count]], hits[:count], FEW_SPARE)
+    long = truth.solved(space, [replace(query, k=LONG) for query in plain[:count]], hits[:count], LEAST_SPARE)
     return Workload(answerable(plain), answerable(with_near_copies), answerable(long))
 
 
 def under_filter(
-    space: Space, options: dict[Query, list[Query]], lists: dict[Query, Shortlist], found: dict[Query, Shortlist]
-) -> list[Query]:
+    options: dict[Query, list[Query]], lists: dict[Query, Shortlist], found: dict[Query, Shortlist]
+) -> tuple[list[Query], list[Hits]]:
     queries, hits = [], []
     for query, (first, *others) in options.items():
         chosen = others[0] if others and nearest(found[first].hits) == nearest(lists[query].hits) else first
         queries.append(replace(hiding(query, lists[query]), among=chosen.among))
         hits.append(found[chosen].hits)
-    return answerable(truth.solved(space, queries, hits, FEW_SPARE))
+    return queries, hits
 
 
 def nearest(hits: Hits) -> int | None:

@@ -8,10 +8,12 @@ from types import SimpleNamespace
 import lance
 import pytest
 
+from engine import budget
 from engine.indexes import choice
 from engine.indexes.trials import Trial
 from engine.indexes.verified import BUILDS
 from engine.job import Job
+from engine.outcome import LackOfMemory
 from engine.protocol import Supervisor
 from engine.quality.query import Query
 from engine.quality.space import CURRENT, Space
@@ -57,3 +59,39 @@ def test_a_lost_bet_leaves_builds_for_exact_vectors(chooser):
             break
         chooser.missed(0.948)
     assert built == ["IVF_RQ", "IVF_FLAT"]
+
+
+@pytest.fixture
+def crowded(chooser, monkeypatch):
+    """Recall grows with the partitions' size, and only a twentieth of the rows fit into one."""
+    monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 2 0")
+    chooser.rows = 6_000_000
+
+    def with_recall(fitting):
+        def trial(candidate, _):
+            recall = 0.99 if chooser.exceeds_budget(candidate) else fitting if candidate.partition > 100_000 else 0.7
+            return Trial(SimpleNamespace(value=recall, error=0.005), probed=1)
+
+        chooser.trial = trial
+        return chooser
+
+    return with_recall
+
+
+def test_the_largest_partitions_that_fit_are_chosen(crowded):
+    chooser = crowded(0.98)
+    next(chooser.recipes())
+    (offered,) = chooser.offered
+    assert (chooser.exceeds_budget(offered), offered.partition > 100_000) == (False, True)
+
+
+def test_nothing_is_built_if_nothing_that_fits_reaches_the_target(crowded):
+    with pytest.raises(
+        LackOfMemory, match=r"in 400 MB .* with 0.90; raise --job-memory to \d+, or ask for --recall 0.88"
+    ):
+        next(crowded(0.9).recipes())
+
+
+def test_codes_come_before_a_graph_where_a_full_search_is_cheap(chooser):
+    types = [(candidate.type, chooser.partitions(candidate)) for candidate in chooser.allowed()]
+    assert types.index(("IVF_SQ", 1)) < types.index(("IVF_HNSW_SQ", 1)) < types.index(("IVF_HNSW_FLAT", 1))

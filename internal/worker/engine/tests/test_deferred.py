@@ -65,7 +65,7 @@ def test_each_commit_leaves_the_answers_of_the_twin(deferred, tmp_path, before):
     twin = str(shutil.copytree(deferred, tmp_path / "twin"))
     expected = answers(twin)
     for mutation in before:
-        ended = run(request(deferred)) if mutation == "CREATE" else keep(deferred, mutation)
+        ended = run(request(deferred)) if mutation == "CREATE" else keep(deferred, mutation, merge_floor_bytes=0)
         assert (ended["outcome"], answers(deferred)) == (Outcome.DONE, expected), ended
     first = lance.dataset(deferred).version
     message = keep(deferred, "COMPACT", oldest_reader="14.0.0")["message"]

@@ -60,13 +60,13 @@ def test_a_build_counts_the_rows_that_it_read(uri):
 def test_a_job_on_one_index_forecasts_the_next_on_all(uri, reader, whole):
     build(uri)
     append(uri)
-    ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader=reader)
+    ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader=reader, merge_floor_bytes=0)
     sizes = {d.name: sum(s.size_bytes for s in d.segments) for d in lance.dataset(uri).describe_indices()}
     assert ended["figures"]["bytes_next_optimize"] == sum(sizes[name] for name in whole)
     for _ in range(2):  # the second also rewrites a small segment that is mostly codebook
         forecast = ended["figures"]["bytes_next_optimize"]
         append(uri)
-        ended = keep(uri, "OPTIMIZE", oldest_reader=reader)
+        ended = keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=0)
         assert ended["figures"]["bytes_replaced"] == forecast
 
 

@@ -69,7 +69,7 @@ def test_optimize_merges_many_segments(uri):
     for _ in range(tiers.MAX_SEGMENTS):
         append(uri)
         lance.dataset(uri).optimize.optimize_indices(num_indices_to_merge=0)
-    ended = keep(uri, "OPTIMIZE", index_name="vectors")
+    ended = keep(uri, "OPTIMIZE", index_name="vectors", merge_floor_bytes=0)
     assert ended["message"] == "rewrote vectors, which had 11 segments and has 2"
 
 

@@ -122,14 +122,21 @@ NUMBERS = range(600)
 )
 def test_filters_on_any_column(tmp_path, values, sizes):
     ds = lance.write_dataset(pa.table({"a b": values, "vector": column(VECTORS[:600])}), tmp_path / "t")
-    found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"], []) if kind.column]
+    found = [kind for kind in prefilters.choose(Space(ds, "vector", "l2"), ["a b"]) if kind.column]
     seen = {len(selection.ids) for kind in found for selection in kind.selections}
     assert (seen <= sizes, bool(seen)) == (True, bool(sizes))
 
 
 @pytest.mark.parametrize("name", ["items", "items.item.a"])
-def test_a_filter_that_cannot_be_tested_is_named_and_replaced(tmp_path, name):
+def test_a_filter_that_cannot_be_tested_is_named(tmp_path, name):
     rows = pa.table({"items": [[{"a": i}] for i in NUMBERS], "vector": column(VECTORS[:600])})
     found = measured(chosen(lance.write_dataset(rows, tmp_path / "t").uri, filter_columns=[name]))
     assert f"no filter on {name} could be tested" in found["warnings"][0]
-    assert any("category" in result["filter"] for result in found["filters"])
+    assert not any("column" in result for result in found["filters"])
+
+
+def test_reported_filters_are_on_the_tables_own_categories(uri):
+    found = measured(named(uri, "IVF_SQ", properties=PARTITIONED))
+    (real,) = [result for result in found["filters"] if "column" in result]
+    assert real["column"] == "Kind"
+    assert real["recall"] == pytest.approx(in_another_category(uri), abs=2 * real["recall_error"])

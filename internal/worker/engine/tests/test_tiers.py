@@ -19,6 +19,7 @@ from engine.tests.test_engine import append
 from engine.tests.test_maintenance import build, keep
 
 CASES = json.loads((Path(__file__).parents[4] / "testdata/tiers.json").read_text())
+SEGMENT_CASES = json.loads((Path(__file__).parents[4] / "testdata/segments.json").read_text())
 
 
 def segments(uri: str) -> dict[str, list[str]]:
@@ -27,12 +28,31 @@ def segments(uri: str) -> dict[str, list[str]]:
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
 def test_compaction_is_what_the_master_predicts(case):
-    runs = [{"deleted": 0, "segment": ""} | run for run in case["runs"] for _ in range(run["count"])]
-    fragments = [
-        tiers.Fragment(i, 100, r["deleted"], r["bytes"] * (100 - r["deleted"]) // 100, frozenset(r["segment"]))
-        for i, r in enumerate(runs)
+    runs = [
+        {"deleted": 0, "segment": "", "segment_bytes": 0} | run for run in case["runs"] for _ in range(run["count"])
     ]
-    assert sum(f.size for group in tiers.compaction(fragments) for f in group) == case["bytes"]
+    fragments = []
+    for i, r in enumerate(runs):
+        size = r["bytes"] * (100 - r["deleted"]) // 100
+        weight = max(size, r["segment_bytes"])
+        fragments.append(tiers.Fragment(i, 100, r["deleted"], size, frozenset(r["segment"]), weight=weight))
+    groups = (tiers.below_floor if case.get("only") else tiers.compaction)(fragments, case.get("floor", 0))
+    remapped = sum(runs[group[0].id]["segment_bytes"] for group in groups)
+    assert tiers.written(groups) + remapped == case["bytes"]
+
+
+@pytest.mark.parametrize("case", SEGMENT_CASES, ids=lambda case: case["name"])
+def test_a_merge_of_segments_is_what_the_master_predicts(case):
+    index = [tiers.Segment(*segment) for segment in case["segments"]]
+    assert tiers.segments_to_merge(index, 0, case["floor"]) == case["merged"]
+
+
+def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypatch):
+    for _ in range(6):
+        lance.write_dataset(rows(200), uri, mode="append")
+    size = lance.dataset(uri).get_fragments()[0].data_files()[0].file_size_bytes
+    monkeypatch.setattr(tiers, "FULL_BYTES", 2.5 * size)
+    assert keep(uri, "COMPACT")["message"] == "rewrote 9 fragments into 3"
 
 
 @pytest.mark.parametrize("spread", [0.5, 1, 2, 4])
@@ -44,26 +64,67 @@ def test_one_compaction_leaves_no_crowd_of_uneven_fragments(spread):
         assert len(sizes) - tiers.saved(groups) < 2 * tiers.CROWD
 
 
-@pytest.mark.parametrize(("overhead", "most"), [(0, tiers.MAX_SEGMENTS), (400_000, 3)])
-def test_segments_stay_few_and_are_rarely_rewritten(overhead, most):
+@pytest.mark.parametrize(
+    ("overhead", "floor", "most", "rewrites"),
+    [(0, 0, tiers.MAX_SEGMENTS, 5), (400_000, 0, 3, 5), (0, 1, 9, 8), (0, 500_000, 3, 2 * tiers.EAGERNESS)],
+)
+def test_segments_stay_few_and_are_rarely_rewritten(overhead, floor, most, rewrites):
     index, written = [tiers.Segment(100_000, overhead + 2_400_000)], 0
     for _ in range(500):
-        kept = len(index) - tiers.segments_to_merge(index, 20)
+        kept = len(index) - tiers.segments_to_merge(index, 20, floor)
         merged = 20 + sum(s.rows for s in index[kept:])
         index[kept:] = [tiers.Segment(merged, overhead + 24 * merged)]
         written += index[-1].size
         assert 0 < kept < most
-    assert written < 500 * (1.5 * overhead + 5 * 24 * 20)  # no more than five times for each row
+    assert written < 500 * (1.5 * overhead + rewrites * 24 * 20)
+
+
+@pytest.mark.parametrize(
+    ("partitions", "new", "room", "left"),
+    [(1, 400, 10**6, 1), (1, 400, 1000, 2), (1, 200, 10**6, 2), (8, 400, 10**6, 2)],
+)
+def test_an_index_whose_queries_probe_many_rows_stays_one_segment(tmp_path, monkeypatch, partitions, new, room, left):
+    monkeypatch.setattr(tiers, "MANY_PROBED", 1000)
+    ds = lance.write_dataset(rows(3000), tmp_path)
+    ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=partitions)
+    lance.write_dataset(rows(new, 3000), ds.uri, mode="append")
+    keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room)
+    assert len(segments(ds.uri)["idx"]) == left
+
+
+def test_ten_small_segments_become_one_beside_the_first(tmp_path):
+    uri = str(tmp_path / "table")
+    lance.write_dataset(rows(5000), uri)
+    build(uri)
+    first = segments(uri)
+    for i in range(9):
+        ds = lance.write_dataset(rows(20, 10_000 + 20 * i), uri, mode="append")
+        ds.optimize.optimize_indices(num_indices_to_merge=0)
+    merging = {"oldest_reader": "15.0.0", "merge_floor_bytes": 100_000, "merge_only": True}
+    assert keep(uri, "OPTIMIZE", **merging | {"merge_floor_bytes": 0})["outcome"] == Outcome.NOTHING_TO_DO
+    assert keep(uri, "OPTIMIZE", **merging)["outcome"] == Outcome.DONE
+    assert {name: ids[:-1] for name, ids in segments(uri).items()} == first
+    lance.dataset(uri).delete("id < 1000")
+    assert keep(uri, "COMPACT", **merging)["message"] == "rewrote 9 fragments into 1"
+    assert [keep(uri, job, **merging)["outcome"] for job in ("OPTIMIZE", "COMPACT")] == [Outcome.NOTHING_TO_DO] * 2
+    assert lance.dataset(uri).count_rows("id >= 10000") == rows(180, 10_000)["id"].drop_null().length()
+
+
+def test_a_merge_that_is_refused_is_no_failure(uri):
+    Path(uri, "_indices", "fts").mkdir(parents=True)
+    Path(uri, "_indices", "fts", "meta.json").touch()
+    assert keep(uri, "COMPACT")["outcome"] == Outcome.REFUSED
+    assert keep(uri, "COMPACT", merge_only=True)["outcome"] == Outcome.NOTHING_TO_DO
 
 
 def test_small_writes_leave_the_large_fragment_and_segments_alone(tmp_path):
     uri = str(tmp_path / "table")
     lance.write_dataset(rows(5000), uri).create_scalar_index("text", "INVERTED")
     build(uri)
-    first = segments(uri)
+    first, lazy = segments(uri), {"oldest_reader": "15.0.0", "merge_floor_bytes": 0}
     for i in range(12):
         lance.write_dataset(rows(1, 10_010 + i), uri, mode="append")
-        assert keep(uri, "COMPACT" if i % 6 == 4 else "OPTIMIZE", oldest_reader="15.0.0")["outcome"] == Outcome.DONE
+        assert keep(uri, "COMPACT" if i % 6 == 4 else "OPTIMIZE", **lazy)["outcome"] == Outcome.DONE
     ds = lance.dataset(uri)
     assert {name: ids[:-1] for name, ids in segments(uri).items()} == first
     assert [d.num_rows_indexed for d in ds.describe_indices()] == [5012] * 3
@@ -88,7 +149,7 @@ def test_only_readers_that_handle_them_get_several_segments(tmp_path, reader, ta
     lance.write_dataset(rows(ROWS), uri, **table)
     build(uri)
     append(uri)
-    assert keep(uri, "OPTIMIZE", oldest_reader=reader)["figures"]["rows_indexed"] == 50
+    assert keep(uri, "OPTIMIZE", oldest_reader=reader, merge_floor_bytes=1)["figures"]["rows_indexed"] == 50
     assert {name: len(ids) for name, ids in segments(uri).items()} == {"idx": scalar, "vectors": vector}
 
 

@@ -1,0 +1,68 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+)
+
+// When a new choice of a vector index clearly pays. Costs are multiples of the time of any query.
+const (
+	// uncompressedCost is that of a search of all vectors as they are, from which codes are clearly faster.
+	uncompressedCost = 1.25
+	// onePartitionCost is clearly more than a worker pays for a single partition. Below onePartitionRows, the probes of
+	// a query would cover all partitions anyway.
+	onePartitionCost, onePartitionRows = 1.75, 100_000
+	// choiceLasts is by what factor a table grows before a choice that has tried the alternatives is made again. All
+	// builds of a table's life then cost less than twice the last one.
+	choiceLasts = 2
+)
+
+// choosingAgain says why an index that a worker has chosen is to be chosen again, as retraining does.
+func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, reason string) {
+	now, built := q.Current, st.Quality.Baseline
+	if built.Recall != nil && *now.Recall < q.Target && *built.Recall-*now.Recall > math.Hypot(now.RecallError, built.RecallError) {
+		return "its recall has fallen to its target", fmt.Sprintf("the index has recall %s, down from %s, and its target is %g",
+			job.FormatRecall(*now.Recall), job.FormatRecall(*built.Recall), q.Target)
+	}
+	column, err := p.Manifest.Column(st.Column)
+	if err != nil || q.Target == 1 || p.report.Rows <= estimate.LosslessRows {
+		return "", ""
+	}
+	drawback := p.drawback(q, st, int64(column.Type().Dimension))
+	if drawback == "" {
+		return "", ""
+	}
+	return "the table has outgrown it", fmt.Sprintf("the index was chosen for %d rows, and %s", cmp.Or(st.Quality.ChosenRows, st.TrainedRows), drawback)
+}
+
+// drawback says what makes an index costly at the table's size, or nothing. Filter columns may need a single partition at any size.
+func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) string {
+	kind, rows := indextype.Type(st.Quality.Baseline.Type), p.report.Rows
+	chosenFor := cmp.Or(st.Quality.ChosenRows, st.TrainedRows)
+	grown := rows >= choiceLasts*chosenFor
+	// Releases up to 0.4.0 held a choice to the recall of an exact predecessor, which ruled out all codes.
+	codesUntried := chosenFor <= estimate.LosslessRows || st.Quality.ChosenRows == 0 && p.Level >= job.RoutineLevel && rows <= manyRows
+	switch {
+	case strings.HasSuffix(string(kind), "FLAT") && (grown || codesUntried) && p.mayCompress(st) &&
+		estimate.ScanCost(indextype.IVFFlat, dimension, rows) >= uncompressedCost:
+		return fmt.Sprintf("is as large as %d vectors now; a compressed one estimates its distances", rows)
+	case grown && len(q.Filters) == 0 && slices.Contains(strings.Fields(st.Quality.Set), "num_partitions=1") &&
+		rows >= onePartitionRows && estimate.ScanCost(kind, dimension, rows) >= onePartitionCost:
+		return fmt.Sprintf("has one partition, so each query goes through %d rows now", rows)
+	}
+	return ""
+}
+
+// mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.
+func (p *planner) mayCompress(st job.IndexStatus) bool {
+	have := append(p.Manifest.Features(), strings.Fields(st.Quality.Set)...)
+	return !slices.Contains(have, "metric=hamming") && have.Check(p.reader, mutation.Replace, indextype.IVFSQ) == nil
+}

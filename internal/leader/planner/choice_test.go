@@ -1,0 +1,71 @@
+package planner
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+func TestWhenAnIndexIsChosenAgain(t *testing.T) {
+	const one, many = "num_partitions=1", "num_partitions=60"
+	for name, c := range map[string]struct {
+		kind          indextype.Type
+		set           string
+		trained, rows int64
+		legacy, named bool // 0.4.0 has chosen it; a person has
+		target        float64
+		recall        float64
+		reader        readers.LanceVersion
+		again         bool
+	}{
+		"a small table stays exact":           {kind: indextype.IVFFlat, set: one, trained: 300, rows: 10_000},
+		"a larger one gets codes":             {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 11_000, again: true},
+		"unless it is to be exact":            {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, target: 1},
+		"or a person has named the type":      {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, named: true},
+		"or its reader doubles their scores":  {kind: indextype.IVFFlat, set: one + " metric=cosine", trained: 9000, rows: 50_000, reader: readers.Lance(12, 0)},
+		"codes were tried, and fell short":    {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 190_000},
+		"they are tried at twice the size":    {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 200_000, again: true},
+		"0.4.0 may have ruled them out":       {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 100_000, legacy: true, again: true},
+		"one partition is still fast":         {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 250_000, legacy: true},
+		"one partition has become slow":       {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 400_000, again: true},
+		"several follow the table":            {kind: indextype.IVFRQ, set: many, trained: 400_000, rows: 4_000_000},
+		"recall has fallen just below 0.95":   {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 90_000, recall: 0.947, again: true},
+		"recall has fallen, and still is met": {kind: indextype.IVFRQ, set: one, trained: 20_000, rows: 90_000, recall: 0.951},
+	} {
+		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+		built := job.Sample{Built: true, Version: 2, Type: string(c.kind), Rows: c.trained, Recall: new(1.0), RecallError: 0.007}
+		checked := built
+		if checked.Built, checked.Rows = false, c.rows; c.recall != 0 {
+			checked.Recall = &c.recall
+		}
+		quality := job.Quality{Goal: indextype.Goal{Choose: !c.named, Recall: c.target}, Set: c.set, Baseline: &built, History: []job.Sample{checked}}
+		if !c.legacy {
+			quality.ChosenRows = c.trained
+		}
+		plan := For(Input{
+			Rule: &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}, OldestReader: c.reader},
+			Manifest: &lance.Dataset{
+				Version: 3, Rows: c.rows, Fragments: []lance.Fragment{{Rows: c.rows}},
+				Fields:  []lance.Field{{ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:768"}},
+				Indexes: []lance.Index{{Name: "vec_idx", Type: c.kind, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), DatasetVersion: 1}},
+			},
+			Status: &job.PlannerStatus{Indexes: []job.IndexStatus{
+				{Name: "vec_idx", Column: "vec", TrainedAt: times.MillisOf(now), TrainedRows: c.trained, Quality: quality},
+			}},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+		if slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Replace && c.Due(now) }) != c.again {
+			t.Errorf("%s: the tasks are %+v", name, plan.Tasks)
+		}
+	}
+}

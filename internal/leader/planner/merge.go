@@ -1,0 +1,59 @@
+package planner
+
+import (
+	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// The tasks of this file only make queries faster. They are in a plan while they can be done, and are never reported as
+// refused or late.
+
+// mergePauses is how many intervals pass between two merges of fragments. A busy table reaches a compaction before.
+const mergePauses = 6
+
+// rebasesSince is the first Lance whose open handles can delete rows after somebody else's compaction.
+var rebasesSince = readers.Lance(0, 39)
+
+// mergeFragments returns the compaction of the fragments below the floor, if it is due.
+func (p *planner) mergeFragments(builds []Chore) (c Chore, due bool) {
+	last := p.last(mutation.Compact)
+	c = Chore{Mutation: mutation.Compact, At: times.MillisOf(p.paced(last, mergePauses*p.interval()))}
+	if p.report.Deferred || last.After(p.Written) || p.reader.Before(rebasesSince) {
+		return c, false
+	}
+	c.routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
+	next := health.NextMerge(p.Manifest, health.Policy{Floor: p.floor})
+	if next.Saves == 0 || float64(next.Bytes) > p.roomToMerge() {
+		return c, false
+	}
+	c.spared = p.sparedIndexes(builds)
+	next = health.NextMerge(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared})
+	c.Text = "merge small fragments"
+	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(next.Saves, "fragment"))
+	p.waitAfterLosses(&c)
+	return c, next.Saves > 0 && c.Due(p.Now)
+}
+
+// segmentsToMerge returns how many segments of an index without new rows are worth a job. A worker may be unable to merge
+// them, so it is asked once after each write, and once more when the space budget has recovered from that.
+func (p *planner) segmentsToMerge(x health.IndexHealth) int {
+	asked := p.Written
+	if recovered := p.expiry(times.MillisOf(p.Written)); recovered.Before(p.Now) {
+		asked = recovered
+	}
+	if x.Segments <= 1 || !p.index(x.Name).OptimizedAt.Time().Before(asked) {
+		return 0
+	}
+	return health.SegmentsToMerge(p.Manifest, x.Name, p.floor)
+}
+
+// isFree reports whether nothing stands in the way of a task.
+func (p *planner) isFree(c Chore) bool {
+	p.judge(&c)
+	return !c.Stuck && !c.Wrong && !c.Refused
+}

@@ -1,0 +1,108 @@
+package planner
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// afterSmallWrites is a table of 45 MB, with ten appends that are indexed in two further segments.
+func afterSmallWrites() Input {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	d := &lance.Dataset{
+		Version: 14, Timestamp: now.Add(-time.Hour), Rows: 31_000, Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "int64"}},
+		Fragments: []lance.Fragment{{Rows: 30_000, Bytes: 45e6}},
+	}
+	for id := range uint32(10) {
+		d.Fragments = append(d.Fragments, lance.Fragment{ID: id + 1, Rows: 100, Bytes: 150e3})
+	}
+	for _, ids := range [][]uint32{{0}, {1, 2, 3, 4, 5, 6, 7, 8, 9}, {10}} {
+		size := 300 * d.Fragments[ids[0]].Rows * int64(len(ids))
+		d.Indexes = append(d.Indexes, lance.Index{Name: "x", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(ids...), Bytes: size})
+	}
+	return Input{
+		Rule: &rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}}, Manifest: d, Status: &job.PlannerStatus{},
+		Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+	}
+}
+
+func spend(in *Input, bytes int64) {
+	at := times.MillisOf(in.Now.Add(-time.Minute))
+	in.Status.Charges = []job.Charge{{First: at, Last: at, Written: bytes, Replaced: bytes, Indexed: bytes}}
+}
+
+func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
+	const fragments, segments = "merge small fragments", "merge 2 segments of x"
+	for name, c := range map[string]struct {
+		change func(*Input)
+		want   []string
+	}{
+		"both are due":             {func(*Input) {}, []string{fragments, segments}},
+		"the budget is spent":      {func(in *Input) { spend(in, 70e6) }, nil},
+		"the rule forbids them":    {func(in *Input) { in.Rule.Never = []string{"CLEANUP", "COMPACT", "OPTIMIZE"} }, nil},
+		"an older master may lead": {func(in *Input) { in.Level = job.RoutineLevel - 1 }, nil},
+		"open handles would conflict": {func(in *Input) {
+			in.Rule.OldestReader, in.Rule.Never = readers.Lance(0, 22), []string{"CLEANUP", "OPTIMIZE"}
+		}, nil},
+		"a worker has left them": {func(in *Input) {
+			at := times.MillisOf(in.Now.Add(-time.Minute))
+			in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Compact, At: at}}}
+			in.Status.Indexes = []job.IndexStatus{{Name: "x", Column: "id", OptimizedAt: at}}
+			in.Now = in.Now.Add(24 * time.Hour)
+		}, nil},
+	} {
+		in := afterSmallWrites()
+		c.change(&in)
+		var got []string
+		for _, task := range For(in).Tasks {
+			got = append(got, task.Text)
+			if s := task.Submission(job.Target{}, in.Rule); !task.Due(in.Now) || !s.Routine.MergeOnly || s.Routine.MergeFloor == 0 {
+				t.Errorf("%s: %+v", name, task)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
+func TestALargeRewriteForFewDeletesComesLast(t *testing.T) {
+	for _, c := range []struct {
+		deleted, spent int64
+		want           string
+	}{
+		{3600, 0, "compact 1 fragment with many deleted rows"},
+		{3600, 3e6, "merge small fragments"},
+		{15_000, 3e6, "compact 1 fragment with many deleted rows"},
+	} {
+		in := afterSmallWrites()
+		in.Manifest.Fragments[0].Deleted = c.deleted
+		in.Manifest.Rows -= c.deleted
+		spend(&in, c.spent)
+		if first := For(in).Tasks[0]; first.Text != c.want || !first.Due(in.Now) {
+			t.Errorf("with %d deleted rows after %d bytes: %+v", c.deleted, c.spent, first)
+		}
+	}
+}
+
+// Or a table that is merged each hour would never have its deleted rows dropped.
+func TestAMergeDoesNotRestartTheWaitOfACompaction(t *testing.T) {
+	before := &job.PlannerStatus{Compaction: job.CompactionStatus{NeededSince: 5}}
+	after := before.After(&job.Record{
+		State: job.StateCommitted, Spec: job.Spec{Mutation: mutation.Compact, Routine: job.Routine{MergeFloor: 1, MergeOnly: true}},
+		Result: &job.Result{At: 9, Work: job.Work{Amount: 8}, Figures: job.Figures{{Name: job.FigureBytesWritten, Value: 1}}},
+	}, time.Minute)
+	if after.Compaction != before.Compaction || len(after.Charges) != 1 {
+		t.Errorf("got %+v", after)
+	}
+}

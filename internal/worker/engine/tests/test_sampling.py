@@ -1,0 +1,57 @@
+"""A test asks as many queries as its verdict needs, and does not flatter an index by stopping early."""
+
+from __future__ import annotations
+
+import random
+
+import lance
+import pytest
+
+from engine.indexes import choice
+from engine.quality import sampling, truth
+from engine.quality.truth import Recall
+from engine.tests.test_recall import checked, chosen, embeddings, measured, named, table
+
+
+def stopped_early(each, stop):
+    steps = (Recall(each[:count]) for count in range(stop.least, len(each), stop.least // 2))
+    return next(filter(stop.certain, steps), Recall(each))
+
+
+@pytest.mark.parametrize(("hit", "lost"), [(0.99, 0), (0.97, 0), (0.95, 0), (0.93, 0), (1, 0.02), (0.99, 0.04)])
+def test_an_early_stop_overstates_hardly_more_often_than_all_queries(hit, lost):
+    """Each neighbour is found with some chance, and some queries find none."""
+    dice, true = random.Random(1), hit * (1 - lost)
+
+    def draw():
+        return 0 if dice.random() < lost else sum(dice.random() < hit for _ in range(10)) / 10
+
+    samples = [[draw() for _ in range(200)] for _ in range(200)]
+    found = [stopped_early(each, sampling.for_plain(0.95, exact=False)) for each in samples]
+    early, late = (sum(recall.value > true + 0.02 for recall in some) for some in (found, map(Recall, samples)))
+    assert early <= late + 0.03 * len(samples)
+    assert (sum(len(recall.each) for recall in found) < 200 * 110) == (true == 0.99)
+
+
+def test_an_exact_index_gets_few_queries_and_no_options(tmp_path, monkeypatch):
+    monkeypatch.setattr(truth, "QUERIES", 200)
+    uri = table(tmp_path / "t", embeddings(2000))
+    measured(named(uri, "IVF_FLAT", properties={"num_partitions": 1}))
+    found = measured(checked(uri))
+    assert (found["recall"], found["filtered_recall"], found["queries"]) == (1, 1, sampling.LEAST_IF_EXACT)
+    assert "options" not in found
+
+
+@pytest.mark.parametrize(("bits", "advice"), [(8, False), (1, True)])
+def test_a_rules_check_tries_options_only_as_advice(tmp_path, bits, advice):
+    uri = table(tmp_path / "t", embeddings(2000))
+    lance.dataset(uri).create_index("vector", "IVF_RQ", num_bits=bits, num_partitions=1)
+    assert ("options" in measured(checked(uri, routine=True, min_recall=0.9))) == advice
+
+
+def test_a_choice_says_when_distances_become_estimates(tmp_path, monkeypatch):
+    uri = table(tmp_path / "t", embeddings(2000))
+    assert measured(chosen(uri))["type"] == "IVF_FLAT"
+    monkeypatch.setattr(choice, "SMALL", 1000)
+    found = measured(chosen(uri, "REPLACE"))
+    assert (found["type"], "is now an estimate" in found["warnings"][0]) == ("IVF_RQ", True)
