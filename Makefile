@@ -429,6 +429,15 @@ $(BIN)/recall/$(LANCEDB_PYTHON):
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check lancedb==$(LANCEDB_PYTHON) numpy onnxruntime==1.32.0 tokenizers==0.22.1 safetensors
 	touch '$@'
 
+# The chart of the manual is a copy of bin/life/life.png.
+.PHONY: bench-life
+bench-life: build pylance $(BIN)/tools/versitygw $(BIN)/recall/matplotlib ## Query cost and size over a table's life, beside a cron job and a new copy; ONLY=regexp, RETENTION=7 (apt, Hugging Face)
+	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B internal/test/life/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/tools/versitygw' \
+		'$(BIN)/recall/data' '$(BIN)/life' --only '$(ONLY)' $(if $(RETENTION),--retention '$(RETENTION)')
+$(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
+	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check matplotlib
+	touch '$@'
+
 # The other workloads wait for minutes at any scale, or repeat a suite of faults.
 .PHONY: bench-sample
 bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
@@ -436,10 +445,15 @@ bench-sample: ## Check that the benchmarks run, and the recall on one real data 
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
 
+# The hard vectors are those of a language model, which is fetched only for them.
+TOKENS := $(if $(if $(ONLY),$(findstring hard,$(ONLY)),all),$(BIN)/recall/data/multilingual.npy)
+$(BIN)/recall/data/multilingual.npy: | $(BIN)/recall/$(LANCEDB_PYTHON)
+	PYTHONPATH=internal/test/recall '$(BIN)/recall/env/bin/python3' -B -c 'import sets, sys; sets.multilingual_tokens(sets.Path(sys.argv[1]))' '$(@D)'
+
 .PHONY: bench-large
-bench-large: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Large tables in 1.5 GB, beside pylance and LanceDB; ROWS=1000000, ALONE=1, ONLY=regexp (Linux, 45 GB in TMPDIR)
+bench-large: build pylance $(TOKENS) $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done ## Large tables in 1.5 GB, beside pylance and LanceDB; ROWS=1000000, ALONE=1, ONLY=regexp (Linux, Hugging Face, 45 GB in TMPDIR)
 	LANCE_LOG=error '$(LANCEMASTER_PYTHON)' -B -u internal/test/large/bench.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/bin/python3' \
-		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) --only '$(ONLY)'
+		$(if $(ROWS),--rows '$(ROWS)') $(if $(ALONE),--no-baselines) $(if $(TOKENS),--tokens '$(TOKENS)') --only '$(ONLY)'
 
 .PHONY: bench-build
 bench-build: build pylance ## Overhead of a job over bare pylance

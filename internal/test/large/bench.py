@@ -55,6 +55,16 @@ class Bench:
         self.build("vector")
         self.later(rows)
 
+    def hard(self, rows: int) -> None:
+        """A build either fits the budget, or says beforehand what would."""
+        tables.blends(self.table, rows, self.options.tokens)
+        with self.master(*self.budget) as client:
+            create = (*client, "index", "create", self.table, "vector", "--metric", "cosine", "--wait")
+            ours = measure(*create, check=False)
+        show("build hard vectors", {}, ours)
+        answer = json.loads(ours.output)
+        print(f"  {answer.get('job', answer)['result']['message']}")
+
     def later(self, rows: int) -> None:
         if self.wanted("verify"):
             verify = (self.options.program, "verify", self.table, "--read-data", "--python", sys.executable)
@@ -165,10 +175,17 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=10_000_000, help="of the larger table")
     parser.add_argument("--memory", type=int, default=1430, help="for --job-memory; the default is 1.5 GB")
     parser.add_argument("--only", default="", help="a regular expression for the work")
+    parser.add_argument("--tokens", type=Path, help="a .npy file of token embeddings, for the work hard vectors")
     parser.add_argument("--no-baselines", dest="baselines", action="store_false")
     options = parser.parse_args()
     for name in [name for name in os.environ if name.startswith("LANCEMASTER_")]:
         del os.environ[name]
+    if options.tokens:
+        print(f"\n{options.rows // 4:,} hard vectors, --job-memory {options.memory}")
+        with tempfile.TemporaryDirectory() as folder:
+            Bench(options, Path(folder)).hard(options.rows // 4)
+    if options.only == "hard":
+        return
     for rows in (options.rows // 10, options.rows):
         for story, count, what in (
             (Bench.vectors, rows, f"vectors of {tables.DIMENSION}"),

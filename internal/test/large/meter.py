@@ -52,7 +52,7 @@ def written() -> int:
     return sum(int(fields[fields.index("write_bytes:") + 1]) for fields in counters)
 
 
-def measure(*command: object) -> Usage:
+def measure(*command: object, check: bool = True) -> Usage:
     os.sync()  # or it would wait for what was written before
     began, used, wrote = time.monotonic(), cpu(), written()
     peak = 0
@@ -64,6 +64,6 @@ def measure(*command: object) -> Usage:
             process.kill()
         output.seek(0)
         errors.seek(0)
-        if process.returncode:
+        if check and process.returncode:
             raise SystemExit(f"{command} ended with status {process.returncode}\n{output.read()}{errors.read()}")
         return Usage(time.monotonic() - began, cpu() - used, peak, written() - wrote, output.read())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import shutil
 from pathlib import Path
@@ -64,6 +65,26 @@ def wide(path: Path, count: int) -> None:
 
     batches = (part for first in range(0, count, 50) for part in batch(first).to_batches())
     lance.write_dataset(batches, path, schema=batch(0).schema, max_rows_per_file=1000)
+
+
+def blends(path: Path, count: int, tokens: Path) -> None:
+    """Write token embeddings, which have hardly any clusters, and then blends of two. They come in ten appends."""
+    vectors = np.load(tokens)
+    dice = np.random.default_rng(0)
+
+    def batch(first: int, last: int) -> pa.RecordBatch:
+        numbers = np.arange(first, last)
+        weight = np.where(numbers < len(vectors), 0, dice.uniform(0.2, 0.5, len(numbers))).astype(np.float32)[:, None]
+        some = (1 - weight) * vectors[numbers % len(vectors)] + weight * vectors[
+            dice.integers(len(vectors), size=len(numbers))
+        ]
+        return pa.record_batch(
+            {"id": numbers, "vector": pa.FixedSizeListArray.from_arrays(some.ravel(), some.shape[1])}
+        )
+
+    for first, last in itertools.pairwise(np.linspace(0, count, 11, dtype=int)):
+        batches = (batch(start, min(start + APPEND // 5, last)) for start in range(first, last, APPEND // 5))
+        lance.write_dataset(batches, path, schema=batch(0, 1).schema, mode="append" if path.exists() else "create")
 
 
 def twin(path: Path, name: str) -> Path:

@@ -1,4 +1,4 @@
-"""Many small tables for the benchmarks: fleet.py make|loop|check URI."""
+"""Many small tables for the benchmarks: fleet.py make|loop|bare|check URI."""
 
 import sys
 import time
@@ -30,6 +30,16 @@ def loop(uri, count):
     print(time.monotonic() - began)
 
 
+def bare(uri, count):
+    """Only index the new rows, with pylance, and print the seconds likewise."""
+    import lance  # noqa: PLC0415
+
+    began = time.monotonic()
+    for i in range(int(count)):
+        lance.dataset(f"{uri}/t{i}.lance").optimize.optimize_indices()
+    print(time.monotonic() - began)
+
+
 def check(uri, count):
     import lance  # noqa: PLC0415
 
@@ -38,4 +48,4 @@ def check(uri, count):
         assert index.num_rows_indexed == ROWS + APPENDS * APPENDED, f"t{i} has unindexed rows"
 
 
-{"make": make, "loop": loop, "check": check}[sys.argv[1]](*sys.argv[2:])
+{"make": make, "loop": loop, "bare": bare, "check": check}[sys.argv[1]](*sys.argv[2:])

@@ -20,17 +20,21 @@ import (
 // fleetPatience bounds each step of a benchmark on many tables.
 const fleetPatience = 20 * time.Minute
 
-// BenchmarkStaleTables compares `keep` with a loop over LanceDB's optimize, on twins in a folder.
+// BenchmarkStaleTables compares `keep` with loops over LanceDB's optimize and over pylance's optimize_indices, on twins in a folder.
 func BenchmarkStaleTables(b *testing.B) {
 	count, tb, twins := scaled(b, 1000), &table{t: b, folder: b.TempDir()}, b.TempDir()
 	model := makeModel(b, "stale")
 	copyTable(b, model, twins, count)
 	copyTable(b, model, tb.folder, count)
+	others := b.TempDir()
+	copyTable(b, model, others, count)
 	loop := timeLoop(b, nil, twins, count)
+	bare := lastNumber(b, fleet(b, nil, python, "bare", others, strconv.Itoa(count)))
 	tb.up()
 	took := tb.timeKeep("local", tb.folder, count)
 	figure(fmt.Sprintf("%d small stale tables in a folder", count), fmt.Sprintf("%.1f s, %.2fx", took, took/loop),
 		fmt.Sprintf("%.1f s, a loop over optimize", loop), "at most 2x")
+	figure("the same", fmt.Sprintf("%.2fx", took/bare), fmt.Sprintf("%.1f s, a loop over optimize_indices", bare), "at most 1.5x")
 }
 
 // BenchmarkStaleTablesOnS3 does the same on a server that takes 30 ms for each answer. The loop takes one table after
@@ -111,7 +115,12 @@ func timeLoop(b *testing.B, env []string, uri string, count int) float64 {
 	if lancedb == "" {
 		b.Fatal("LANCEMASTER_LANCEDB_PYTHON must name a Python with lancedb")
 	}
-	lines := strings.Split(strings.TrimSpace(fleet(b, env, lancedb, "loop", uri, strconv.Itoa(count))), "\n")
+	return lastNumber(b, fleet(b, env, lancedb, "loop", uri, strconv.Itoa(count)))
+}
+
+func lastNumber(b *testing.B, output string) float64 {
+	b.Helper()
+	lines := strings.Split(strings.TrimSpace(output), "\n")
 	seconds, err := strconv.ParseFloat(lines[len(lines)-1], 64)
 	if err != nil {
 		b.Fatal(err)

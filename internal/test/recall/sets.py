@@ -2,7 +2,7 @@
 
 Fashion-MNIST is by Zalando Research (MIT licence), and WordNet by Princeton University (WordNet licence); both come
 from their Debian packages. The models are all-MiniLM-L6-v2 by Sentence Transformers (Apache 2.0) and GPT-2 by OpenAI
-(MIT licence).
+(MIT licence). `make bench-large` takes the token embeddings of XLM-RoBERTa by Facebook AI (MIT licence) from here.
 """
 
 from __future__ import annotations
@@ -162,6 +162,15 @@ def tokens(folder: Path) -> Data:
     vectors = cached(folder, "vocabulary", make)
     order = np.random.default_rng(1).permutation(len(vectors))
     return Data.held_out(vectors[order], order * 10 // len(order))
+
+
+def multilingual_tokens(folder: Path) -> Vectors:
+    def make() -> Vectors:
+        with safe_open(hf_hub_download("FacebookAI/xlm-roberta-base", "model.safetensors"), "numpy") as weights:
+            return np.asarray(weights.get_tensor("roberta.embeddings.word_embeddings.weight"))
+
+    folder.mkdir(parents=True, exist_ok=True)
+    return cached(folder, "multilingual", make)
 
 
 @dataclass(frozen=True)
