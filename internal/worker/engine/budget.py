@@ -18,6 +18,8 @@ LIBRARIES = 300 * MB  # Python, Lance and NumPy, once their code is paged in
 THREAD = 128 * MB  # of room for each one that computes
 MOST_ROWS = 8192  # in a batch, as Lance has it
 BATCH_SIZE = "LANCE_DEFAULT_BATCH_SIZE"  # Lance reads this one for each scan
+MERGE_WINDOW = "LANCE_IVF_PQ_MERGE_PARTITION_WINDOW_SIZE"  # partitions that a merge of parts reads at once
+MERGE_PREFETCH = "LANCE_IVF_PQ_MERGE_PARTITION_PREFETCH_WINDOW_COUNT"
 PARTITION = 16 * MB  # of a quantized index, at most, unless it has very few
 M_TRIM_THRESHOLD, M_TOP_PAD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -2, -3, -8  # of mallopt(3)
 
@@ -64,6 +66,10 @@ class Budget:
         """A query holds its partitions anyway, so it costs little more to keep them for the next one."""
         return 2 * self.room // 3
 
+    def caches(self, probed: float) -> bool:
+        """Say whether the bytes that one query probes can stay for the next, beside the copies that loading makes."""
+        return probed <= self.room // 2
+
     @property
     def spare(self) -> int:
         """Return the free bytes that each heap keeps. Without them, half of a scan's time is page faults."""
@@ -90,7 +96,7 @@ class Budget:
             BATCH_SIZE: self.rows(1),
             "LANCE_DEFAULT_IO_BUFFER_SIZE": self.read_ahead,
             "LANCE_SHUFFLE_BATCH_BYTES": self.share(32, 4 * MB, 128 * MB),
-            "LANCE_IVF_PQ_MERGE_PARTITION_WINDOW_SIZE": self.share(8, PARTITION, 64 * PARTITION) // PARTITION,
+            MERGE_WINDOW: self.share(8, PARTITION, 64 * PARTITION) // PARTITION,
             "LANCE_FTS_PARTITION_SIZE": self.share(4 * self.threads, 16 * MB, 2048 * MB) // MB,
         }
         if self.room < 4 * THREAD * self.threads:  # Lance then builds one partition in each thread, not many
@@ -127,6 +133,14 @@ def batches(row_bytes: float) -> Iterator[None]:
         yield
     finally:
         os.environ[BATCH_SIZE] = before
+
+
+def fit_merge(partition: float) -> None:
+    """Narrow the window of a merge for partitions of so many bytes, if they are larger than the usual ones."""
+    if partition > PARTITION:
+        window = int(os.environ.get(MERGE_WINDOW, "1"))
+        os.environ[MERGE_WINDOW] = str(max(1, int(window * PARTITION / partition)))
+        os.environ.setdefault(MERGE_PREFETCH, "1")
 
 
 def release() -> None:

@@ -90,7 +90,10 @@ class Assembly:
         """Copy the parts into a new segment. They stay until the job is over, since it may yet be interrupted."""
         self.job.supervisor.progress("join_parts")
         budget.release()
-        disk.require(self.job.table.uri, sum(file.size_bytes for part in self.built for file in part.files or []))
+        size = sum(file.size_bytes for part in self.built for file in part.files or [])
+        disk.require(self.job.table.uri, size)
+        if partitions := self.arguments.get("num_partitions"):
+            budget.fit_merge(size / partitions)
         self._check_parts()
         try:
             whole = self.ds.merge_existing_index_segments(

@@ -139,12 +139,18 @@ class Chooser:
         return self.memory(candidate) > budget.current().room
 
     def memory(self, candidate: Candidate) -> float:
-        return COPIES * self.size(candidate) / self.partitions(candidate)
+        return self.copies(candidate) * self.size(candidate) / self.partitions(candidate)
+
+    def copies(self, candidate: Candidate) -> int:
+        """Return how many partitions are held at once. A search that cannot cache them loads two in each thread."""
+        if budget.current().caches(self.size(candidate)):
+            return COPIES
+        return max(COPIES, 2 + 2 * budget.current().threads)
 
     def fitting_rows(self, candidate: Candidate) -> int:
         """Return the most rows of a partition within the budget. All codes get the same, so that they compare."""
         largest = replace(candidate, type="IVF_RQ", bits=8) if candidate.bits else candidate
-        return max(1, int(self.rows * budget.current().room / (COPIES * self.size(largest))))
+        return max(1, int(self.rows * budget.current().room / (self.copies(largest) * self.size(largest))))
 
     def within_budget(self, candidate: Candidate) -> Candidate:
         if not self.exceeds_budget(candidate):

@@ -90,7 +90,7 @@ class Exam:
             for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
                 if fieldpaths.spelled(ds, name).lower() not in tested:
                     warnings.append(f"no filter on {name} could be tested, so only other filters were")
-            if found.get("cold_bytes", 0) > budget.current().largest_cache:
+            if not budget.current().caches(found.get("cold_bytes", 0)):
                 warnings.append("the query times are too long, since the job had no room to cache the index")
             if space.segments:
                 warnings.append("the column has several vector indexes, and a search uses only one; drop the others")

@@ -43,11 +43,14 @@ def is_vector(index: IndexDescription) -> bool:
 
 
 def cache_size(index_type: str, size: int, partitions: int) -> int:
-    """Return the bytes of an index cache that holds what one query reads: some partitions, or all of a graph."""
+    """Return the bytes of an index cache that holds what one query reads: some partitions, or all of a graph.
+
+    Where that does not fit, a cache would only take the memory in which the partitions are loaded.
+    """
     if not is_vector_type(index_type):
         return CACHE
     probed = 1 if "HNSW" in index_type else min(1, FIXED_PROBES / max(1, partitions))
-    return max(CACHE, int(2 * size * probed))
+    return max(CACHE, int(2 * size * probed)) if budget.current().caches(size * probed) else CACHE // 4
 
 
 def cache_for(ds: LanceDataset, index: IndexDescription) -> int:
@@ -88,7 +91,7 @@ def searched(space: Space, index: IndexDescription) -> Space:
         return space
     # A search holds the partitions that it loads, beside those in the cache.
     size = index.total_size_bytes or 0
-    loads = 0 if size < budget.current().largest_cache else size // count * budget.current().threads
+    loads = 0 if budget.current().caches(size) else size // count * budget.current().threads
     threads = max(1, min(space.threads, budget.current().cache // max(loads, 1)))
     return replace(space, exhaustive=is_exhaustive(type_of(index), count) and not space.multivector, threads=threads)
 
@@ -114,7 +117,7 @@ def measure(request: Request, space: Space, index: IndexDescription, workload: W
     if not finds_right_rows(found):
         return found
     timed = [Query(query.vector) for query in workload.plain[:TIMED]]
-    hurried = request.get("routine") or found["cold_bytes"] > budget.current().largest_cache
+    hurried = request.get("routine") or not budget.current().caches(found["cold_bytes"])
     scans = [partial(space.scanner, query) for query in timed[: FEW_TIMED if hurried else None]]
     return timing.add_times(found, partial(timing.warm, scans), partial(scan_time, space, timed[0], bool(hurried)))
 
