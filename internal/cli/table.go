@@ -30,7 +30,7 @@ func (a *cli) optimizeCmd() *cobra.Command {
 		Use:   "optimize TABLE [INDEX]",
 		Short: "Add new rows to an index, or to all indexes of a table",
 		Long: `Add the unindexed rows to an index, or to all indexes of the table, one after the other. This costs
-far less than a rebuild. Beyond 10 segments, the newest of similar size are merged.`,
+far less than a rebuild. Small segments, and the newest of similar size, are merged.`,
 		Example: `  lancemaster table optimize lake/items --wait
   lancemaster table optimize lake/items vec_idx`,
 	})

@@ -52,12 +52,7 @@ func checkRequest(p *plan) error {
 		MaxNumPartitions: p.settings.MaxNumPartitions, MaxNumSubVectors: p.settings.MaxNumSubVectors,
 		ExecuteDeadline: deadline, Engine: sub.Engine,
 	}
-	if p.level >= 2 {
-		p.spec.Origin = sub.Origin
-	}
-	if p.level >= job.RoutineLevel {
-		p.spec.Routine = sub.Routine
-	}
+	p.takeOrigin()
 	if refusal := cmp.Or(mutation.CheckLevel(p.level, sub.Mutation), job.CheckEngine(p.spec)); refusal != nil {
 		return refusal
 	}
@@ -80,6 +75,16 @@ func checkRequest(p *plan) error {
 		return invalid("leave them out", "%s takes no index type, column or properties", sub.Mutation)
 	}
 	return nil
+}
+
+// takeOrigin notes what a rule says of its job, as far as the feature level has fields for that.
+func (p *plan) takeOrigin() {
+	if p.level >= 2 {
+		p.spec.Origin = p.sub.Origin
+	}
+	if p.level >= job.RoutineLevel {
+		p.spec.Routine = p.sub.Routine
+	}
 }
 
 func checkText(what, value string) error {

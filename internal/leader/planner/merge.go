@@ -13,8 +13,12 @@ import (
 // The tasks of this file only make queries faster. They are in a plan while they can be done, and are never reported as
 // refused or late.
 
-// mergePauses is how many intervals pass between two merges of fragments. A busy table reaches a compaction before.
-const mergePauses = 6
+const (
+	// mergePauses is how many intervals pass between two merges of fragments. A busy table reaches a compaction before.
+	mergePauses = 6
+	// fragmentsShare of the room for merges is the most that one of fragments takes, since segments gain more from it.
+	fragmentsShare = 1.0 / 3
+)
 
 // rebasesSince is the first Lance whose open handles can delete rows after somebody else's compaction.
 var rebasesSince = readers.Lance(0, 39)
@@ -28,7 +32,7 @@ func (p *planner) mergeFragments(builds []Chore) (c Chore, due bool) {
 	}
 	c.routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
 	next := health.NextMerge(p.Manifest, health.Policy{Floor: p.floor})
-	if next.Saves == 0 || float64(next.Bytes) > p.roomToMerge() {
+	if next.Saves == 0 || float64(next.Bytes) > fragmentsShare*p.roomToMerge() {
 		return c, false
 	}
 	c.spared = p.sparedIndexes(builds)

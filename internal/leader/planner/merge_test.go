@@ -95,6 +95,20 @@ func TestALargeRewriteForFewDeletesComesLast(t *testing.T) {
 	}
 }
 
+func TestMergesDoNotSlowTheIndexingOfNewRows(t *testing.T) {
+	for bytes, waits := range map[int64]bool{1e6: false, 5e6: true} {
+		in := afterSmallWrites()
+		in.Manifest.Fragments = append(in.Manifest.Fragments, lance.Fragment{ID: 11, Rows: 2000, Bytes: 3e6})
+		in.Manifest.Rows += 2000
+		spend(&in, 70e6)
+		in.Status.Charges[0].First = times.MillisOf(in.Now.Add(-72 * time.Hour))
+		in.Status.OptimizeBytes = bytes
+		if first := For(in).Tasks[0]; first.Mutation != mutation.Optimize || first.Due(in.Now) == waits {
+			t.Errorf("if an optimize writes %d bytes: %+v", bytes, first)
+		}
+	}
+}
+
 // Or a table that is merged each hour would never have its deleted rows dropped.
 func TestAMergeDoesNotRestartTheWaitOfACompaction(t *testing.T) {
 	before := &job.PlannerStatus{Compaction: job.CompactionStatus{NeededSince: 5}}

@@ -154,6 +154,7 @@ func (p *planner) roomToOptimize(x health.IndexHealth) time.Time {
 	switch first, last := a.spent.First.Time(), a.spent.Last.Time(); {
 	case jobs < 1:
 		return p.expiry(p.status.Charges[0].Last)
+	case a.optimize <= p.unindexedShare(x.Coverage)*float64(a.data): // it writes less than the application has
 	case room < float64(a.spent.Indexed): // slow down, so that the rest lasts as long again
 		return last.Add(time.Duration(float64(last.Sub(first)) / jobs))
 	}
@@ -165,7 +166,14 @@ func (p *planner) urgent(c *health.Coverage, data int64) bool {
 	if c == nil || p.report.Rows <= 0 {
 		return false
 	}
-	share := float64(c.UncoveredRows) / float64(p.report.Rows)
+	share := p.unindexedShare(c)
 	limit := p.Rule.RowLimit(p.report.Rows)
 	return limit > 0 && c.UncoveredRows >= limit || share >= health.UncoveredShare && share*float64(data) >= slowScan
+}
+
+func (p *planner) unindexedShare(c *health.Coverage) float64 {
+	if c == nil || p.report.Rows <= 0 {
+		return 0
+	}
+	return float64(c.UncoveredRows) / float64(p.report.Rows)
 }
