@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 type segment struct {
-	rows  int64
-	bytes float64
+	rows   int64
+	weight float64
+	full   bool
 }
 
 // SegmentsToMerge predicts how many of an index's newest segments an optimize merges, although no row is new.
@@ -25,10 +27,10 @@ func SegmentsToMerge(d *lance.Dataset, index string, floor int64) int {
 		rows += s.rows
 	}
 	large := func(s *segment) bool {
-		if eagerness*s.bytes < float64(floor) || s.bytes < float64(floor) && s != largest && s.rows < eagerness*(rows-s.rows) {
+		if eagerness*s.weight < float64(floor) || s.weight < float64(floor) && s != largest && s.rows < eagerness*(rows-s.rows) {
 			return false
 		}
-		return s.bytes >= fullSegment && !math.IsInf(s.bytes, 1) || leastGrowth*float64(s.rows) >= float64(rows)
+		return s.full || leastGrowth*float64(s.rows) >= float64(rows)
 	}
 	for tail := segments; len(tail) > 1; tail = tail[1:] {
 		if !slices.ContainsFunc(tail, large) {
@@ -44,7 +46,7 @@ func segmentsOf(d *lance.Dataset, index string) (segments []*segment) {
 		if x.Name != index || x.Covers == nil {
 			continue
 		}
-		s := &segment{bytes: bytesOf(x)}
+		s := &segment{weight: weightOf(x), full: x.Bytes >= fullSegment}
 		for _, f := range d.Fragments {
 			if x.Covers.Contains(f.ID) {
 				s.rows += f.Rows - f.Deleted
@@ -55,10 +57,13 @@ func segmentsOf(d *lance.Dataset, index string) (segments []*segment) {
 	return segments
 }
 
-// bytesOf takes a segment whose size an old writer has dropped for larger than any floor.
-func bytesOf(x lance.Index) float64 {
+// weightOf returns the bytes that a segment counts against the floor. One whose size an old writer has dropped exceeds any.
+func weightOf(x lance.Index) float64 {
 	if x.Bytes <= 0 {
 		return math.Inf(1)
+	}
+	if strings.Contains(string(x.Type), "HNSW") {
+		return graphCost * float64(x.Bytes)
 	}
 	return float64(x.Bytes)
 }

@@ -14,6 +14,7 @@ const (
 	leastGrowth         = 1.5
 	crowd               = SmallFragments / 2
 	smallRun            = 8
+	graphCost           = 16
 	eagerness           = 32
 
 	// HighestFloor is the size below which segments and fragments are merged eagerly, if the space budget allows.
@@ -141,7 +142,7 @@ func describe(d *lance.Dataset) []fragment {
 		for n, x := range d.Indexes {
 			if x.Covers != nil && x.Covers.Contains(f.ID) {
 				all[i].segments = append(all[i].segments, n)
-				all[i].weight = max(all[i].weight, bytesOf(x))
+				all[i].weight = max(all[i].weight, weightOf(x))
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func (p *planner) compact(builds []Chore) []Chore {
 	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Waits != waitsForSpace) {
 		return needed
 	}
-	if merge, due := p.mergeFragments(builds); due && p.isFree(merge) {
+	if merge, pays := p.mergeFragments(builds); pays && p.isFree(merge) && (len(needed) == 0 || merge.At < needed[0].At) {
 		return []Chore{merge}
 	}
 	return needed

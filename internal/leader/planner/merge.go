@@ -23,8 +23,8 @@ const (
 // rebasesSince is the first Lance whose open handles can delete rows after somebody else's compaction.
 var rebasesSince = readers.Lance(0, 39)
 
-// mergeFragments returns the compaction of the fragments below the floor, if it is due.
-func (p *planner) mergeFragments(builds []Chore) (c Chore, due bool) {
+// mergeFragments returns the compaction of the fragments below the floor, if there are enough.
+func (p *planner) mergeFragments(builds []Chore) (c Chore, pays bool) {
 	last := p.last(mutation.Compact)
 	c = Chore{Mutation: mutation.Compact, At: times.MillisOf(p.paced(last, mergePauses*p.interval()))}
 	if p.report.Deferred || last.After(p.Written) || p.reader.Before(rebasesSince) {
@@ -40,7 +40,7 @@ func (p *planner) mergeFragments(builds []Chore) (c Chore, due bool) {
 	c.Text = "merge small fragments"
 	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(next.Saves, "fragment"))
 	p.waitAfterLosses(&c)
-	return c, next.Saves > 0 && c.Due(p.Now)
+	return c, next.Saves > 0
 }
 
 // segmentsToMerge returns how many segments of an index without new rows are worth a job. A worker may be unable to merge

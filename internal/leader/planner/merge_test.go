@@ -54,6 +54,12 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 		"open handles would conflict": {func(in *Input) {
 			in.Rule.OldestReader, in.Rule.Never = readers.Lance(0, 22), []string{"CLEANUP", "OPTIMIZE"}
 		}, nil},
+		"graphs would be built again": {func(in *Input) {
+			for i := range in.Manifest.Indexes {
+				in.Manifest.Indexes[i].Type = indextype.IVFHNSWSQ
+				in.Manifest.Indexes[i].Bytes *= 2
+			}
+		}, nil},
 		"a worker has left them": {func(in *Input) {
 			at := times.MillisOf(in.Now.Add(-time.Minute))
 			in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Compact, At: at}}}
@@ -73,6 +79,17 @@ func TestMergesAreInThePlanWhileTheyCanBeDone(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q", name, got)
 		}
+	}
+}
+
+// The leader sets its timer by the plan, and an idle table gets no other.
+func TestAMergeIsPlannedDuringItsPause(t *testing.T) {
+	in := afterSmallWrites()
+	in.Manifest.Timestamp = in.Now.Add(-time.Minute)
+	last := in.Now.Add(-2 * time.Minute)
+	in.Record = &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Compact, At: times.MillisOf(last)}}}
+	if first := For(in).Tasks[0]; first.Mutation != mutation.Compact || first.At != times.MillisOf(last.Add(time.Hour)) {
+		t.Errorf("got %+v", first)
 	}
 }
 

@@ -159,7 +159,9 @@ class Chooser:
 
     def lack_of_memory(self, wanted: Candidate) -> Failure:
         """Say what the budget allows, and how much a better candidate would take."""
-        need = math.ceil(max(budget.LIBRARIES + self.memory(wanted), 2 * budget.current().memory) / budget.MB)
+        cached = max(2, COPIES / self.partitions(wanted)) * self.size(wanted)
+        room = min(self.memory(wanted), cached)
+        need = math.ceil(max(budget.LIBRARIES + room, 2 * budget.current().memory) / budget.MB)
         why = (
             f"no index that can be built in {budget.current().memory // budget.MB} MB reaches a recall of "
             f"{self.bar.target:g}{' under filters' * self.bar.binds_filters}, so none was built"

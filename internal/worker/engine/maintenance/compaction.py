@@ -383,10 +383,12 @@ def own_bases(table: Table, ds: LanceDataset) -> set[int]:
 
 def describe(ds: LanceDataset, blobs: Blobs, bases: set[int]) -> list[tiers.Fragment]:
     """Describe the fragments for tiers.py. Where an old writer noted no file sizes, rows stand in for bytes."""
-    covering: dict[int, dict[str, float]] = defaultdict(dict)  # the bytes of each segment
-    for segment in (s for d in ds.describe_indices() for s in d.segments):
-        for fragment in segment.fragment_ids:
-            covering[fragment][segment.uuid] = segment.size_bytes or math.inf
+    covering: dict[int, dict[str, float]] = defaultdict(dict)  # the weight of each segment
+    for index in ds.describe_indices():
+        cost = tiers.GRAPH_COST if "HNSW" in index.index_type else 1
+        for segment in index.segments:
+            for fragment in segment.fragment_ids:
+                covering[fragment][segment.uuid] = cost * (segment.size_bytes or math.inf)
     stored = metadata(ds).values()
     sized = all(file.file_size_bytes for f in stored for file in f.files)
     described = []

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 VECTOR_SEGMENTS_SINCE, SCALAR_SEGMENTS_SINCE = 3, 8
 IGNORES_STALE_VECTORS_SINCE = 7  # older ones return such rows twice, and find them by their old vectors
 SEGMENTED_SCALARS = {"BTree", "Bitmap", "LabelList", "Inverted", "NGram"}
-GRAPH_COST = 16  # times the CPU for each byte, since a merge builds a graph again
 
 os.environ.setdefault("LANCE_INCLUDE_VECTOR_CENTROIDS", "false")  # in index statistics
 
@@ -75,7 +74,7 @@ class Index:
             return tiers.segments_to_merge(self.segments, self.new_rows, floor)
         partitions = functools.cache(lambda: max(map(len, self.partition_sizes())))
         graph = "HNSW" in self.description.index_type
-        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // GRAPH_COST if graph else floor)]
+        counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // tiers.GRAPH_COST if graph else floor)]
         room = self.job.request.get("merge_room_bytes", math.inf)
         if not graph and tiers.pays_as_one(self.segments, self.new_rows, room) and partitions() <= ALWAYS_PROBED:
             counts.insert(0, len(self.segments))

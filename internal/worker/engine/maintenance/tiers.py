@@ -20,6 +20,7 @@ FULL_ROWS, FULL_BYTES = 500_000, 256_000_000
 FULL_SEGMENT = 1_000_000_000  # bytes; it is merged only for the limit on segments
 LEAST_GROWTH = 1.5  # of a merge over its largest part
 FLOOR = 16_000_000  # bytes, unless the master names less
+GRAPH_COST = 16  # times that a byte of HNSW counts against the floor, since each rewrite builds the graph again
 SMALL_RUN = 8  # fragments below the floor, from which they are merged
 EAGERNESS = 32  # a segment below the floor is rewritten for this many times fewer rows than it has
 # With several segments, Lance tests each row that a query probes against its segment's fragments. From so many rows on,
