@@ -4,7 +4,7 @@ Both merge in tiers: neighbours are rewritten once that makes the largest of the
 which the master takes from the table's space budget, they merge sooner. A segment costs a query as much as twenty
 fragments, so segments merge with each optimize, and fragments once several have gathered.
 
-The master predicts this in internal/lance/health. testdata/tiers.json holds both to the same answers.
+The master predicts this in internal/lance/health. tiers.json and segments.json in testdata hold both to one answer.
 """
 
 from __future__ import annotations

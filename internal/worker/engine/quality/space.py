@@ -141,7 +141,7 @@ class Space:
         return found
 
     def subtract(self, group: Sequence[tuple[Vector, Collection[int]]]) -> list[dict[int, float]]:
-        """Do what compare does, in NumPy and ten times as fast. Other types than float32 would round differently."""
+        """Do what compare does, but faster, in NumPy. Other types than float32 would round differently."""
         import numpy as np  # noqa: PLC0415
 
         table = self.read(row for _, rows in group for row in rows)

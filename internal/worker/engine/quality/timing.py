@@ -17,6 +17,7 @@ from engine.quality import columns
 Scan = Callable[[], LanceScanner]
 
 LEAST_RUNS, SETTLING = 3, 4  # runs
+HURRIED = 2  # runs; the first alone has cold caches, and would overstate what an index gains
 PATIENCE = 800  # milliseconds, after which a query is not repeated further
 
 
@@ -42,7 +43,7 @@ def warm(scans: Iterable[Scan]) -> float:
 def settled(scan: Scan, hurried: bool = False) -> float:
     """Time a query without an index, as the best of some runs."""
     times: list[float] = []
-    while len(times) < (1 if hurried else SETTLING) and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
+    while len(times) < (HURRIED if hurried else SETTLING) and (len(times) < LEAST_RUNS or sum(times) < PATIENCE):
         with budget.ordinary_heap():
             times.append(run(scan))
     return min(times)
