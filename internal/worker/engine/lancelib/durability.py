@@ -34,6 +34,7 @@ THREADS = 16  # the kernel merges their cache flushes
 FILES_PER_THREAD = 50
 WRITE, WRITE_AND_WAIT = 2, 7  # flags of sync_file_range(2)
 UNSUPPORTED = (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS)
+VERSIONS = "/_versions"
 
 Stamp = tuple[int, int]  # inode and ctime
 
@@ -75,7 +76,7 @@ class Syncer:
     def __init__(self, table: Path) -> None:
         self._table = table
         self._roots = {table}
-        self._known: dict[Path, Folder] = {}
+        self._known: dict[str, Folder] = {}
         self._delay = longest_delay()
         self._lock = threading.Lock()
         self._failure: OSError | None = None  # the kernel reports a lost write only once
@@ -108,15 +109,14 @@ class Syncer:
     def following(self) -> Iterator[None]:
         """Sync in the background after each commit, whoever makes it."""
         done = threading.Event()
+        versions = f"{self._table}{VERSIONS}"
 
         def follow() -> None:
-            seen = None
             while not done.wait(POLL):
                 began = time.monotonic()
                 with contextlib.suppress(OSError):  # the job's own next sync reports it
-                    stamp = stamp_of((self._table / "_versions").stat())
-                    if stamp != seen:
-                        seen = stamp
+                    found = status(versions)
+                    if found and stamp_of(found) != self._known.get(versions, Folder()).stamp:
                         self.sync()
                 done.wait(time.monotonic() - began)  # leaves half of the time to a busy application
 
@@ -130,26 +130,26 @@ class Syncer:
 
 
 class Changes:
-    """The files and folders that may not be on disk yet."""
+    """The files and folders that may not be on disk yet. Paths are text, since a Path costs more than a stat call."""
 
-    def __init__(self, known: dict[Path, Folder], delay: float) -> None:
-        self.files: list[Path] = []
-        self.folders: dict[Path, Folder] = {}  # all of them, as they are once this is synced
+    def __init__(self, known: dict[str, Folder], delay: float) -> None:
+        self.files: list[str] = []
+        self.folders: dict[str, Folder] = {}  # all of them, as they are once this is synced
         self._known = known
-        self._changed: list[Path] = []
+        self._changed: list[str] = []
         self._visited: set[tuple[int, int]] = set()  # links may lead in circles
         self._now = time.time()
         self._horizon = self._now - delay
 
     def collect(self, root: Path) -> None:
-        self._walk(root)
-        if root not in self._known:  # the table itself may be new
-            self._changed += [parent for parent in root.parents if self._recent(status(parent))]
+        self._walk(str(root))
+        if str(root) not in self._known:  # the table itself may be new
+            self._changed += [str(parent) for parent in root.parents if self._recent(status(parent))]
 
     def _recent(self, found: os.stat_result | None) -> bool:
         return found is not None and found.st_ctime >= self._horizon  # unlike mtime, a copy cannot backdate it
 
-    def _walk(self, path: Path) -> None:
+    def _walk(self, path: str) -> None:
         found = status(path)
         if not found or (found.st_dev, found.st_ino) in self._visited:
             return
@@ -160,9 +160,9 @@ class Changes:
                 folder = self._list(path, found, folder)
         self.folders[path] = folder
         for name in folder.folders:
-            self._walk(path / name)
+            self._walk(f"{path}/{name}")
 
-    def _list(self, path: Path, found: os.stat_result, before: Folder) -> Folder:
+    def _list(self, path: str, found: os.stat_result, before: Folder) -> Folder:
         """Note what is new in a folder. Lance replaces only JSON files: tags, branches and the version hint."""
         with os.scandir(path) as listing:
             entries = list(listing)
@@ -178,7 +178,7 @@ class Changes:
             if (name not in before.files or name.endswith(".json")) and not unfinished(name):
                 file = status(f"{path}/{name}")
                 if file and stat.S_ISREG(file.st_mode) and self._recent(file):
-                    self.files.append(path / name)
+                    self.files.append(f"{path}/{name}")
         return after
 
     def sync(self) -> None:
@@ -187,8 +187,8 @@ class Changes:
             each(self.files, lambda fd: write_back(fd, WRITE))
             each(self.files, lambda fd: write_back(fd, WRITE_AND_WAIT))
         for manifests in (False, True):
-            each([file for file in self.files if (file.parent.name == "_versions") == manifests], os.fsync)
-            each([folder for folder in self._changed if (folder.name == "_versions") == manifests], os.fsync)
+            each([file for file in self.files if file.rpartition("/")[0].endswith(VERSIONS) == manifests], os.fsync)
+            each([folder for folder in self._changed if folder.endswith(VERSIONS) == manifests], os.fsync)
         if sys.platform == "darwin":  # its fsync leaves the data in the drive's cache
             each(self._changed[:1], lambda fd: fcntl.fcntl(fd, fcntl.F_FULLFSYNC))
 
@@ -222,7 +222,7 @@ def stamp_of(found: os.stat_result) -> Stamp:
 
 
 @contextlib.contextmanager
-def opened(path: Path) -> Iterator[int]:
+def opened(path: Path | str) -> Iterator[int]:
     fd = os.open(path, os.O_RDONLY)
     try:
         yield fd
@@ -230,10 +230,10 @@ def opened(path: Path) -> Iterator[int]:
         os.close(fd)
 
 
-def each(paths: list[Path], call: Callable[[int], object]) -> None:
+def each(paths: list[str], call: Callable[[int], object]) -> None:
     """Make a system call on files. One that was deleted meanwhile, or that this user may not read, is left out."""
 
-    def work(part: list[Path]) -> None:
+    def work(part: list[str]) -> None:
         for path in part:
             try:
                 with opened(path) as fd:

@@ -111,7 +111,7 @@ class Watch:
 
 def writing(but: Iterable[int] = ()) -> dict[Inode, int]:
     """Find the files that this process has open for writing, and a descriptor of each."""
-    descriptors = {int(entry.name) for entry in Path("/dev/fd").iterdir()}.difference(but)
+    descriptors = set(map(int, os.listdir("/dev/fd"))).difference(but)  # noqa: PTH208 - Paths would double each poll
     return {file: fd for fd in descriptors if (file := writable(fd))}
 
 
