@@ -206,6 +206,7 @@ class Run:
         return {
             "defer_index_remap": False,
             "compaction_mode": "try_binary_copy" if copying.pays(self.job.table, ds, fragments) else "reencode",
+            "max_bytes_per_file": 2 * tiers.FULL_BYTES,
             "batch_size": budget.current().rows(self.row_bytes(ds, fragments)),
             "io_buffer_size": budget.current().read_ahead,
             "data_cache_bytes": budget.current().write_buffer(sum(map(len, map(leaves, ds.lance_schema.fields())))),
