@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -96,6 +97,17 @@ func (q Quality) Newest() *Sample {
 
 // Built reports whether a job has built the index.
 func (q Quality) Built() bool { return q.Set != "" }
+
+// Partitions returns how many the index was built with; 0 is not known.
+func (q Quality) Partitions() int {
+	for setting := range strings.FieldsSeq(q.Set) {
+		if value, found := strings.CutPrefix(setting, "num_partitions="); found {
+			count, _ := strconv.Atoi(value)
+			return count
+		}
+	}
+	return 0
+}
 
 // Builds returns the samples of the builds since a time. The newest is among them also when checks have displaced it from
 // the history.

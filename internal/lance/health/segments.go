@@ -41,6 +41,20 @@ func SegmentsToMerge(d *lance.Dataset, index string, floor int64) int {
 	return 0
 }
 
+// PaysAsOne predicts whether an optimize merges all segments of an idle table's index, since each query probes all of its rows.
+func PaysAsOne(d *lance.Dataset, x IndexHealth, partitions int, room float64) bool {
+	if partitions < 1 || partitions > alwaysProbed || strings.Contains(string(x.Type), "HNSW") {
+		return false
+	}
+	var rows int64
+	var size float64
+	for _, s := range segmentsOf(d, x.Name) {
+		rows += s.rows
+		size += s.weight
+	}
+	return rows >= manyProbed && size <= min(room, fullSegment)
+}
+
 func segmentsOf(d *lance.Dataset, index string) (segments []*segment) {
 	for _, x := range d.Indexes {
 		if x.Name != index || x.Covers == nil {

@@ -54,7 +54,7 @@ func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) 
 	case strings.HasSuffix(string(kind), "FLAT") && (grown || codesUntried) && p.mayCompress(st) &&
 		estimate.ScanCost(indextype.IVFFlat, dimension, rows) >= uncompressedCost:
 		return fmt.Sprintf("is as large as %d vectors now; a compressed one estimates its distances", rows)
-	case grown && len(q.Filters) == 0 && slices.Contains(strings.Fields(st.Quality.Set), "num_partitions=1") &&
+	case grown && len(q.Filters) == 0 && st.Quality.Partitions() == 1 &&
 		rows >= onePartitionRows && estimate.ScanCost(kind, dimension, rows) >= onePartitionCost:
 		return fmt.Sprintf("has one partition, so each query goes through %d rows now", rows)
 	}

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -18,6 +19,8 @@ const (
 	mergePauses = 6
 	// fragmentsShare of the room for merges is the most that one of fragments takes, since segments gain more from it.
 	fragmentsShare = 1.0 / 3
+	// idleAfter so long without a write, a table is likely to keep what a merge of a whole index gains. Any write ends that.
+	idleAfter = 24 * time.Hour
 )
 
 // rebasesSince is the first Lance whose open handles can delete rows after somebody else's compaction.
@@ -41,6 +44,25 @@ func (p *planner) mergeFragments(builds []Chore) (c Chore, pays bool) {
 	c.Reason = fmt.Sprintf("queries would read %s fewer", counted(next.Saves, "fragment"))
 	p.waitAfterLosses(&c)
 	return c, next.Saves > 0
+}
+
+// mergeSegments returns the optimize of an index without new rows, if it has segments that are worth one.
+func (p *planner) mergeSegments(x health.IndexHealth) (c Chore, pays bool) {
+	c = Chore{Mutation: mutation.Optimize, Index: x.Name, At: times.MillisOf(p.Now), Reason: "each segment of an index slows its queries down"}
+	c.routine = job.Routine{MergeFloor: p.floor, MergeOnly: true}
+	count := p.segmentsToMerge(x)
+	idle := p.appWrote().Add(idleAfter)
+	if (count == 0 || !idle.After(p.Now)) && p.index(x.Name).OptimizedAt.Time().Before(idle) && p.paysAsOne(x) {
+		count = x.Segments
+		c.notBefore(idle, "it pays only after a day without writes")
+		c.routine.MergeRoom = int64(p.roomToMerge())
+	}
+	c.Text = fmt.Sprintf("merge %d segments of %s", count, x.Name)
+	return c, count > 0
+}
+
+func (p *planner) paysAsOne(x health.IndexHealth) bool {
+	return x.Segments > 1 && p.floor > 0 && health.PaysAsOne(p.Manifest, x, p.index(x.Name).Quality.Partitions(), p.roomToMerge())
 }
 
 // segmentsToMerge returns how many segments of an index without new rows are worth a job. A worker may be unable to merge

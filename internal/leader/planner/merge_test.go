@@ -93,6 +93,32 @@ func TestAMergeIsPlannedDuringItsPause(t *testing.T) {
 	}
 }
 
+func TestAnIndexThatIsProbedWholeIsMergedOnceItsTableIsIdle(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Input)
+		merged bool
+	}{
+		"one partition":        {func(*Input) {}, true},
+		"many partitions":      {func(in *Input) { in.Status.Indexes[0].Quality.Set = "num_partitions=12" }, false},
+		"few rows":             {func(in *Input) { in.Manifest.Fragments[0].Rows = 30_000 }, false},
+		"the budget is spent":  {func(in *Input) { spend(in, 65e6) }, false},
+		"a worker has left it": {func(in *Input) { in.Status.Indexes[0].OptimizedAt = times.MillisOf(in.Now.Add(idleAfter)) }, false},
+	} {
+		in := afterSmallWrites()
+		in.Manifest.Fragments = []lance.Fragment{{Rows: 100_000, Bytes: 45e6}, in.Manifest.Fragments[1]}
+		in.Manifest.Indexes = in.Manifest.Indexes[:2]
+		in.Status.Indexes = []job.IndexStatus{{Name: "x", Column: "id", Quality: job.Quality{Set: "metric=l2 num_partitions=1"}}}
+		in.CatchUp = in.Now
+		c.change(&in)
+		merged := slices.ContainsFunc(For(in).Tasks, func(task Chore) bool {
+			return task.routine.MergeOnly && task.routine.MergeRoom > 0 && task.At == times.MillisOf(in.Manifest.Timestamp.Add(idleAfter))
+		})
+		if merged != c.merged {
+			t.Errorf("%s: got %+v", name, For(in).Tasks)
+		}
+	}
+}
+
 func TestALargeRewriteForFewDeletesComesLast(t *testing.T) {
 	for _, c := range []struct {
 		deleted, spent int64

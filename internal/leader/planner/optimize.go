@@ -83,12 +83,7 @@ func (p *planner) optimizeOf(x health.IndexHealth) (c Chore, needed bool) {
 	case x.Coverage != nil && x.Coverage.Fragments > 0 && x.Segments > health.Segments:
 		c.Text, c.Reason = fmt.Sprintf("merge the %d segments of %s", x.Segments, x.Name), p.excess(x)
 	default:
-		count := p.segmentsToMerge(x)
-		if count == 0 {
-			return c, false
-		}
-		c.Text, c.Reason = fmt.Sprintf("merge %d segments of %s", count, x.Name), "each segment of an index slows its queries down"
-		c.routine.MergeOnly = true
+		return p.mergeSegments(x)
 	}
 	if at.After(p.Now) && p.catchesUp(st) {
 		at, c.Reason = p.Now, "a run indexes all new rows"

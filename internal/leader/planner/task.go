@@ -135,6 +135,7 @@ func Candidates(tasks []Chore, now time.Time) []Chore {
 			first, all.routine = i, c.routine
 		}
 		all.routine.MergeOnly = all.routine.MergeOnly && c.routine.MergeOnly
+		all.routine.MergeRoom = max(all.routine.MergeRoom, c.routine.MergeRoom)
 	}
 	if len(reasons) < 2 {
 		return due

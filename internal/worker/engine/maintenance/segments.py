@@ -76,7 +76,8 @@ class Index:
         graph = "HNSW" in self.description.index_type
         counts = [tiers.segments_to_merge(self.segments, self.new_rows, floor // tiers.GRAPH_COST if graph else floor)]
         room = self.job.request.get("merge_room_bytes", math.inf)
-        if not graph and tiers.pays_as_one(self.segments, self.new_rows, room) and partitions() <= ALWAYS_PROBED:
+        idle = self.job.request.get("merge_only", False) and not self.new_rows  # only then does such a job get room
+        if not graph and tiers.pays_as_one(self.segments, self.new_rows, room, idle) and partitions() <= ALWAYS_PROBED:
             counts.insert(0, len(self.segments))
         for count in counts:
             held = COPIES * sum(s.size for s in self.segments[len(self.segments) - count :])

@@ -163,11 +163,11 @@ def worthwhile_tail(segments: list[Segment], new_rows: int, floor: int) -> int:
     return 0
 
 
-def pays_as_one(segments: list[Segment], new_rows: int, room: float) -> bool:
+def pays_as_one(segments: list[Segment], new_rows: int, room: float, idle: bool) -> bool:
     """Say whether to merge all of an index whose queries probe every row. `room` is what merges may still write."""
     largest = max(segments, key=lambda s: s.rows)
     rows = new_rows + sum(s.rows for s in segments)
-    if largest.rows < MANY_PROBED / GROWTH_IF_PROBED or rows < GROWTH_IF_PROBED * largest.rows:
+    if not largest.rows or rows < max(MANY_PROBED, 0 if idle else GROWTH_IF_PROBED * largest.rows):
         return False
     return 0 < largest.size * rows / largest.rows <= min(room, FULL_SEGMENT)
 

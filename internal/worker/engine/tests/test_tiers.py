@@ -12,6 +12,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pytest
 
+from engine import budget
 from engine.maintenance import tiers
 from engine.outcome import Outcome
 from engine.tests.conftest import ROWS, rows
@@ -51,8 +52,22 @@ def test_a_compaction_leaves_fragments_at_which_a_build_can_resume(uri, monkeypa
     for _ in range(6):
         lance.write_dataset(rows(200), uri, mode="append")
     size = lance.dataset(uri).get_fragments()[0].data_files()[0].file_size_bytes
-    monkeypatch.setattr(tiers, "FULL_BYTES", 2.5 * size)
+    monkeypatch.setattr(tiers, "FULL_BYTES", 5 * size // 2)
     assert keep(uri, "COMPACT")["message"] == "rewrote 9 fragments into 3"
+
+
+@pytest.mark.parametrize(("fragments", "every", "stable"), [(1, 4, False), (1, 4, True), (4, 100, False)])
+def test_dropping_deleted_rows_writes_no_huge_fragment(tmp_path, monkeypatch, fragments, every, stable):
+    monkeypatch.setenv(budget.VARIABLE, f"{400 * budget.MB} 1 0")
+    monkeypatch.setattr(tiers, "FULL_BYTES", 5_000_000)
+    table = pa.table({"id": range(6000), "value": [random.Random(i).randbytes(10_000) for i in range(6000)]})
+    ds = lance.write_dataset(table, tmp_path, max_rows_per_file=6000 // fragments, enable_stable_row_ids=stable)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete(f"id % {every} = 0")
+    assert keep(ds.uri, "COMPACT", reclaim=True)["outcome"] == Outcome.DONE
+    after = lance.dataset(tmp_path)
+    assert max(f.data_files()[0].file_size_bytes for f in after.get_fragments()) < 20_000_000  # it ends after a page
+    assert after.to_table(filter="id >= 0").sort_by("id") == ds.to_table()
 
 
 @pytest.mark.parametrize("spread", [0.5, 1, 2, 4])
@@ -80,16 +95,18 @@ def test_segments_stay_few_and_are_rarely_rewritten(overhead, floor, most, rewri
 
 
 @pytest.mark.parametrize(
-    ("partitions", "new", "room", "left"),
-    [(1, 400, 10**6, 1), (1, 400, 1000, 2), (1, 200, 10**6, 2), (8, 400, 10**6, 2)],
+    ("partitions", "new", "room", "left", "idle"),
+    [(1, 400, 10**6, 1, 1), (1, 400, 1000, 2, 2), (1, 200, 10**6, 2, 1), (8, 400, 10**6, 2, 2)],
 )
-def test_an_index_whose_queries_probe_many_rows_stays_one_segment(tmp_path, monkeypatch, partitions, new, room, left):
+def test_an_index_that_is_probed_whole_stays_one_segment(tmp_path, monkeypatch, partitions, new, room, left, idle):
     monkeypatch.setattr(tiers, "MANY_PROBED", 1000)
     ds = lance.write_dataset(rows(3000), tmp_path)
     ds.create_index("vector", "IVF_FLAT", name="idx", num_partitions=partitions)
     lance.write_dataset(rows(new, 3000), ds.uri, mode="append")
     keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room)
     assert len(segments(ds.uri)["idx"]) == left
+    keep(ds.uri, "OPTIMIZE", oldest_reader="15.0.0", merge_floor_bytes=1, merge_room_bytes=room, merge_only=True)
+    assert len(segments(ds.uri)["idx"]) == idle
 
 
 def test_ten_small_segments_become_one_beside_the_first(tmp_path):
