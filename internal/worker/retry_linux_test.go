@@ -47,6 +47,27 @@ esac`)
 	}
 }
 
+// The master then looks for a worker with more.
+func TestAJobThatWouldNotFitReportsItsMemory(t *testing.T) {
+	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `echo '{"event": "result", "outcome": "failed", "starved": true}'`)
+	if r := w.perform(tk); r.GetMemoryBytes() != 80<<20 {
+		t.Errorf("got %v", r)
+	}
+}
+
+func TestLaterProcessesGetTheBytecodeOfTheSelfTest(t *testing.T) {
+	w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `
+cache=engine/quality/__pycache__
+case $* in *--compile) mkdir $cache; echo done >$cache/exam.pyc ;; esac
+echo '{"event": "result", "outcome": "'$(cat $cache/exam.pyc)'"}'; read never`)
+	if _, err := w.selftest(tk.life); err != nil {
+		t.Fatal(err)
+	}
+	if r := w.perform(tk); r.GetOutcome() != "done" {
+		t.Errorf("got %v", r)
+	}
+}
+
 func TestOnlyACancelledBuildLosesItsCheckpoint(t *testing.T) {
 	for why, kept := range map[error]bool{errAbandoned: false, errCancelled: true, errStopped: true, errDeadline: true} {
 		w, tk := scriptedEngine(t, shared.TLanceIndexMutationType_CREATE, `

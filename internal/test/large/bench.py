@@ -59,11 +59,18 @@ class Bench:
         """A build either fits the budget, or says beforehand what would."""
         tables.blends(self.table, rows, self.options.tokens)
         with self.master(*self.budget) as client:
-            create = (*client, "index", "create", self.table, "vector", "--metric", "cosine", "--wait")
-            ours = measure(*create, check=False)
+            create = (*client, "index", "create", self.table, "vector", "--metric", "cosine")
+            estimate = json.loads(measure(*create, "--dry-run").output)["estimate"]
+            ours = measure(*create, "--wait", check=False)
         show("build hard vectors", {}, ours)
         answer = json.loads(ours.output)
-        print(f"  {answer.get('job', answer)['result']['message']}")
+        job = answer.get("job", answer)
+        print(f"  {job['result']['message']}")
+        if job["state"] == "COMMITTED":
+            show_index("built", index_of(ours))
+            show_estimate(estimate, ours)
+        elif "or ask for --recall" not in job["result"]["message"]:
+            raise SystemExit("the build has neither fitted its budget, nor named a recall that would")
 
     def later(self, rows: int) -> None:
         if self.wanted("verify"):
@@ -111,13 +118,8 @@ class Bench:
                 others["bare pylance"] = measure(sys.executable, "-c", BARE, twin, column, built["type"], settings)
         show(f"build {column}", others, ours)
         for name, index in {"built": built, **indexes}.items():
-            recall = f", recall {index['recall']:.3f}" if "recall" in index else ""
-            print(f"  {name}: {index['type']} {settings_of(index)}{recall}, tested in {index['verify_seconds']:.0f} s")
-        print(
-            f"  --dry-run said {estimate['cpu_seconds'] / ours.cpu:.2f}x the CPU time, "
-            f"{estimate['memory_bytes'] / ours.memory:.2f}x the memory, and "
-            f"{estimate['bytes'] / built['bytes']:.2f}x the size of {built['bytes'] / 1e6:,.0f} MB"
-        )
+            show_index(name, index)
+        show_estimate(estimate, ours)
 
     @contextlib.contextmanager
     def twin(self) -> Iterator[Path]:
@@ -166,6 +168,20 @@ def show(work: str, others: dict[str, Usage], ours: Usage) -> None:
             f"{work:20}{name:20}{usage.seconds:8.1f} s{usage.cpu:8.1f} s CPU{usage.memory / 1e6:8,.0f} MB peak"
             f"{usage.written / 1e6:8,.0f} MB written{ratio}"
         )
+
+
+def show_index(name: str, index: dict[str, Any]) -> None:
+    recall = f", recall {index['recall']:.3f}" if "recall" in index else ""
+    print(f"  {name}: {index['type']} {settings_of(index)}{recall}, tested in {index['verify_seconds']:.0f} s")
+
+
+def show_estimate(estimate: dict[str, Any], build: Usage) -> None:
+    size = index_of(build)["bytes"]
+    print(
+        f"  --dry-run said {estimate['cpu_seconds'] / build.cpu:.2f}x the CPU time, "
+        f"{estimate['memory_bytes'] / build.memory:.2f}x the memory, and "
+        f"{estimate['bytes'] / size:.2f}x the size of {size / 1e6:,.0f} MB"
+    )
 
 
 def main() -> None:

@@ -78,6 +78,16 @@ def test_large_pages_are_indexed_from_copies_and_tested_in_ranges(uri, monkeypat
     assert (copy.call_count, after.version, after.base_paths()) == (3, ds.version + 1, {})
 
 
+@pytest.mark.parametrize(("usual", "window"), [(budget.PARTITION, "9"), (1000, "1")])
+def test_a_merge_of_parts_reads_large_partitions_one_at_a_time(uri, monkeypatch, usual, window):
+    monkeypatch.setattr(budget, "PARTITION", usual)
+    monkeypatch.setattr(parts, "PART", 1000)
+    monkeypatch.setattr(parts, "ROWS", 0)
+    with mock.patch.dict(os.environ, {budget.MERGE_WINDOW: "9"}):
+        end = run(request(uri, column="vector", kind="IVF_FLAT"))
+        assert (end["outcome"], os.environ[budget.MERGE_WINDOW]) == (Outcome.DONE, window)
+
+
 def test_a_smaller_training_sample_is_reported_and_not_inherited(uri, monkeypatch):
     monkeypatch.setattr(Budget, "sample", 4 * 20 * 8 * 4)
     asked = request(uri, column="vector", kind="IVF_FLAT", properties_json='{"num_partitions": 4}')
