@@ -77,6 +77,9 @@ class Chooser:
         else:
             yield from self.search((c for c in unpruned if self.affordable(c, allowed[0])), filters=True)
             yield from self.search(filter(self.promising, fitting), filters=False)
+            if not self.recalls:  # none is promising, but the user is to hear what the best one reaches
+                ranked = sorted(fitting, key=lambda c: (c.partition, c.finest_code, c.bits))
+                yield from self.search(ranked[-1:], filters=False)
         too_large = [c for c in wanted if self.exceeds_budget(c)]
         if too_large and not self.offered and max(self.recalls.values(), default=0) < self.bar.target:
             raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))

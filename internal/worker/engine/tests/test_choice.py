@@ -85,7 +85,10 @@ def test_the_largest_partitions_that_fit_are_chosen(crowded):
     assert (chooser.exceeds_budget(offered), offered.partition > 100_000) == (False, True)
 
 
-def test_nothing_is_built_if_nothing_that_fits_reaches_the_target(crowded):
+@pytest.mark.parametrize("promising", [True, False])
+def test_nothing_is_built_if_nothing_that_fits_reaches_the_target(crowded, monkeypatch, promising):
+    if not promising:
+        monkeypatch.setattr(choice.Chooser, "promising", lambda *_: False)
     with pytest.raises(
         LackOfMemory, match=r"in 400 MB .* with 0.90; raise --job-memory to \d+, or ask for --recall 0.88"
     ):
