@@ -43,6 +43,13 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, reas
 	return "the table has outgrown it", fmt.Sprintf("the index was chosen for %d rows, and %s", cmp.Or(st.Quality.ChosenRows, st.TrainedRows), drawback)
 }
 
+// staysExact reports whether a worker would choose the same exact index again, which has nothing to train.
+func (p *planner) staysExact(st job.IndexStatus) bool {
+	q := st.Quality
+	exact := q.Goal.Choose && q.Baseline.Type == string(indextype.IVFFlat) && q.Partitions() == 1
+	return exact && (p.report.Rows <= estimate.LosslessRows || p.quality(st.Name).Target == 1)
+}
+
 // drawback says what makes an index costly at the table's size, or nothing. Filter columns may need a single partition at any size.
 func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) string {
 	kind, rows := indextype.Type(st.Quality.Baseline.Type), p.report.Rows

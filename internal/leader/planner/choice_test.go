@@ -26,11 +26,13 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 		target        float64
 		recall        float64
 		reader        readers.LanceVersion
-		again         bool
+		slowed, again bool
 	}{
 		"a small table stays exact":           {kind: indextype.IVFFlat, set: one, trained: 300, rows: 10_000},
+		"however slow its queries get":        {kind: indextype.IVFFlat, set: one, trained: 300, rows: 10_000, slowed: true},
+		"slow partitions are trained again":   {kind: indextype.IVFRQ, set: many, trained: 400_000, rows: 4_000_000, slowed: true, again: true},
 		"a larger one gets codes":             {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 11_000, again: true},
-		"unless it is to be exact":            {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, target: 1},
+		"unless it is to be exact":            {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, target: 1, slowed: true},
 		"or a person has named the type":      {kind: indextype.IVFFlat, set: one, trained: 9000, rows: 900_000, named: true},
 		"or its reader doubles their scores":  {kind: indextype.IVFFlat, set: one + " metric=cosine", trained: 9000, rows: 50_000, reader: readers.Lance(12, 0)},
 		"codes were tried, and fell short":    {kind: indextype.IVFHNSWFlat, set: one, trained: 100_000, rows: 190_000},
@@ -48,7 +50,11 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 		if checked.Built, checked.Rows = false, c.rows; c.recall != 0 {
 			checked.Recall = &c.recall
 		}
-		quality := job.Quality{Goal: indextype.Goal{Choose: !c.named, Recall: c.target}, Set: c.set, Baseline: &built, History: []job.Sample{checked}}
+		if c.slowed {
+			built.QueryMillis, checked.QueryMillis = 3, 30
+			checked.At = times.MillisOf(now)
+		}
+		quality := job.Quality{Goal: indextype.Goal{Choose: !c.named, Recall: c.target}, Set: c.set, Baseline: &built, History: []job.Sample{checked, checked}}
 		if !c.legacy {
 			quality.ChosenRows = c.trained
 		}

@@ -72,7 +72,7 @@ func (p *planner) mostlyNew(st job.IndexStatus) (short, reason string) {
 // they count only once much of the table has changed.
 func (p *planner) slowSamples(st job.IndexStatus) (n int) {
 	first := st.Quality.Baseline
-	if first == nil || first.QueryMillis <= 0 || !p.changedMuch(st, first.Rows, first.AddedRows) {
+	if first == nil || first.QueryMillis <= 0 || p.staysExact(st) || !p.changedMuch(st, first.Rows, first.AddedRows) {
 		return 0
 	}
 	for _, s := range slices.Backward(st.Quality.History) {
