@@ -64,6 +64,7 @@ class Index:
             if len(self.segments) >= tiers.MAX_SEGMENTS:
                 self.merge(len(self.segments))
             self.optimize(None)
+            self.merge(self.worth_merging())  # without a split, Lance has only added a segment
         else:
             self.merge(self.worth_merging())
 
