@@ -109,14 +109,15 @@ class Syncer:
     def following(self) -> Iterator[None]:
         """Sync in the background after each commit, whoever makes it."""
         done = threading.Event()
-        versions = f"{self._table}{VERSIONS}"
 
         def follow() -> None:
+            seen = None  # from before a sync, whose last pass can list a new manifest and miss its data
             while not done.wait(POLL):
                 began = time.monotonic()
                 with contextlib.suppress(OSError):  # the job's own next sync reports it
-                    found = status(versions)
-                    if found and stamp_of(found) != self._known.get(versions, Folder()).stamp:
+                    stamp = stamp_of((self._table / "_versions").stat())
+                    if stamp != seen:
+                        seen = stamp
                         self.sync()
                 done.wait(time.monotonic() - began)  # leaves half of the time to a busy application
 
