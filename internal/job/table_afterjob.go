@@ -180,6 +180,9 @@ func (s *PlannerStatus) optimized(r *Record) {
 	}
 }
 
+// smallOptimize is how many bytes an optimize may write and count as usual at once.
+const smallOptimize = 1_000_000
+
 // charge notes what a job wrote in the place of other files, also if it failed halfway. A new index is no charge: somebody
 // asked for it.
 func (s *PlannerStatus) charge(r *Record) {
@@ -194,8 +197,8 @@ func (s *PlannerStatus) charge(r *Record) {
 	if r.Spec.Mutation == mutation.Optimize {
 		// The estimate grows slowly, since a large merge is rare. The forecast covers the indexes that had no work this time.
 		usual := min(c.Written, 2*cmp.Or(s.OptimizeBytes, c.Written))
-		if r.Spec.Routine.MergeFloor > 0 { // what it has merged was a choice
-			usual = max(c.Written-c.Replaced, 1)
+		if r.Spec.Routine.MergeFloor > 0 { // what it has merged was a choice, and a bulk append is rare, too
+			usual = min(max(c.Written-c.Replaced, 1), max(2*s.OptimizeBytes, smallOptimize))
 		}
 		if !r.WentWell() { // it may have stopped before the large indexes
 			usual = max(usual, s.OptimizeBytes)

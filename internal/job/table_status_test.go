@@ -60,6 +60,19 @@ func TestOnlyAFinishedOptimizeLowersTheEstimate(t *testing.T) {
 	}
 }
 
+// Room for two usual optimizes is kept from compaction, which would otherwise wait a whole retention after one import.
+func TestOnlyRepeatedBulkAppendsBecomeTheUsualOptimize(t *testing.T) {
+	r := ended(mutation.Optimize, 1, Result{Figures: Figures{{FigureBytesReplaced, 1e6}, {FigureBytesWritten, 7e6}}})
+	r.State = StateCommitted
+	r.Spec.Routine.MergeFloor = 1
+	s := &PlannerStatus{}
+	for i, want := range []int64{1e6, 2e6, 4e6, 6e6, 6e6} {
+		if s = s.After(r, time.Minute); s.OptimizeBytes != want {
+			t.Errorf("after %d jobs the estimate is %d, want %d", i+1, s.OptimizeBytes, want)
+		}
+	}
+}
+
 func TestACleanupCorrectsTheCutoffOfAWrongClock(t *testing.T) {
 	r := ended(mutation.Cleanup, 9000, Result{})
 	r.State, r.CreatedAt, r.Spec.OlderThan = StateCommitted, 8000, times.Duration(time.Second)
