@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -67,16 +66,16 @@ func (s semaphore) release() { <-s }
 // slots are what jobs wait for.
 type slots struct {
 	builds, short semaphore
-	cpus          semaphore // for short jobs on local disks, where further processes would only cost their start
+	cpus          *cpus     // for short jobs
 	large         semaphore // for the one short job that uses more than its share of memory
 }
 
 func newSlots(s sizes) slots {
-	return slots{builds: make(semaphore, s.builds), short: make(semaphore, s.short), cpus: make(semaphore, s.cpus), large: make(semaphore, 1)}
+	return slots{
+		builds: make(semaphore, s.builds), short: make(semaphore, s.short), large: make(semaphore, 1),
+		cpus: &cpus{turns: make(semaphore, s.cpus), read: readIdleTime},
+	}
 }
-
-// cpuTurn is how long a short job keeps the next one from starting. After that it is a slow one, and others may pass.
-const cpuTurn = 2 * time.Second
 
 // acquire waits until a task may run. It returns nil if the task was stopped first.
 func (s slots) acquire(t *task) (release func()) {
@@ -87,18 +86,23 @@ func (s slots) acquire(t *task) (release func()) {
 	if !own.acquire(t.life) {
 		return nil
 	}
-	if uri := t.dispatch.DatasetURI; !t.short() || strings.Contains(strings.TrimPrefix(uri, "file://"), "://") {
+	if !t.short() {
 		return own.release
 	}
-	if !s.cpus.acquire(t.life) {
+	releaseCPU := s.cpus.acquire(t.life, leastTurn(t.dispatch.DatasetURI))
+	if releaseCPU == nil {
 		own.release()
 		return nil
 	}
-	yield := sync.OnceFunc(s.cpus.release)
-	timer := time.AfterFunc(cpuTurn, yield)
 	return func() {
-		timer.Stop()
-		yield()
+		releaseCPU()
 		own.release()
 	}
+}
+
+func leastTurn(uri string) time.Duration {
+	if strings.Contains(strings.TrimPrefix(uri, "file://"), "://") {
+		return 0
+	}
+	return localTurn
 }

@@ -34,23 +34,38 @@ func TestSlotsFollowFromTheMachine(t *testing.T) {
 }
 
 func TestWhatAJobWaitsFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSlots(sizes{builds: 1, short: 4, cpus: 1})
-		for _, c := range []struct {
-			kind shared.TLanceIndexMutationType
-			uri  string
-			want time.Duration
-		}{
-			{shared.TLanceIndexMutationType_CREATE, "/table", 0},
-			{shared.TLanceIndexMutationType_OPTIMIZE, "/table", 0},
-			{shared.TLanceIndexMutationType_OPTIMIZE, "s3://bucket/table", 0},
-			{shared.TLanceIndexMutationType_OPTIMIZE, "file:///table", cpuTurn},
-		} {
+	const (
+		build, short  = shared.TLanceIndexMutationType_CREATE, shared.TLanceIndexMutationType_OPTIMIZE
+		local, remote = "file:///table", "s3://bucket/table"
+		long          = time.Hour
+	)
+	for name, c := range map[string]struct {
+		kind        shared.TLanceIndexMutationType // of the job before it, on the only CPU
+		uri         string
+		takes, busy time.Duration // how long that job runs, and how long the CPU is busy
+		want        time.Duration
+	}{
+		"a build":                       {build, local, long, long, 0},
+		"a job that waits for a store":  {short, remote, long, 0, idleWindow},
+		"a job that waits for the disk": {short, local, long, 0, localTurn + idleWindow},
+		"a job that computes at first":  {short, remote, long, 5 * time.Second, 5*time.Second + idleWindow},
+		"a job on a busy machine":       {short, remote, 5 * time.Second, long, 5 * time.Second},
+		"a slow job":                    {short, "/table", long, long, longestTurn},
+		"an unknown load, with a store": {short, remote, long, unknownLoad, 0},
+		"an unknown load, on the disk":  {short, local, long, unknownLoad, localTurn},
+	} {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			defer s.acquire(&task{life: t.Context(), dispatch: &backend.TLanceIndexJobDispatch{MutationType: c.kind, DatasetURI: c.uri}})()
-			if waited := time.Since(began); waited != c.want {
-				t.Errorf("%s of %s waited %s", c.kind, c.uri, waited)
+			s := newSlots(sizes{builds: 1, short: 4, cpus: 1})
+			s.cpus.read = busyFor(c.busy)
+			start := func(kind shared.TLanceIndexMutationType, uri string) (release func()) {
+				return s.acquire(&task{life: t.Context(), dispatch: &backend.TLanceIndexJobDispatch{MutationType: kind, DatasetURI: uri}})
 			}
-		}
-	})
+			defer time.AfterFunc(c.takes, start(c.kind, c.uri)).Stop()
+			defer start(short, remote)()
+			if waited := time.Since(began); waited != c.want {
+				t.Errorf("after %s, a short job waited %s, want %s", name, waited, c.want)
+			}
+		})
+	}
 }

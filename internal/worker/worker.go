@@ -175,7 +175,7 @@ func (w *Worker) describe(info *backend.TBackendInfo) {
 	if w.cfg.Ray {
 		*info.Engine += ", ray"
 	}
-	info.Slots, info.ShortSlots = new(int32(w.sizes.builds)), new(int32(w.sizes.short)) //nolint:gosec // at most maxSlots
+	info.Slots, info.ShortSlots = new(int32(w.sizes.builds)), new(int32(w.slots.cpus.offer(w.sizes.short))) //nolint:gosec // at most maxSlots
 	info.JobMemoryBytes, info.LocalFiles = w.jobMemory(), &w.cfg.LocalFiles
 	w.mu.Lock()
 	defer w.mu.Unlock()

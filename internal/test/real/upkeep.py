@@ -55,16 +55,18 @@ class User(threading.Thread):
     def __init__(self, uri: str, seed: str, stop: threading.Event) -> None:
         super().__init__()
         self.uri, self.dice, self.stop = uri, random.Random(f"{seed}{uri}"), stop
-        self.first, self.next, self.writes = 0, ROWS, 0
+        self.first, self.next = 0, ROWS
+        self.waits: list[int] = []  # milliseconds, of each write
         lance.write_dataset(rows(list(range(ROWS)), self.dice), uri)
 
     def run(self) -> None:
         while not self.stop.wait(self.dice.uniform(0, 2 * PAUSE)):
-            self.writes += 1
+            began = now()
             try:
                 self.write()
             except Exception as error:  # whatever it is, it is the trial's result
                 say(table=self.uri, failure=f"{type(error).__name__}: {error}")
+            self.waits.append(now() - began)
 
     def write(self) -> None:
         fresh = list(range(self.next, self.next + 20))
@@ -202,8 +204,11 @@ def main(root: str, tables: str, seed: str) -> None:
         say(table=watch.uri, disk=watch.disk())
         found = recall(lance.dataset(watch.uri), watch.dice)
         kept, new = kept + found[0], new + found[1]
+    waits = sorted(wait for user in users for wait in user.waits)
     say(
-        writes=sum(user.writes for user in users),
+        writes=len(waits),
+        median=waits[len(waits) // 2],
+        slowest=waits[-1],
         queries=queries,
         neighbours=len(users) * QUERIES * NEIGHBOURS,
         kept=kept,

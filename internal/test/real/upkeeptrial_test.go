@@ -51,6 +51,7 @@ type said struct {
 	Disk                  struct{ Live, Stored, Leftover int64 }
 
 	Writes, Queries, Neighbours, Kept, New int // at the end
+	Median, Slowest                        int // of the writes
 }
 
 // Tables stay fresh by themselves, whoever is killed. `make upkeep-trial MINUTES=3 SEED=7` runs this.
@@ -231,7 +232,8 @@ func (u *upkeepTrial) judge() {
 	}
 	const mb = 1e6
 	u.check(u.longest > 0, "rows were unindexed for at most %.0f s", u.longest.Seconds())
-	u.check(failures == 0 && end.Writes > 0, "%d writes, %d of them failed", end.Writes, failures)
+	u.check(failures == 0 && end.Writes > 0, "%d writes, %d of them failed; the median took %d ms, and the slowest %d ms",
+		end.Writes, failures, end.Median, end.Slowest)
 	u.check(float64(end.Kept) >= 0.98*float64(end.New) && end.New > 0, "recall %.3f; a new index has %.3f",
 		float64(end.Kept)/float64(end.Neighbours), float64(end.New)/float64(end.Neighbours))
 	u.check(wrong == 0 && end.Queries > 0, "%d queries, %d of them with wrong rows", end.Queries, wrong)
