@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 const unknownLoad = -1
@@ -37,14 +39,14 @@ func TestAnOverloadedWorkerLeavesItsQueueToTheLeader(t *testing.T) {
 			for range slots {
 				go func() {
 					defer machine.acquire(context.Background(), 0)()
-					<-time.After(c.takes)
+					await.Pass(c.takes)
 				}()
 			}
-			<-time.After(longWait + time.Second)
+			await.Pass(longWait + time.Second)
 			if got := machine.offer(slots); got != c.want {
 				t.Errorf("with %s it offers %d slots, want %d", name, got, c.want)
 			}
-			<-time.After(2 * busy)
+			await.Pass(2 * busy)
 			if got := machine.offer(slots); got != slots {
 				t.Errorf("after %s, an idle worker offers %d slots", name, got)
 			}

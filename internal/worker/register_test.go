@@ -18,6 +18,7 @@ import (
 func TestKeepRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &Worker{endpoint: new(endpoint.Endpoint), log: slog.New(slog.DiscardHandler), calls: make(chan struct{}, 1), stopping: t.Context()}
+		w.resize(Config{}.sizes(1, 0))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var asked atomic.Int32
