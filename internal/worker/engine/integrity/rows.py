@@ -102,8 +102,11 @@ class Rows:
         if later is None:
             return False
         for before, version in itertools.pairwise([base, *later]):
-            if is_placeholder(version.manifest) or transactions.kind(version.transaction()) in SAME_ROWS:
+            kind = transactions.kind(version.transaction())
+            if is_placeholder(version.manifest) or kind in SAME_ROWS:
                 continue
+            if kind == "Restore" or transactions.is_ours(version.manifest.transaction_file):
+                return False  # it has brought older rows back, and written none that a crash could destroy
             if not self.survey.damaged(row_files(version) - row_files(before)):
                 return False
         return True
