@@ -53,9 +53,14 @@ class Budget:
         return self.share(64 * self.threads, MB // 2, 16 * MB)
 
     @property
+    def partitions(self) -> int:
+        """Return the bytes for the partitions of a new index. A retry only halves them: recall depends on them."""
+        return self.room << self.retries
+
+    @property
     def sample(self) -> int:
-        """Return the bytes of vectors to train on. A retry shrinks them slowly, since the index depends on them."""
-        return (self.room << self.retries) // 4
+        """Return the bytes of vectors to train on, which likewise shrink slowly."""
+        return self.partitions // 4
 
     @property
     def cache(self) -> int:
@@ -96,6 +101,7 @@ class Budget:
             BATCH_SIZE: self.rows(1),
             "LANCE_DEFAULT_IO_BUFFER_SIZE": self.read_ahead,
             "LANCE_SHUFFLE_BATCH_BYTES": self.share(32, 4 * MB, 128 * MB),
+            "LANCE_IVF_STREAMING_SEARCH_BATCH_SIZE": 1,  # partitions that a batch of queries scores at once, not 16
             MERGE_WINDOW: self.share(8, PARTITION, 64 * PARTITION) // PARTITION,
             "LANCE_FTS_PARTITION_SIZE": self.share(4 * self.threads, 16 * MB, 2048 * MB) // MB,
         }

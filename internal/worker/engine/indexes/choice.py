@@ -54,6 +54,7 @@ class Chooser:
         for candidate in self.candidates():
             if all(self.identity(candidate) != self.identity(other) for other in self.offered):
                 self.offered.append(candidate)
+                self.sample.cache_clear()  # the build needs the memory
                 yield self.recipe(candidate)
 
     def missed(self, recall: float) -> None:
@@ -139,21 +140,21 @@ class Chooser:
 
     def exceeds_budget(self, candidate: Candidate) -> bool:
         """Lance builds and searches a partition as a whole."""
-        return self.memory(candidate) > budget.current().room
+        return self.memory(candidate) > budget.current().partitions
 
     def memory(self, candidate: Candidate) -> float:
         return self.copies(candidate) * self.size(candidate) / self.partitions(candidate)
 
     def copies(self, candidate: Candidate) -> int:
-        """Return how many partitions are held at once. A search that cannot cache them loads two in each thread."""
+        """Return how many partitions are held at once. Without a cache, a search loads two more in each thread."""
         if budget.current().caches(self.size(candidate)):
             return COPIES
-        return max(COPIES, 2 + 2 * budget.current().threads)
+        return COPIES + 2 * budget.current().threads
 
     def fitting_rows(self, candidate: Candidate) -> int:
         """Return the most rows of a partition within the budget. All codes get the same, so that they compare."""
         largest = replace(candidate, type="IVF_RQ", bits=8) if candidate.bits else candidate
-        return max(1, int(self.rows * budget.current().room / (self.copies(largest) * self.size(largest))))
+        return max(1, int(self.rows * budget.current().partitions / (self.copies(largest) * self.size(largest))))
 
     def within_budget(self, candidate: Candidate) -> Candidate:
         if not self.exceeds_budget(candidate):

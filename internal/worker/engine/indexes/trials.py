@@ -69,8 +69,9 @@ class Sample:
         cases = workload.filtered if filters else []
         queries = list(dict.fromkeys([*plain, *with_near_copies, *(query for c in cases for query in c.queries)]))
         drawn = columns.sample(space.ds, fieldpaths.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
-        self.space, ids = space.subset([*drawn, *(row for query in queries for row in query.nearest)])
-        places = {row: place for place, row in enumerate(ids)}
+        self.source = space
+        self.rows = space.read([*drawn, *(row for query in queries for row in query.nearest)])
+        places = {row: place for place, row in enumerate(self.rows["id"].to_pylist())}
         here = {query: moved(query, places) for query in queries}
         self.workload = Workload(
             plain=[here[query] for query in plain],
@@ -80,10 +81,11 @@ class Sample:
 
     def trial(self, recipe: Recipe, bar: Bar) -> Trial | None:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
+        space = self.source.in_memory(self.rows)  # a shared copy would keep the files and the cache of each trial
         with unless_refused():
-            self.space.ds.create_index(self.space.column, replace=True, **recipe.arguments())
+            space.ds.create_index(space.column, **recipe.arguments())
             partitions = recipe.settings["num_partitions"]
-            space = replace(self.space, exhaustive=vectors.is_exhaustive(recipe.type, partitions))
+            space = replace(space, exhaustive=vectors.is_exhaustive(recipe.type, partitions))
 
             def far_off(recall: Recall) -> bool:
                 return recall.value + sampling.CLEAR * recall.error < max(bar.target, bar.floor)

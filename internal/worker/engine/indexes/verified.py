@@ -94,9 +94,15 @@ class Verifier:
             chooser.missed(checkpoint.missed[label(recipe)])
 
     def still_fits(self, recipe: Recipe) -> bool:
-        """After a lack of memory, another choice may have smaller partitions."""
+        """After a lack of memory, another choice may have smaller partitions.
+
+        Finished parts get one more try first: with half of the threads, their merge and test hold fewer partitions.
+        """
+        granted = budget.current()
+        if not granted.retries or (granted.retries == 1 and self.checkpoint.parts()):
+            return True
         column = widths.of_row(self.ds, self.job.request["column_name"]) * self.ds.count_rows()
-        return not budget.current().retries or least_memory(recipe, column) <= budget.LIBRARIES + budget.current().room
+        return least_memory(recipe, column) <= budget.LIBRARIES + granted.partitions
 
     def binding_recall(self, found: Measurement) -> float:
         """Return the recall that has to reach the target: with named filter columns, also that under filters."""

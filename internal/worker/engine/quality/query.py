@@ -38,7 +38,7 @@ class Query:
 class Answer:
     hits: Hits
     bytes_read: int
-    partitions: int  # that were searched
+    partitions: int  # that were searched; 0 in a batch
 
     @property
     def rows(self) -> list[int]:

@@ -41,6 +41,7 @@ class Space:
     segments: list[str] | None = None  # of the index to search, where the column has several
     large_pages: bool = False  # so a search without the index would exceed the budget
     exhaustive: bool = False  # a search goes through all rows of the index, whatever its limit and its filter
+    batched: bool = False  # queries share searches, since the job has no room to cache the index
     threads: int = THREADS  # searches at a time
 
     @property
@@ -171,5 +172,9 @@ class Space:
     def subset(self, rows: Iterable[int]) -> tuple[Space, list[int]]:
         """Copy rows into memory. The list has the original id of each row of the copy."""
         table = self.read(rows)
-        copy = lance.write_dataset(table.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)
-        return Space(copy, "vector", self.metric, self.reader), table["id"].to_pylist()
+        return self.in_memory(table), table["id"].to_pylist()
+
+    def in_memory(self, rows: pa.Table) -> Space:
+        """Make a table of rows that `read` has returned. Its row ids are their places."""
+        copy = lance.write_dataset(rows.select(["vector"]), f"memory://{uuid.uuid4()}", max_rows_per_file=1 << 30)
+        return Space(copy, "vector", self.metric, self.reader)

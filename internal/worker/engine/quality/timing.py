@@ -37,7 +37,12 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
 
 def warm(scans: Iterable[Scan]) -> float:
     """Return the median milliseconds of queries whose files are cached, as they are in a running application."""
-    return round(statistics.median(min(run(scan), run(scan)) for scan in scans), 2)
+    times: list[float] = []
+    for scan in scans:
+        times.append(min(run(scan), run(scan)))
+        if times[-1] > PATIENCE:
+            break
+    return round(statistics.median(times), 2)
 
 
 def settled(scan: Scan, hurried: bool = False) -> float:

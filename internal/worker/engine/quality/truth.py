@@ -15,7 +15,7 @@ import pyarrow as pa
 
 from engine.lancelib import fieldpaths
 from engine.outcome import Failure, Outcome
-from engine.quality import columns, shortlist
+from engine.quality import batches, columns, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
 from engine.quality.space import Options, Space
 
@@ -120,11 +120,17 @@ def ask(space: Space, queries: Sequence[Query], options: Options | None = None, 
     """Ask the index, until the queries have read the most bytes: one that probes widely can read all of it."""
     answers: list[Answer] = []
     wide = (options or {}).get("nprobes", 0) > WIDE_PROBES
+    batched = batches.answers(space, queries, options) if space.batched else {}
+
+    def answer(query: Query) -> Answer:
+        return batched.get(query) or space.search(query, options)
+
     with ThreadPoolExecutor(1 if wide else space.threads) as pool:
         for start in range(0, len(queries), LEAST_ASKED):
-            if sum(answer.bytes_read for answer in answers) > most:
+            step = queries[start : start + LEAST_ASKED]
+            if sum(found.bytes_read for found in answers) > most and not batched.keys() >= set(step):
                 break
-            answers += pool.map(lambda query: space.search(query, options), queries[start : start + LEAST_ASKED])
+            answers += pool.map(answer, step)
     return answers
 
 

@@ -91,9 +91,12 @@ def searched(space: Space, index: IndexDescription) -> Space:
         return space
     # A search holds the partitions that it loads, beside those in the cache.
     size = index.total_size_bytes or 0
-    loads = 0 if budget.current().caches(size) else size // count * budget.current().threads
+    uncached = not budget.current().caches(size)
+    loads = size // count * budget.current().threads if uncached else 0
     threads = max(1, min(space.threads, budget.current().cache // max(loads, 1)))
-    return replace(space, exhaustive=is_exhaustive(type_of(index), count) and not space.multivector, threads=threads)
+    exhaustive = is_exhaustive(type_of(index), count) and not space.multivector
+    batched = uncached and type_of(index) != "IVF_RQ"  # whose batches find rows that a single query misses
+    return replace(space, exhaustive=exhaustive, batched=batched, threads=threads)
 
 
 def is_exhaustive(index_type: str, partitions: int) -> bool:

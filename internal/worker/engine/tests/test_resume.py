@@ -11,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from engine import operations
+from engine import budget, operations
 from engine.indexes import choice, parts, shelf, training
 from engine.indexes.verified import Verifier
 from engine.lancelib.files import LocalStore
@@ -181,6 +181,19 @@ def test_a_choice_is_not_made_again(uri, monkeypatch):
     interrupt(uri, **asked)
     monkeypatch.delattr(choice.Chooser, "recipes")
     assert finish(uri, **asked)["build_parts"] == ROWS // 2
+
+
+@pytest.mark.parametrize(
+    ("stage", "retries", "kept"), [("join_parts", 1, True), ("join_parts", 2, False), ("build_parts", 1, False)]
+)
+def test_after_a_lack_of_memory_parts_get_one_more_try_before_a_new_choice(uri, monkeypatch, stage, retries, kept):
+    asked = {"column": "vector", "kind": "IVF_PQ", "choose": True}
+    assert operations.run(request(uri, **asked), Watcher(stage))["retry"]
+    monkeypatch.setenv(budget.VARIABLE, f"{1500 * budget.MB} 2 {retries}")
+    monkeypatch.setattr("engine.indexes.verified.least_memory", lambda *_: 1200 * budget.MB)
+    with mock.patch.object(choice.Chooser, "recipes", autospec=True, side_effect=choice.Chooser.recipes) as chose:
+        finish(uri, **asked)
+    assert chose.called != kept
 
 
 def test_a_kill_during_the_test_of_the_index_loses_no_part_and_leaves_no_copy(uri, monkeypatch):
