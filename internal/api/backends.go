@@ -18,7 +18,7 @@ type backendID struct {
 }
 
 func (s *Server) registerBackends() {
-	register(s, operation{id: "list-backends", method: http.MethodGet, path: "/backends", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-backends", method: http.MethodGet, path: "/backends", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List workers and backends"}, s.listBackends)
 	register(s, operation{id: "add-backend", method: http.MethodPost, path: "/backends", role: job.RoleOperate, access: writes,
 		summary: "Register a backend", lost: lookAtBackends}, s.addBackend)
@@ -60,12 +60,18 @@ func loopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-func (s *Server) listBackends(context.Context, *struct{}) (Backends, error) {
+func (s *Server) listBackends(ctx context.Context, _ *struct{}) (Backends, error) {
 	var all []*job.Backend
 	s.cfg.State.Read(func(l *job.Live) { all = l.Backends() })
 	out := Backends{Backends: make([]Backend, 0, len(all))}
 	for _, b := range all {
-		out.Backends = append(out.Backends, s.viewBackend(b))
+		view := s.viewBackend(b)
+		if scope(ctx) != "" && view.Info != nil {
+			info := *view.Info
+			info.Jobs = nil // their stages name indexes
+			view.Info = &info
+		}
+		out.Backends = append(out.Backends, view)
 	}
 	return out, nil
 }

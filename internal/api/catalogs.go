@@ -15,9 +15,9 @@ import (
 const lookAtCatalogs = "look at the catalogs before asking again: lancemaster catalog list"
 
 func (s *Server) registerCatalogs() {
-	register(s, operation{id: "list-catalogs", method: http.MethodGet, path: "/catalogs", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-catalogs", method: http.MethodGet, path: "/catalogs", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List catalogs"}, s.listCatalogs)
-	register(s, operation{id: "get-catalog", method: http.MethodGet, path: "/catalogs/{name}", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-catalog", method: http.MethodGet, path: "/catalogs/{name}", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show a catalog"}, s.getCatalog)
 	register(s, operation{id: "put-catalog", method: http.MethodPut, path: "/catalogs/{name}", role: job.RoleOperate, access: writes,
 		summary: "Create or change a catalog", lost: lookAtCatalogs}, s.putCatalog)
@@ -25,9 +25,9 @@ func (s *Server) registerCatalogs() {
 		summary: "Remove a catalog that no open job uses", lost: lookAtCatalogs}, s.removeCatalog)
 	register(s, operation{id: "check-catalog", method: http.MethodGet, path: "/catalogs/{name}/check", role: job.RoleRead, access: reads,
 		summary: "Try the access to a catalog's root, and check its options"}, s.checkCatalog)
-	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-catalog-tables", method: http.MethodGet, path: "/catalogs/{name}/tables", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List the tables in a catalog, or in a folder of it"}, s.catalogTables)
-	register(s, operation{id: "inspect-table", method: http.MethodGet, path: "/tables/inspect", role: job.RoleRead, access: reads,
+	register(s, operation{id: "inspect-table", method: http.MethodGet, path: "/tables/inspect", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show a table's columns and indexes"}, s.inspect)
 }
 
@@ -35,11 +35,13 @@ func viewCatalog(l *job.Live, c *catalog.Catalog) Catalog {
 	return Catalog{Catalog: *c, OpenJobs: l.OpenInCatalog(c.Name), UnresolvedJobs: l.UnresolvedInCatalog(c.Name)}
 }
 
-func (s *Server) listCatalogs(context.Context, *struct{}) (Catalogs, error) {
+func (s *Server) listCatalogs(ctx context.Context, _ *struct{}) (Catalogs, error) {
 	out := Catalogs{Catalogs: []Catalog{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, c := range l.Catalogs() {
-			out.Catalogs = append(out.Catalogs, viewCatalog(l, c))
+			if scope(ctx).HasCatalog(c.Name) {
+				out.Catalogs = append(out.Catalogs, viewCatalog(l, c))
+			}
 		}
 	})
 	return out, nil
@@ -49,10 +51,10 @@ type catalogName struct {
 	Name string `path:"name"`
 }
 
-func (s *Server) getCatalog(_ context.Context, in *catalogName) (out Catalog, err error) {
+func (s *Server) getCatalog(ctx context.Context, in *catalogName) (out Catalog, err error) {
 	err = problem(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %.128q", in.Name), "list them with: lancemaster catalog list")
 	s.cfg.State.Read(func(l *job.Live) {
-		if c := l.Catalog(in.Name); c != nil && in.Name != "" {
+		if c := l.Catalog(in.Name); c != nil && in.Name != "" && scope(ctx).HasCatalog(c.Name) {
 			out, err = viewCatalog(l, c), nil
 		}
 	})

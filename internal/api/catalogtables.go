@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
 // TableNames is one page of the tables in a catalog, by name.
@@ -59,6 +60,10 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 	if err != nil && len(found) == 0 {
 		return TableNames{}, admission.DatasetRefusal(err)
 	}
+	if scope(ctx) != "" {
+		found = visible(found, s.sees(ctx))
+		out.Namespaces = nil // those with a table of the caller's follow from its name
+	}
 	slices.Sort(out.Namespaces)
 	own := []*catalog.Catalog{&cat.Catalog} // the tables of a catalog inside it have a name here, too
 	folder := in.Name + uri.UnescapePath(strings.TrimPrefix(below, cat.Root)) + "/"
@@ -81,6 +86,11 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 		out.Next = out.Tables[in.Limit-1]
 	}
 	return out, nil
+}
+
+// visible leaves out the tables that a limited caller may not see, and those that are set aside: the reason may name another.
+func visible(found []tables.Found, sees func(job.Target) bool) []tables.Found {
+	return slices.DeleteFunc(found, func(f tables.Found) bool { return !sees(f.Target) || f.Aside != "" })
 }
 
 // namespacesBelow returns what collects the namespaces at and below a folder, for many at once.

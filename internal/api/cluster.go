@@ -17,9 +17,9 @@ import (
 const lookAtCluster = "look at the cluster before asking again: lancemaster cluster status"
 
 func (s *Server) registerCluster() {
-	register(s, operation{id: "get-node", method: http.MethodGet, path: "/node", role: job.RoleRead, access: local,
+	register(s, operation{id: "get-node", method: http.MethodGet, path: "/node", role: job.RoleRead, access: local, scoped: true,
 		summary: "Show the master that answers"}, func(context.Context, *struct{}) (Node, error) { return s.cfg.Node(), nil })
-	register(s, operation{id: "get-cluster", method: http.MethodGet, path: "/cluster", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-cluster", method: http.MethodGet, path: "/cluster", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show the members and what is to be done"}, s.cluster)
 	register(s, operation{id: "add-member", method: http.MethodPost, path: "/cluster/members", role: job.RoleAdmin, access: writes,
 		summary: "Add or replace a member", lost: lookAtCluster}, s.addMember)
@@ -34,7 +34,7 @@ func (s *Server) registerCluster() {
 
 func (s *Server) cluster(ctx context.Context, _ *struct{}) (Cluster, error) {
 	o, err := s.cfg.Cluster.Overview(ctx)
-	o.Warnings = s.warnings(o.Warnings)
+	o.Warnings = s.warningsFor(ctx, o.Warnings)
 	return Cluster{Node: s.cfg.Node(), Overview: o}, err
 }
 

@@ -33,7 +33,7 @@ type watch struct {
 }
 
 func (s *Server) registerEvents() {
-	watching := operation{id: "watch-events", method: http.MethodGet, path: "/events", role: job.RoleRead, access: reads,
+	watching := operation{id: "watch-events", method: http.MethodGet, path: "/events", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Watch what happens to jobs"}
 	op := s.describe(watching)
 	op.Responses["200"] = &huma.Response{
@@ -85,7 +85,7 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 			return
 		}
 		if len(events) > 0 {
-			after, behind, ok = events[len(events)-1].Index, true, sendEvents(send, events, only)
+			after, behind, ok = events[len(events)-1].Index, true, sendEvents(send, events, s.wanted(ctx, only))
 			continue
 		}
 		if behind { // for readers that take events in batches
@@ -105,10 +105,24 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, after uint64
 	}
 }
 
-func sendEvents(send func(string) bool, events []job.Event, only job.ID) bool {
+// wanted says which events a reader gets: those of the job that it has named, on the tables that it may see.
+func (s *Server) wanted(ctx context.Context, only job.ID) func(job.Event) bool {
+	return func(e job.Event) bool {
+		if only != 0 && e.Job != only {
+			return false
+		}
+		if scope(ctx) == "" {
+			return true
+		}
+		_, err := s.record(ctx, e.Job)
+		return err == nil
+	}
+}
+
+func sendEvents(send func(string) bool, events []job.Event, wanted func(job.Event) bool) bool {
 	ok := true
 	for i, e := range events {
-		if only == 0 || e.Job == only {
+		if wanted(e) {
 			data, _ := json.Marshal(e) // numbers and text
 			ok = ok && send("data: "+string(data)+"\n")
 		}

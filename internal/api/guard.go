@@ -50,6 +50,8 @@ type operation struct {
 	handsOver bool
 	// pushed says that services of others call it, with headers and forms of their own: see asPushed.
 	pushed bool
+	// scoped says that the handler keeps to the caller's tables. Any other call refuses a token that is limited to some.
+	scoped bool
 }
 
 // output is how the library wants an answer.
@@ -92,10 +94,14 @@ func (s *Server) describe(op operation) huma.Operation {
 	if op.pushed {
 		middlewares = huma.Middlewares{asPushed, s.guard(op)}
 	}
+	limit := ""
+	if !op.scoped && job.RoleSubmit.Includes(op.role) {
+		limit = " for all tables"
+	}
 	return huma.Operation{
 		Parameters: parameters, SkipValidateBody: op.pushed,
 		OperationID: op.id, Method: op.method, Path: Prefix + op.path, Summary: op.summary, MaxBodyBytes: MaxBody,
-		Description: "Needs the role " + op.role.String() + ".", Middlewares: middlewares,
+		Description: "Needs the role " + op.role.String() + limit + ".", Middlewares: middlewares,
 		Responses: map[string]*huma.Response{"default": {
 			Description: "a problem", Content: map[string]*huma.MediaType{"application/problem+json": {
 				Schema: s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[Problem](), true, ""),
@@ -108,7 +114,6 @@ func (s *Server) describe(op operation) huma.Operation {
 const leaderWait = 5 * time.Second
 
 type (
-	callerKey    struct{}
 	passedOnKey  struct{}
 	staleKey     struct{}
 	forwardedKey struct{}
@@ -121,18 +126,6 @@ func WithForwarded(ctx context.Context, tell func(thriftnet.Forwarding)) context
 
 // callerHeader names the caller that another master has let in by a certificate.
 const callerHeader = "Lancemaster-Caller"
-
-// actor is who makes the call, for the history.
-func actor(ctx context.Context) string {
-	p, _ := ctx.Value(callerKey{}).(auth.Principal)
-	return p.Actor()
-}
-
-// may says whether the caller has a role that includes another.
-func may(ctx context.Context, role job.Role) bool {
-	p, _ := ctx.Value(callerKey{}).(auth.Principal)
-	return p.Role.Includes(role)
-}
 
 // header is what the commands of a call carry.
 func (s *Server) header(ctx context.Context) job.Header {
@@ -204,14 +197,7 @@ func (s *Server) authenticate(r *http.Request, op operation) (auth.Principal, er
 			return who, err
 		}
 	}
-	if !who.Role.Includes(op.role) {
-		return who, &refuse.Refusal{
-			Code:    refuse.CodePermission,
-			Message: fmt.Sprintf("this needs the role %s, and %s has the role %s; nothing was changed", op.role, who.Actor(), who.Role),
-			Next:    fmt.Sprintf("use a token or a certificate with the role %s or a higher one", op.role),
-		}
-	}
-	return who, nil
+	return who, op.permits(who)
 }
 
 // newToken is how long a token that was just made may take to reach a follower.

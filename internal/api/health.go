@@ -38,7 +38,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		tell(w, http.StatusOK, "ok")
 		return
 	}
-	if _, err := s.authenticate(r, operation{role: job.RoleRead}); err != nil {
+	if _, err := s.authenticate(r, operation{role: job.RoleRead, scoped: true}); err != nil {
 		why = "the reason is shown to callers with the role read"
 	}
 	tell(w, http.StatusServiceUnavailable, "not ready: "+why)

@@ -27,7 +27,7 @@ import (
 // epoch is the process that the jobs of populated were sent to.
 const epoch = 1_700_000_000_000
 
-// populated makes a master with a job of each kind that an operator can do something to, created by "submit".
+// populated makes a master with a job of each kind that an operator can do something to, created by "maintain".
 func populated(t *testing.T) *apitest.Master {
 	t.Helper()
 	m := apitest.New(t)
@@ -70,7 +70,7 @@ func submission(t *testing.T, index string) job.Submission {
 func submitted(t *testing.T, m *apitest.Master, index string) *job.Record {
 	t.Helper()
 	s := submission(t, index)
-	s.Actor = "submit"
+	s.Actor = "maintain"
 	got, err := m.Config.Submit(t.Context(), s)
 	if err != nil {
 		t.Fatal(err)

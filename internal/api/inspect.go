@@ -64,7 +64,7 @@ type Held struct {
 }
 
 func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
-	found, err := s.cfg.Find(ctx, in.Table, in.Catalog)
+	found, err := s.finder(ctx)(ctx, in.Table, in.Catalog)
 	if err != nil {
 		return Table{}, admission.DatasetRefusal(err)
 	}

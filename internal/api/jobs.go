@@ -33,19 +33,19 @@ type jobID struct {
 }
 
 func (s *Server) registerJobs() {
-	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: job.RoleSubmit, access: writes,
+	register(s, operation{id: "submit-job", method: http.MethodPost, path: "/jobs", role: job.RoleMaintain, access: writes, scoped: true,
 		summary: "Create, replace, drop or check an index, maintain, verify or repair a table, or undo a job", lost: repeatSubmit}, s.submit)
-	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-jobs", method: http.MethodGet, path: "/jobs", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List jobs, the newest first"}, s.listJobs)
-	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-job", method: http.MethodGet, path: "/jobs/{id}", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show a job, or wait for its next change"}, s.getJob)
-	register(s, operation{id: "get-job-history", method: http.MethodGet, path: "/jobs/{id}/history", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-job-history", method: http.MethodGet, path: "/jobs/{id}/history", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show what happened to a job"}, s.history)
-	register(s, operation{id: "explain-job", method: http.MethodGet, path: "/jobs/{id}/explain", role: job.RoleRead, access: reads,
+	register(s, operation{id: "explain-job", method: http.MethodGet, path: "/jobs/{id}/explain", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Say why a job is where it is"}, s.explain)
-	register(s, operation{id: "cancel-job", method: http.MethodPost, path: "/jobs/{id}/cancel", role: job.RoleSubmit, access: writes,
+	register(s, operation{id: "cancel-job", method: http.MethodPost, path: "/jobs/{id}/cancel", role: job.RoleMaintain, access: writes, scoped: true,
 		summary: "Cancel a job", lost: lookAtJob}, s.cancel)
-	register(s, operation{id: "retry-job", method: http.MethodPost, path: "/jobs/{id}/retry", role: job.RoleSubmit, access: writes,
+	register(s, operation{id: "retry-job", method: http.MethodPost, path: "/jobs/{id}/retry", role: job.RoleMaintain, access: writes, scoped: true,
 		summary: "Submit the request of a failed or cancelled job again, as a new job", lost: repeatSubmit}, s.retry)
 	register(s, operation{id: "force-release-job", method: http.MethodPost, path: "/jobs/{id}/force-release", role: job.RoleOperate, access: writes,
 		summary: "Release the lock and the slot of an UNKNOWN job", lost: "send it again: a job that is released already is answered with its record"}, s.forceRelease)
@@ -95,6 +95,7 @@ func (s *Server) targets(rec *job.Record) map[string]float64 {
 
 func (s *Server) submit(ctx context.Context, in *struct{ Body job.Submission }) (Submitted, error) {
 	in.Body.Actor = actor(ctx)
+	in.Body.Access = accessOf(ctx)
 	outcome, err := s.cfg.Submit(ctx, in.Body)
 	if err != nil {
 		return Submitted{}, err
@@ -111,11 +112,11 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 	if err := s.barrier(ctx); err != nil {
 		return Submitted{}, err
 	}
-	old, err := s.record(in.ID)
+	old, err := s.record(ctx, in.ID)
 	if err != nil {
 		return Submitted{}, err
 	}
-	outcome, err := s.cfg.Retry(ctx, actor(ctx), cmp.Or(in.Body, &Retry{}).RequestID, old)
+	outcome, err := s.cfg.Retry(ctx, actor(ctx), accessOf(ctx), cmp.Or(in.Body, &Retry{}).RequestID, old)
 	if err != nil {
 		return Submitted{}, err
 	}
@@ -224,7 +225,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 		States: in.States.named, Failed: in.States.failed, Search: strings.TrimSpace(in.Search),
 		RefreshStates: in.RefreshStates.V, Open: tristate(in.Open), Unresolved: tristate(in.Unresolved),
 		Catalog: in.Catalog, IndexKey: indextype.NormalizeName(in.Index), Backend: in.Backend, Since: in.Since.V, Until: in.Until.V,
-		Database: in.Database, Table: in.Name, Limit: in.Limit, PageToken: in.PageToken,
+		Database: in.Database, Table: in.Name, Limit: in.Limit, PageToken: in.PageToken, Visible: s.sees(ctx),
 	}
 	if in.Table != "" {
 		var refusal *refuse.Refusal
@@ -237,7 +238,7 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 	if err == nil && in.Table != "" && (len(page.Jobs) == 0 && !uri.IsAddress(in.Table) || uri.Scheme(q.Locator) == "file") { // it may have another locator
 		ctx, cancel := context.WithTimeout(ctx, findTime)
 		defer cancel()
-		if found, unknown := s.cfg.Find(ctx, in.Table, ""); unknown == nil && found.Locator != q.Locator {
+		if found, unknown := s.finder(ctx)(ctx, in.Table, ""); unknown == nil && found.Locator != q.Locator {
 			q.Locator = found.Locator
 			page, err = s.cfg.State.List(q)
 		}
@@ -256,11 +257,11 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 	return out, nil
 }
 
-// record reads the job that a call names.
-func (s *Server) record(id job.ID) (*job.Record, error) {
+// record reads the job that a call names. One on a table that the caller may not see is not there.
+func (s *Server) record(ctx context.Context, id job.ID) (*job.Record, error) {
 	rec, err := s.cfg.State.Job(id)
-	if err == nil && rec == nil {
-		err = &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
+	if err == nil && (rec == nil || !s.sees(ctx)(rec.Target)) {
+		return nil, &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
 			Next: "list the jobs with: lancemaster job list; one that ended long ago may have been removed"}
 	}
 	return rec, err
@@ -277,7 +278,7 @@ type waitForJob struct {
 
 func (s *Server) getJob(ctx context.Context, in *waitForJob) (out Job, err error) {
 	err = s.await(ctx, time.Duration(in.Wait.V), func() (bool, error) {
-		rec, err := s.record(in.ID)
+		rec, err := s.record(ctx, in.ID)
 		if err != nil {
 			return false, err
 		}
@@ -310,16 +311,16 @@ func (s *Server) await(ctx context.Context, wait time.Duration, look func() (boo
 	}
 }
 
-func (s *Server) history(_ context.Context, in *jobID) (History, error) {
-	if _, err := s.record(in.ID); err != nil {
+func (s *Server) history(ctx context.Context, in *jobID) (History, error) {
+	if _, err := s.record(ctx, in.ID); err != nil {
 		return History{}, err
 	}
 	events, dropped, err := s.cfg.State.History(in.ID)
 	return History{Events: events, Dropped: dropped}, err
 }
 
-func (s *Server) explain(_ context.Context, in *jobID) (Explanation, error) {
-	rec, err := s.record(in.ID)
+func (s *Server) explain(ctx context.Context, in *jobID) (Explanation, error) {
+	rec, err := s.record(ctx, in.ID)
 	if err != nil {
 		return Explanation{}, err
 	}
@@ -346,7 +347,7 @@ func (s *Server) onJob(ctx context.Context, in *verb, command func(job.Header, j
 		if err := s.barrier(ctx); err != nil {
 			return Job{}, err
 		}
-		rec, err := s.record(in.ID)
+		rec, err := s.record(ctx, in.ID)
 		if err != nil {
 			return Job{}, err
 		}
@@ -365,7 +366,7 @@ func (s *Server) cancel(ctx context.Context, in *verb) (Job, error) {
 		if err := s.barrier(ctx); err != nil {
 			return Job{}, err
 		}
-		rec, err := s.record(in.ID)
+		rec, err := s.record(ctx, in.ID)
 		if err != nil {
 			return Job{}, err
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 func (s *Server) registerNotices() {
-	register(s, operation{id: "tables-changed", method: http.MethodPost, path: "/tables/changed", role: job.RoleSubmit, access: reads, pushed: true,
+	register(s, operation{id: "tables-changed", method: http.MethodPost, path: "/tables/changed", role: job.RoleNotify, access: reads, scoped: true, pushed: true,
 		summary: "Say that tables were written, so that they are looked at now"}, s.tablesChanged)
 }
 
@@ -94,6 +94,7 @@ func (s *Server) tablesChanged(ctx context.Context, in *struct{ Body Changed }) 
 			}
 		}
 	}
+	locators = s.cfg.Upkeep.Within(scope(ctx), locators) // a store reports all of its bucket, so the others are no error
 	return Noticed{Tables: s.cfg.Upkeep.Changed(locators), Next: s.subscribed(ctx, delivery.Subscription)}, nil
 }
 

@@ -61,7 +61,7 @@ func TestNoticesOfSNS(t *testing.T) {
 		}{
 			{"", "/tables/changed", sns("SubscriptionConfirmation", "You have chosen"), 401, `Basic realm="lancemaster"`},
 			{"sns:" + auth.NewToken() + "@", "/tables/changed", sns("Notification", ""), 401, "not known"},
-			{"sns:" + read + "@", "/tables/changed", sns("Notification", ""), 403, "needs the role submit"},
+			{"sns:" + read + "@", "/tables/changed", sns("Notification", ""), 403, "needs the role notify"},
 			{"sns:" + submit + "@", "/jobs", `{}`, 401, "not Bearer"},
 			{"sns:" + submit + "@", "/tables/changed", sns("SubscriptionConfirmation", "You have chosen"), 200, confirm},
 			{"sns:" + submit + "@", "/tables/changed", sns("Notification", `{"Event":"s3:TestEvent"}`), 200, `{"tables":0}`},

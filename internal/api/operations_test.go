@@ -31,6 +31,9 @@ type operation struct {
 	prepare func(t *testing.T, m *apitest.Master)
 }
 
+// local reports whether the master that is asked answers by itself.
+func (op operation) local() bool { return op.id == "get-node" || op.id == "get-caller" }
+
 func anotherBackend(t *testing.T, m *apitest.Master) {
 	t.Helper()
 	m.Must(t, job.AddBackend{Header: head(m, "ops"), Address: job.Address{Host: "b", BePort: 9061, HeartbeatPort: 9051}})
@@ -63,13 +66,13 @@ func operations(t *testing.T) []operation {
 	t.Helper()
 	note := api.Verb{Note: "why"}
 	return []operation{
-		{"submit-job", job.RoleSubmit, "POST", "/jobs", submission(t, "new"), `"outcome":"admitted"`, nil},
+		{"submit-job", job.RoleMaintain, "POST", "/jobs", submission(t, "new"), `"outcome":"admitted"`, nil},
 		{"list-jobs", job.RoleRead, "GET", "/jobs?state=UNKNOWN&limit=1", nil, `"index_name":"unknown"`, nil},
 		{"get-job", job.RoleRead, "GET", "/jobs/1", nil, `"state":"PENDING"`, nil},
 		{"get-job-history", job.RoleRead, "GET", "/jobs/2/history", nil, `"kind":"MARK_RUNNING"`, nil},
 		{"explain-job", job.RoleRead, "GET", "/jobs/1/explain", nil, `"reasons":[{`, nil},
-		{"cancel-job", job.RoleSubmit, "POST", "/jobs/1/cancel", note, `"state":"NOT_COMMITTED"`, nil},
-		{"retry-job", job.RoleSubmit, "POST", "/jobs/1/retry", nil, `"reason":"a retry of job 1"`, cancelled},
+		{"cancel-job", job.RoleMaintain, "POST", "/jobs/1/cancel", note, `"state":"NOT_COMMITTED"`, nil},
+		{"retry-job", job.RoleMaintain, "POST", "/jobs/1/retry", nil, `"reason":"a retry of job 1"`, cancelled},
 		{"force-release-job", job.RoleOperate, "POST", "/jobs/2/force-release", note, `"fence_held":false`, nil},
 		{"release-slot", job.RoleOperate, "POST", "/jobs/3/release-slot", note, `"slot_held":false`, nil},
 		{"watch-events", job.RoleRead, "GET", "/events?after=0", nil, "id: 0\n", nil},
@@ -90,7 +93,7 @@ func operations(t *testing.T) []operation {
 		{"get-status", job.RoleRead, "GET", "/status", nil, `"running_jobs":0,"waiting_jobs":1,`, nil},
 		{"catch-up", job.RoleOperate, "POST", "/tables/catch-up", `{"folder":"s3://nowhere/db"}`, `"tables_left":0`, nil},
 		{"show-table", job.RoleRead, "GET", "/tables/health?table=rooted/indexed", nil, `"table":"rooted/indexed"`, rooted},
-		{"tables-changed", job.RoleSubmit, "POST", "/tables/changed", `{"tables":["rooted/indexed"],"EventName":"s3:ObjectCreated:Put","Records":[{"s3":{"bucket":{"name":"b"},"object":{"key":"db%2Fa.lance/_versions/1.manifest","size":7}}}]}`, `"tables":0`, rooted},
+		{"tables-changed", job.RoleNotify, "POST", "/tables/changed", `{"tables":["rooted/indexed"],"EventName":"s3:ObjectCreated:Put","Records":[{"s3":{"bucket":{"name":"b"},"object":{"key":"db%2Fa.lance/_versions/1.manifest","size":7}}}]}`, `"tables":0`, rooted},
 		{"list-backends", job.RoleRead, "GET", "/backends", nil, `"slots_held":2`, nil},
 		{"add-backend", job.RoleOperate, "POST", "/backends", api.NewBackend{Address: job.Address{Host: "c", BePort: 9060, HeartbeatPort: 9050}}, `"host":"c"`, nil},
 		{"register-worker", job.RoleWorker, "POST", "/workers", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"worker":true`, nil},
@@ -103,6 +106,7 @@ func operations(t *testing.T) []operation {
 		{"list-tokens", job.RoleAdmin, "GET", "/tokens", nil, `"name":"admin"`, nil},
 		{"create-token", job.RoleAdmin, "POST", "/tokens", api.NewToken{Name: "ci", Role: job.RoleSubmit}, `"token":"lm_`, nil},
 		{"revoke-token", job.RoleAdmin, "DELETE", "/tokens/admin", nil, `"name":"admin"`, nil},
+		{"get-caller", job.RoleRead, "GET", "/caller", nil, `{"name":"read","role":"read"}`, nil},
 		{"get-node", job.RoleRead, "GET", "/node", nil, `"node_id":"master-1"`, nil},
 		{"get-cluster", job.RoleRead, "GET", "/cluster", nil, `"warnings":`, nil},
 		{"add-member", job.RoleAdmin, "POST", "/cluster/members", api.NewMember{NodeID: "m2", Address: "h:1"}, `"address":"h:1"`, nil},
@@ -127,7 +131,7 @@ func TestOperations(t *testing.T) {
 				asked := leader
 				if through == "a follower" {
 					asked, _ = followerOf(t, leader)
-					if op.id == "get-node" { // it answers this itself, and knows its own tokens
+					if op.local() { // it answers this itself, and knows its own tokens
 						token = tokenOf(t, asked, op.role)
 					}
 				}
@@ -171,7 +175,7 @@ func documented(t *testing.T) map[string]bool {
 func TestRoles(t *testing.T) {
 	leader := populated(t)
 	tokens := map[job.Role]string{}
-	for _, role := range []job.Role{job.RoleRead, job.RoleSubmit, job.RoleOperate, job.RoleAdmin} {
+	for _, role := range []job.Role{job.RoleRead, job.RoleNotify, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin} {
 		tokens[role] = tokenOf(t, leader, role)
 	}
 	revoked := tokens[job.RoleAdmin]
@@ -196,7 +200,7 @@ func TestRoles(t *testing.T) {
 				if role == job.RoleAdmin || role.Includes(op.role) { // the admin's is the revoked one
 					continue
 				}
-				if op.id != "get-node" || through == "the leader" {
+				if !op.local() || through == "the leader" {
 					refused(role.String(), token, http.StatusForbidden, refuse.CodePermission)
 				}
 			}

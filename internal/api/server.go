@@ -71,7 +71,7 @@ type Config struct {
 	Auth       *auth.Authenticator
 
 	Submit       func(ctx context.Context, s job.Submission) (job.SubmissionOutcome, error)
-	Retry        func(ctx context.Context, actor, requestID string, old *job.Record) (job.SubmissionOutcome, error)
+	Retry        func(ctx context.Context, actor string, access job.Access, requestID string, old *job.Record) (job.SubmissionOutcome, error)
 	ForceRelease func(ctx context.Context, actor string, id job.ID, expected *job.Revision, note string) (*job.Record, error)
 	Explain      func(rec *job.Record) []explain.Reason
 	Open         tables.Opener
@@ -126,6 +126,7 @@ func New(cfg Config) *Server {
 	s.registerBackends()
 	s.registerSettings()
 	s.registerTokens()
+	s.registerCaller()
 	s.registerCluster()
 	s.registerHealth()
 	s.mux.HandleFunc(Prefix+"/", func(w http.ResponseWriter, r *http.Request) {
@@ -151,7 +152,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if strings.HasPrefix(r.URL.Path, Prefix+"/openapi") {
-		if _, err := s.authenticate(r, operation{role: job.RoleRead}); err != nil {
+		if _, err := s.authenticate(r, operation{role: job.RoleRead, scoped: true}); err != nil {
 			writeProblem(w, s.problem(operation{id: "openapi"}, err))
 			return
 		}

@@ -15,11 +15,11 @@ import (
 const lookAtSettings = "look at the settings before asking again: lancemaster settings list"
 
 func (s *Server) registerSettings() {
-	register(s, operation{id: "list-settings", method: http.MethodGet, path: "/settings", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-settings", method: http.MethodGet, path: "/settings", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List settings"}, func(context.Context, *struct{}) (Settings, error) { return s.settings() })
 	register(s, operation{id: "change-settings", method: http.MethodPatch, path: "/settings", role: job.RoleOperate, access: writes,
 		summary: "Change settings: all of them or none", lost: lookAtSettings}, s.changeSettings)
-	register(s, operation{id: "get-settings-history", method: http.MethodGet, path: "/settings/history", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-settings-history", method: http.MethodGet, path: "/settings/history", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show who changed which setting"}, s.settingsHistory)
 }
 

@@ -57,30 +57,30 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 		return Status{}, err
 	}
 	s.cfg.Upkeep.Audit(ctx, "")
-	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows})
-	out := Status{Warnings: append([]members.Warning{}, s.warnings(cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Running: []Job{}}
+	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows, Scope: scope(ctx)})
+	out := Status{Warnings: append([]members.Warning{}, s.warningsFor(ctx, cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Running: []Job{}}
 	out.Attention = slices.DeleteFunc(tables.Tables, func(t report.TableHealth) bool { return t.Condition != report.Attention && t.Condition != report.Late })
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
 	}
 	if out.Summary.Conditions[report.Degraded] > 0 {
-		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows}).Tables
+		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
 	}
-	s.addWork(&out)
-	if err := s.addFailed(&out); err != nil {
+	s.addWork(&out, s.sees(ctx))
+	if err := s.addFailed(&out, s.sees(ctx)); err != nil {
 		return Status{}, err
 	}
-	out.Gains, err = s.cfg.Upkeep.Gains(ctx)
+	out.Gains, err = s.cfg.Upkeep.Gains(ctx, scope(ctx))
 	return out, err
 }
 
-func (s *Server) addWork(out *Status) {
+func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
 	var jobs []*job.Record
 	var backends []*job.Backend
 	s.cfg.State.Read(func(l *job.Live) { jobs, backends = l.Jobs(), l.Backends() })
 	for _, r := range jobs {
 		switch {
-		case r.State.Terminal():
+		case r.State.Terminal(), !sees(r.Target):
 		case r.State == job.StatePending || r.Waiting():
 			out.Waiting++
 		default:
@@ -97,9 +97,9 @@ func (s *Server) addWork(out *Status) {
 }
 
 // addFailed looks through the newest jobs that have ended.
-func (s *Server) addFailed(out *Status) error {
+func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
 	page, err := s.cfg.State.List(job.Query{
-		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: job.MaxPageLimit,
+		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: job.MaxPageLimit, Visible: sees,
 	})
 	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
 	out.Failed = []FailedJob{}

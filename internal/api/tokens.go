@@ -4,10 +4,13 @@ import (
 	"context"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const lookAtTokens = "look at the tokens before asking again, and revoke one whose text was lost: lancemaster token list"
@@ -36,12 +39,21 @@ func (s *Server) createToken(ctx context.Context, in *struct{ Body NewToken }) (
 	if err := job.CheckCaller(in.Body.Name); err != nil {
 		return CreatedToken{}, problem(refuse.CodeInvalid, "a token cannot have this name: "+err.Error(), "choose another name")
 	}
+	put := job.PutToken{Header: s.header(ctx), Token: in.Body.Name, Role: in.Body.Role}
+	var refusal *refuse.Refusal
+	if put.Tables, refusal = rule.ParseScope(in.Body.Tables); refusal != nil {
+		return CreatedToken{}, refusal
+	}
+	if in.Body.ExpiresIn != 0 {
+		put.ExpiresAt = times.MillisOf(put.At.Time().Add(time.Duration(in.Body.ExpiresIn)))
+	}
 	text := auth.NewToken()
 	hash, err := auth.HashToken(text)
 	if err != nil {
 		return CreatedToken{}, err
 	}
-	answer, err := s.cfg.Journal.Propose(ctx, job.PutToken{Header: s.header(ctx), Token: in.Body.Name, Role: in.Body.Role, Hash: hash})
+	put.Hash = hash
+	answer, err := s.cfg.Journal.Propose(ctx, put)
 	if err != nil {
 		return CreatedToken{}, err
 	}

@@ -16,7 +16,7 @@ import (
 const lookAtRules = "look at the rules before asking again: lancemaster rule list"
 
 func (s *Server) registerUpkeep() {
-	register(s, operation{id: "list-rules", method: http.MethodGet, path: "/rules", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-rules", method: http.MethodGet, path: "/rules", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List the rules of maintenance"}, s.listRules)
 	register(s, operation{id: "change-rules", method: http.MethodPatch, path: "/rules", role: job.RoleOperate, access: writes,
 		summary: "Add, change and remove rules: all of them or none", lost: lookAtRules}, s.changeRules)
@@ -24,15 +24,15 @@ func (s *Server) registerUpkeep() {
 		summary: "Merge partial rules into the stored ones, and say what follows", lost: lookAtRules}, s.editRules(false))
 	register(s, operation{id: "dry-run-edit-rules", method: http.MethodPost, path: EditPath(true), role: job.RoleRead, access: reads,
 		summary: "Say what an edit of rules would lead to, and change nothing"}, s.editRules(true))
-	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-rules-history", method: http.MethodGet, path: "/rules/history", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Show who changed which rule"}, s.rulesHistory)
 	register(s, operation{id: "plan-rules", method: http.MethodPost, path: "/rules/plan", role: job.RoleRead, access: reads,
 		summary: "Say what rules would change, and which jobs would follow"}, s.planRules)
-	register(s, operation{id: "list-tables", method: http.MethodGet, path: "/tables", role: job.RoleRead, access: reads,
+	register(s, operation{id: "list-tables", method: http.MethodGet, path: "/tables", role: job.RoleRead, access: reads, scoped: true,
 		summary: "List tables: by default those under a rule, the worst first"}, s.listTables)
-	register(s, operation{id: "show-table", method: http.MethodGet, path: "/tables/health", role: job.RoleRead, access: reads,
+	register(s, operation{id: "show-table", method: http.MethodGet, path: "/tables/health", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Say how healthy a table is, and what will be done for it"}, s.showTable)
-	register(s, operation{id: "get-status", method: http.MethodGet, path: "/status", role: job.RoleRead, access: reads,
+	register(s, operation{id: "get-status", method: http.MethodGet, path: "/status", role: job.RoleRead, access: reads, scoped: true,
 		summary: "Say what needs attention, what runs, and what was gained"}, s.status)
 	register(s, operation{id: "catch-up", method: http.MethodPost, path: "/tables/catch-up", role: job.RoleOperate, access: reads,
 		summary: "Do now what the rules have pending in a folder, and say how far that is"}, s.catchUp)
@@ -43,11 +43,13 @@ type Rules struct {
 	Rules []rule.Rule `json:"rules"`
 }
 
-func (s *Server) listRules(context.Context, *struct{}) (Rules, error) {
+func (s *Server) listRules(ctx context.Context, _ *struct{}) (Rules, error) {
 	out := Rules{Rules: []rule.Rule{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		for _, r := range l.Rules() {
-			out.Rules = append(out.Rules, *r)
+			if scope(ctx).Meets(r.Tables) {
+				out.Rules = append(out.Rules, *r)
+			}
 		}
 	})
 	return out, nil
@@ -98,14 +100,16 @@ type RuleEntry struct {
 	job.RuleChange
 }
 
-func (s *Server) rulesHistory(_ context.Context, in *struct {
+func (s *Server) rulesHistory(ctx context.Context, in *struct {
 	Tables string `query:"tables" doc:"only the rule with this pattern"`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }) (RulesHistory, error) {
 	entries, err := s.cfg.State.RulesHistory(in.Tables, in.Limit)
 	out := RulesHistory{Changes: make([]RuleEntry, 0, len(entries))}
 	for _, e := range entries {
-		out.Changes = append(out.Changes, RuleEntry{Index: e.Index, RuleChange: e.Change})
+		if scope(ctx).Meets(e.Change.Tables) {
+			out.Changes = append(out.Changes, RuleEntry{Index: e.Index, RuleChange: e.Change})
+		}
 	}
 	return out, err
 }
@@ -126,6 +130,7 @@ func (s *Server) planRules(ctx context.Context, in *struct{ Body PlanBody }) (re
 }
 
 func (s *Server) listTables(ctx context.Context, q *report.Query) (report.Listing, error) {
+	q.Scope = scope(ctx)
 	if q.Condition == report.NoRule {
 		return s.cfg.Upkeep.ListUnruled(ctx, *q), nil
 	}
@@ -160,7 +165,7 @@ type tableQuery struct {
 }
 
 func (s *Server) showTable(ctx context.Context, in *tableQuery) (report.TableHealth, error) {
-	target, err := s.cfg.Find(ctx, in.Table, "")
+	target, err := s.finder(ctx)(ctx, in.Table, "")
 	if err != nil {
 		return report.TableHealth{}, admission.DatasetRefusal(err)
 	}

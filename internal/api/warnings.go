@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -37,6 +38,14 @@ const longPending = 15 * time.Minute
 
 // longFailing is how long the webhook may fail before it is worth a warning.
 const longFailing = 2 * time.Minute
+
+// warningsFor is warnings, which may be about any table. A caller who is limited to some gets none.
+func (s *Server) warningsFor(ctx context.Context, ofMasters []members.Warning) []members.Warning {
+	if scope(ctx) != "" {
+		return []members.Warning{}
+	}
+	return s.warnings(ofMasters)
+}
 
 // warnings adds what the state and this leader's heartbeats show to what the masters say of themselves; urgent ones first.
 func (s *Server) warnings(out []members.Warning) []members.Warning {

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 
-	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
@@ -11,7 +10,7 @@ import (
 // registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
 // entry's credential is no longer valid.
 func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
-	who, _ := ctx.Value(callerKey{}).(auth.Principal)
+	who := principal(ctx)
 	add := job.AddBackend{Header: s.header(ctx), Address: in.Body, Worker: true}
 	if err := s.barrier(ctx); err != nil {
 		return Backend{}, err

@@ -149,7 +149,7 @@ func TestCompletion(t *testing.T) {
 		}
 	}
 	for command, want := range map[string]string{
-		"__complete token create --role ": "read\nsubmit\noperate\nadmin\n",
+		"__complete token create --role ": "read\nnotify\nmaintain\nsubmit\noperate\nadmin\n",
 		"__complete index create --type":  "--type",
 		"__complete job list -o ":         "table\nwide\njson\n",
 	} {

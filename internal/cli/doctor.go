@@ -96,7 +96,8 @@ func (a *cli) examine(ctx context.Context, c *client.Client) (d diagnosis, err e
 		})
 	} else if err == nil {
 		d.Well = append(d.Well, k.Node.LeaderID+" leads "+clusterLine(k))
-		defer d.examineCatalogs(ctx, c) // its warnings are not urgent, so they come last
+		defer d.examineTokens(ctx, c, a.now())
+		defer d.examineCatalogs(ctx, c) // their warnings are not urgent, so they come last
 	}
 	d.Warnings = append(d.Warnings, k.Warnings...)
 	return d, err

@@ -130,7 +130,8 @@ func (a *cli) tlsCertCmd() *cobra.Command {
 		Long: `Make a key and a certificate for it, signed by the CA of tls ca, with a copy of the CA's certificate
 beside them.
 
-  --role read, submit, operate, admin   a user or a program; the history shows its --name
+  --role read, notify, maintain, submit, operate, admin
+                                        a user or a program; the history shows its --name
   --role worker                         a worker: --host is where masters reach it; it also needs a token
   --role backend                        a third-party backend; the certificate is the same as a worker's
   --role master                         a master: --node is its node_id, --host all names and addresses
@@ -170,11 +171,11 @@ A running master notices new files within 30s. A ca.crt that is there keeps its 
 	f := cmd.Flags()
 	f.StringVar(&caDir, "ca", "", "directory with the CA's ca.crt and ca.key (required)")
 	f.StringVar(&r.Name, "name", "", "the holder's name, also of the files (required)")
-	f.StringVar(&role, "role", "", "read, submit, operate, admin, worker, backend or master (required)")
+	f.StringVar(&role, "role", "", "read, notify, maintain, submit, operate, admin, worker, backend or master (required)")
 	f.StringSliceVar(&r.Hosts, "host", nil, "host names and IP addresses at which the holder is reached, separated by commas")
 	f.StringVar(&r.Node, "node", "", "of a master: its node_id")
 	required(cmd, "ca", "name", "role")
-	a.complete(cmd, "role", "read", "submit", "operate", "admin", roleWorker, "backend", "master")
+	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", roleWorker, "backend", "master")
 	return cmd
 }
 
@@ -187,7 +188,7 @@ func certRole(name string) (tlsconf.Role, error) {
 	}
 	role, err := tlsconf.ParseRole(name)
 	if err != nil {
-		return "", usagef("--role %.64q is not read, submit, operate, admin, worker, backend or master", name)
+		return "", usagef("--role %.64q is not read, notify, maintain, submit, operate, admin, worker, backend or master", name)
 	}
 	return role, nil
 }
@@ -215,7 +216,7 @@ func (a *cli) tlsCert(caDir string, v tlsFlags, r tlsconf.Request) error {
 		goes = []string{"tls.key_file of " + r.Node, "tls.cert_file of " + r.Node, "tls.ca_file of " + r.Node}
 	case tlsconf.RoleBackend:
 		goes = []string{"--tls-key of the worker", "--tls-cert of the worker", "--tls-ca of the worker"}
-	case tlsconf.RoleRead, tlsconf.RoleSubmit, tlsconf.RoleOperate, tlsconf.RoleAdmin:
+	case tlsconf.RoleRead, tlsconf.RoleNotify, tlsconf.RoleMaintain, tlsconf.RoleSubmit, tlsconf.RoleOperate, tlsconf.RoleAdmin:
 	}
 	return a.keep(v, pair, []tlsFile{
 		{Path: r.Name + ".key", Goes: goes[0], content: pair.Key(), secret: true}, {Path: r.Name + ".crt", Goes: goes[1], content: pair.Cert},

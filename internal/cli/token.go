@@ -1,15 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 func (a *cli) tokenCmd() *cobra.Command {
@@ -17,35 +22,79 @@ func (a *cli) tokenCmd() *cobra.Command {
 		Use:   "token",
 		Short: "Manage the access tokens of callers",
 		Long: `Manage the access tokens of callers. A token has a name, which stands in the history as who did it, and a role:
-read sees everything; submit also submits jobs and cancels its own; operate also acts on all jobs, catalogs, workers
-and settings; admin also changes the cluster, takes snapshots and manages tokens. worker is for workers, and may do
-nothing else.`,
-		Example: `  (umask 077; lancemaster token create ci --role submit > ci.token)
+
+  read      sees everything
+  notify    only sends change notices
+  maintain  both, and builds and maintains; it cannot lose rows or override a protection
+  submit    also repairs, undoes jobs, and overrides rules, which can destroy data
+  operate   also acts on all jobs, rules, catalogs, workers and settings
+  admin     also changes the cluster, takes snapshots and manages tokens
+  worker    only registers a worker`,
+		Example: `  (umask 077; lancemaster token create ci --role maintain > ci.token)
   lancemaster job list --token-file ci.token`,
 	}, a.tokenCreateCmd(), a.tokenListCmd(), a.tokenRevokeCmd())
 }
 
 func (a *cli) tokenCreateCmd() *cobra.Command {
-	var role string
+	var role, tables, expires string
 	cmd := a.leaf(&cobra.Command{
 		Use:        "create NAME",
 		SuggestFor: []string{"add"},
 		Short:      "Make an access token and print it, once",
 		Long: `Make an access token and print it. The masters keep only its hash, so this is the one time that it is shown: send
 the output to a file that only its holder can read.`,
-		Example: `  (umask 077; lancemaster token create ci --role submit > ci.token)`,
+		Example: `  (umask 077; lancemaster token create ci --role maintain --tables 'lake/shop/**' --expires 90d > ci.token)`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		t := api.NewToken{Name: args[0]}
+		t := api.NewToken{Name: args[0], Tables: tables}
 		if err := t.Role.UnmarshalText([]byte(role)); err != nil {
-			return usagef("--role %q is not read, submit, operate, admin or worker", role)
+			return usagef("--role %q is not %s", role, job.RoleNames)
 		}
-		return show(a, func(c *client.Client) (api.CreatedToken, error) { return c.CreateToken(ctx, t) }, func(out *page, t api.CreatedToken) {
+		if err := readSpan("--expires", expires, &t.ExpiresIn); err != nil {
+			return err
+		}
+		err := show(a, func(c *client.Client) (api.CreatedToken, error) { return c.CreateToken(ctx, t) }, func(out *page, t api.CreatedToken) {
 			fmt.Fprintln(out, t.Text)
 		})
+		if err == nil && t.Role == job.RoleSubmit {
+			a.say("warning: "+submitRisk, submitCure)
+		}
+		return err
 	})
-	cmd.Flags().StringVar(&role, "role", "", "read, submit, operate, admin or worker (required)")
-	a.complete(cmd, "role", "read", "submit", "operate", "admin", "worker")
+	cmd.Flags().StringVar(&role, "role", "", job.RoleNames+" (required)")
+	cmd.Flags().StringVar(&tables, "tables", "", "limit it to the tables that fit a pattern, such as 'lake/shop/**'; not for operate, admin and worker")
+	cmd.Flags().StringVar(&expires, "expires", "", "how long it is valid, such as 90d; default: until it is revoked")
+	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "worker")
 	return cmd
+}
+
+// What token create and the doctor say of the role submit.
+const (
+	submitRisk = "the role submit can roll a table back and delete its versions, which loses rows for good"
+	submitCure = "give programs a token with --role maintain, or --role notify if they only send notices"
+)
+
+// expiresSoon is how long before its end the doctor warns of a token.
+const expiresSoon = 14 * 24 * time.Hour
+
+// examineTokens warns of tokens that may do too much, or are about to expire. Only an admin gets to see them.
+func (d *diagnosis) examineTokens(ctx context.Context, c *client.Client, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	list, _ := c.Tokens(ctx)
+	warn := func(code members.WarningCode, next, format string, args ...any) {
+		d.Warnings = append(d.Warnings, members.Warning{Code: code, Message: fmt.Sprintf(format, args...), Next: next})
+	}
+	for _, t := range list.Tokens {
+		revoke := "lancemaster token revoke " + safetext.Quoted(t.Name)
+		switch {
+		case t.Expired(times.MillisOf(now)):
+			warn("TOKEN_EXPIRY", "create a new one if it is still needed, then: "+revoke, "the token %s expired at %s", t.Name, t.ExpiresAt)
+		case t.Expired(times.MillisOf(now.Add(expiresSoon))) && t.CreatedAt.Time().Add(expiresSoon).Before(now):
+			warn("TOKEN_EXPIRY", "give its holder a new one, then: "+revoke, "the token %s expires at %s", t.Name, t.ExpiresAt)
+		case t.Role == job.RoleSubmit:
+			warn("TOKEN_ROLE", submitCure+", then: "+revoke, "the token %s is too strong for a program: %s", t.Name, submitRisk)
+		}
+	}
 }
 
 func (a *cli) tokenListCmd() *cobra.Command {
@@ -55,9 +104,13 @@ func (a *cli) tokenListCmd() *cobra.Command {
 		Example: `  lancemaster token list`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		return show(a, func(c *client.Client) (api.Tokens, error) { return c.Tokens(ctx) }, func(out *page, list api.Tokens) {
-			t := newTable(out, "TOKEN", "ROLE", "AGE", "BY")
+			t := newTable(out, "TOKEN", "ROLE", "AGE", "BY", "TABLES", "EXPIRES")
 			for _, k := range list.Tokens {
-				t.row(k.Name, k.Role, out.age(k.CreatedAt), k.CreatedBy)
+				expires := "never"
+				if k.ExpiresAt != 0 {
+					expires = out.at(k.ExpiresAt)
+				}
+				t.row(k.Name, k.Role, out.age(k.CreatedAt), k.CreatedBy, cmp.Or(string(k.Tables), "all"), expires)
 			}
 			t.end()
 		})

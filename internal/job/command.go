@@ -276,6 +276,9 @@ type PutToken struct {
 	Token string `cbor:"3,keyasint"` // its name
 	Role  Role   `cbor:"4,keyasint"`
 	Hash  Hash   `cbor:"5,keyasint"` // of the token's text, which is never journaled
+
+	Tables    rule.Scope   `cbor:"6,keyasint,omitzero" level:"4"`
+	ExpiresAt times.Millis `cbor:"7,keyasint,omitzero" level:"4"`
 }
 
 // RemoveToken makes an access token worthless.

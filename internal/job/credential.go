@@ -71,6 +71,8 @@ func (b *Backend) Unauthorized(tokens []*Token, now times.Millis) string {
 		return "has no recorded credential and must register again"
 	case owner.Kind == CredentialToken && !slices.ContainsFunc(tokens, b.RegisteredWith):
 		return fmt.Sprintf("registered with the revoked token %q", owner.Name)
+	case slices.ContainsFunc(tokens, func(t *Token) bool { return b.RegisteredWith(t) && t.Expired(now) }):
+		return fmt.Sprintf("registered with the expired token %q", owner.Name)
 	case owner.Kind == CredentialCertificate && owner.ExpiresAt < now:
 		return fmt.Sprintf("registered with the expired certificate %q", owner.Name)
 	}

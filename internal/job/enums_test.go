@@ -138,7 +138,7 @@ func TestBoundsOnLists(t *testing.T) {
 // TestRoles: a role may do what those before it may, and no more. A worker may do one thing, which only an admin may do
 // too. A number that is no role may do nothing, and nobody may do what it asks for.
 func TestRoles(t *testing.T) {
-	names := []string{"read", "submit", "operate", "admin"}
+	names := []string{"read", "maintain", "submit", "operate", "admin"}
 	for i, name := range names {
 		r, ok := job.ParseRole(name)
 		if !ok || r.String() != name || !r.Valid() {
@@ -152,13 +152,16 @@ func TestRoles(t *testing.T) {
 		if w := job.RoleWorker; !w.Valid() || w.Includes(r) || r.Includes(w) != (r == job.RoleAdmin) {
 			t.Errorf("worker and %s include each other", r)
 		}
-		for _, none := range []job.Role{0, 6, 255} {
+		if n := job.RoleNotify; n.Includes(r) || r.Includes(n) != (r != job.RoleRead) {
+			t.Errorf("notify and %s include each other", r)
+		}
+		for _, none := range []job.Role{0, 8, 255} {
 			if r.Includes(none) || none.Includes(r) || none.Includes(none) || none.Valid() {
 				t.Errorf("%s and %s include each other", r, none)
 			}
 		}
 	}
-	for _, name := range []string{"", "Read", "owner", "unknown(6)"} {
+	for _, name := range []string{"", "Read", "owner", "unknown(8)"} {
 		if r, ok := job.ParseRole(name); ok {
 			t.Errorf("%q is %s", name, r)
 		}

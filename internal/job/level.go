@@ -50,7 +50,7 @@ func levelOf(v reflect.Value) int32 {
 		return need
 	}
 	switch v.Type() { // their level depends on their value
-	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index]():
+	case reflect.TypeFor[indextype.Type](), reflect.TypeFor[rule.Index](), reflect.TypeFor[Role]():
 		own, _ := reflect.TypeAssert[interface{ FeatureLevel() int32 }](v)
 		need = own.FeatureLevel()
 	case reflect.TypeFor[rule.Rule]():

@@ -30,6 +30,8 @@ type Query struct {
 	Since         times.Millis // created at or after
 	Until         times.Millis // created before
 	Limit         int          // 1..MaxPageLimit
+	// Visible says whether the caller may know of a table; nil: of all.
+	Visible func(Target) bool
 	// PageToken continues after the page that returned it; empty begins at the newest job.
 	PageToken string
 }
@@ -45,6 +47,9 @@ func (q Query) IndexedStates() []State {
 // Accepts checks the conditions that no index answers.
 func (q Query) Accepts(r *Record) bool {
 	if q.Failed && !r.Failed() && !slices.Contains(q.States, r.State) {
+		return false
+	}
+	if q.Visible != nil && !q.Visible(r.Target) {
 		return false
 	}
 	t, part := r.Target, strings.ToLower(q.Search)

@@ -21,6 +21,7 @@ import (
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
 	Actor           string               `json:"-"` // who asks; becomes the job's creator
+	Access          Access               `json:"-"`
 	Origin          Origin               `json:"-"`
 	Routine         Routine              `json:"-"`
 	RequestID       string               `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`

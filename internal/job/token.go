@@ -3,49 +3,17 @@ package job
 import (
 	"fmt"
 
-	"github.com/lancemaster/lancemaster/internal/job/enum"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // MaxTokens bounds the access tokens of a cluster.
 const MaxTokens = 256
 
-// Role is what a caller may do. Roles are ordered: a higher one may do all that a
-// lower one may.
-type Role uint8
-
-// The numbers are stored in the journal and never change. They are in the order
-// of what the roles may do.
-const (
-	RoleRead    Role = 1 // see everything
-	RoleSubmit  Role = 2 // submit jobs
-	RoleOperate Role = 3 // act on jobs, backends, catalogs and settings
-	RoleAdmin   Role = 4 // members, snapshots, tokens, and all else
-	RoleWorker  Role = 5 // register as a worker, and nothing else
-)
-
-var roleNames = map[Role]string{
-	RoleRead: "read", RoleSubmit: "submit", RoleOperate: "operate", RoleAdmin: "admin", RoleWorker: "worker",
-}
-
-// String returns the name that configuration and commands use.
-func (r Role) String() string { return enum.Name(roleNames, r) }
-
-// Valid reports whether r is one of the roles.
-func (r Role) Valid() bool { return enum.Has(roleNames, r) }
-
-// Includes reports whether r may do what other may. Neither a role that is none
-// includes anything, nor does any role include it.
-func (r Role) Includes(other Role) bool {
-	if r == RoleWorker || other == RoleWorker {
-		return r == other || r == RoleAdmin
-	}
-	return r.Valid() && other.Valid() && r >= other
-}
-
-// ParseRole reads the name that String returns.
-func ParseRole(name string) (Role, bool) { return enum.Parse(roleNames, name) }
+// Expired reports whether a token is no longer valid.
+func (t *Token) Expired(now times.Millis) bool { return t.ExpiresAt != 0 && t.ExpiresAt <= now }
 
 // putToken keeps a new access token. There is no changing one: whoever holds it
 // would not know.
@@ -57,13 +25,16 @@ func putToken(v View, c PutToken) (Change, *refuse.Refusal) {
 		return Change{}, refuse.Invalid("a token cannot be called %q: the master acts under that name itself", ActorSystem)
 	}
 	if !c.Role.Valid() {
-		return Change{}, refuse.Invalid("a role is read, submit, operate, admin or worker and nothing else")
+		return Change{}, refuse.Invalid("a role is %s and nothing else", RoleNames)
+	}
+	if refusal := checkTokenLimits(c); refusal != nil {
+		return Change{}, refusal
 	}
 	if c.Hash == (Hash{}) {
 		return Change{}, refuse.Invalid("the token's hash is missing")
 	}
 	if old := v.Token(c.Token); old != nil {
-		if old.Hash == c.Hash && old.Role == c.Role {
+		if old.Hash == c.Hash && old.Role == c.Role && old.Tables == c.Tables && old.ExpiresAt == c.ExpiresAt {
 			// The answer to the first may have been lost.
 			return Change{Answer: Answer{Token: old, Existing: true}}, nil
 		}
@@ -81,8 +52,20 @@ func putToken(v View, c PutToken) (Change, *refuse.Refusal) {
 				"make a new one")
 		}
 	}
-	t := &Token{Name: c.Token, Role: c.Role, Hash: c.Hash, CreatedAt: c.At, CreatedBy: c.Actor}
+	t := &Token{Name: c.Token, Role: c.Role, Hash: c.Hash, CreatedAt: c.At, CreatedBy: c.Actor, Tables: c.Tables, ExpiresAt: c.ExpiresAt}
 	return Change{Token: &TokenChange{Name: t.Name, New: t}, Answer: Answer{Token: t}}, nil
+}
+
+func checkTokenLimits(c PutToken) *refuse.Refusal {
+	if c.ExpiresAt != 0 && c.ExpiresAt <= c.At {
+		return refuse.Invalid("the token would have expired already; give it a positive lifetime")
+	}
+	if c.Tables != "" && !RoleSubmit.Includes(c.Role) {
+		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("the role %s acts on the whole cluster, so it cannot be limited to tables", c.Role),
+			"choose read, notify, maintain or submit")
+	}
+	_, refusal := rule.ParseScope(string(c.Tables))
+	return c.unlessChecked(refusal)
 }
 
 func removeToken(v View, c RemoveToken) (Change, *refuse.Refusal) {

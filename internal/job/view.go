@@ -188,6 +188,9 @@ type Token struct {
 	Hash      Hash         `cbor:"3,keyasint" json:"-"` // SHA-256 of the token's text
 	CreatedAt times.Millis `cbor:"4,keyasint" json:"created_at"`
 	CreatedBy string       `cbor:"5,keyasint" json:"created_by"`
+
+	Tables    rule.Scope   `cbor:"6,keyasint,omitzero" json:"tables,omitzero" level:"4" doc:"the pattern of the tables to which it is limited"`
+	ExpiresAt times.Millis `cbor:"7,keyasint,omitzero" json:"expires_at,omitzero" level:"4"`
 }
 
 // Address is where a backend listens.

@@ -108,7 +108,7 @@ func tablePage(v *visit) (string, any, error) {
 		d.Name, d.Condition = name, report.Attention
 	}
 	jobs, err := get[api.Jobs](v, "/jobs", url.Values{"table": {name}, "limit": {"100"}})
-	if unread != nil && (err != nil || len(jobs.Jobs) == 0 && d.Unread.Status == http.StatusNotFound) {
+	if unread != nil && (err != nil || len(jobs.Jobs) == 0 && slices.Contains([]int{http.StatusNotFound, http.StatusForbidden}, d.Unread.Status)) {
 		return "", nil, unread
 	}
 	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil }); i >= 0 {

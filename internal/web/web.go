@@ -8,15 +8,16 @@ import (
 	"embed"
 	"errors"
 	"html/template"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -32,16 +33,6 @@ const often, regularly, seldom = 2, 5, 15
 // maxForm bounds what a form sends.
 const maxForm = 64 << 10
 
-// cookieOf names the cookie with the access token of whoever has logged in. Browsers send cookies to all ports of a host, and
-// another master may be there.
-func cookieOf(r *http.Request) string {
-	name := "lancemaster-token"
-	if _, port, err := net.SplitHostPort(r.Host); err == nil {
-		name += "-" + port
-	}
-	return name
-}
-
 //go:embed pages parts assets
 var files embed.FS
 
@@ -50,7 +41,7 @@ type site struct {
 	api   http.Handler
 	mux   *http.ServeMux
 	outer http.Handler // refuses what a page of another site has a browser send
-	pages map[string]*template.Template
+	pages map[job.Role]func() templates
 	now   func() time.Time
 }
 
@@ -59,11 +50,9 @@ var own = []string{"", "assets", "catalogs", "cluster", "do", "jobs", "login", "
 
 // New puts the pages in front of our own API.
 func New(apiHandler http.Handler, now func() time.Time) http.Handler {
-	s := &site{api: apiHandler, mux: http.NewServeMux(), pages: map[string]*template.Template{}, now: now}
-	base := template.Must(template.New("base").Funcs(s.words()).ParseFS(files, "parts/*.html"))
-	names, _ := files.ReadDir("pages") // it is part of the program
-	for _, f := range names {
-		s.pages[f.Name()] = template.Must(template.Must(base.Clone()).ParseFS(files, "pages/"+f.Name()))
+	s := &site{api: apiHandler, mux: http.NewServeMux(), pages: map[job.Role]func() templates{}, now: now}
+	for _, role := range []job.Role{job.RoleRead, job.RoleMaintain, job.RoleSubmit, job.RoleOperate, job.RoleAdmin} {
+		s.pages[role] = sync.OnceValue(func() templates { return s.parse(role) })
 	}
 	s.mux.Handle("GET /assets/", cached(http.FileServerFS(files)))
 	s.mux.HandleFunc("GET /{$}", s.show(homePage))
@@ -90,6 +79,20 @@ func New(apiHandler http.Handler, now func() time.Time) http.Handler {
 	}))
 	s.outer = protection.Handler(s.mux)
 	return s
+}
+
+// templates are the pages by their files' names.
+type templates map[string]*template.Template
+
+// parse makes the pages for a role. They offer only what it may do.
+func (s *site) parse(role job.Role) templates {
+	base := template.Must(template.New("base").Funcs(s.words()).Funcs(permissions(role)).ParseFS(files, "parts/*.html"))
+	names, _ := files.ReadDir("pages") // it is part of the program
+	pages := templates{}
+	for _, f := range names {
+		pages[f.Name()] = template.Must(template.Must(base.Clone()).ParseFS(files, "pages/"+f.Name()))
+	}
+	return pages
 }
 
 // cached lets browsers keep what only changes with the program.
@@ -121,14 +124,6 @@ type visit struct {
 	*site
 	ctx context.Context
 	r   *http.Request
-}
-
-func (s *site) caller(r *http.Request) inside.Caller {
-	c := inside.Caller{API: s.api, Request: r}
-	if token, err := r.Cookie(cookieOf(r)); err == nil {
-		c.Token = token.Value
-	}
-	return c
 }
 
 func ask[T any](v *visit, method, path string, query url.Values, body any) (T, error) {
@@ -180,8 +175,9 @@ type page struct {
 	Title    string
 	Section  string // the entry of the menu that it belongs to
 	Path     string // of the page, to come back to it
-	LoggedIn bool
-	Refresh  int // seconds until it is shown anew; 0: never
+	Caller   api.Caller
+	LoggedIn bool // by the form, so they can log out
+	Refresh  int  // seconds until it is shown anew; 0: never
 	Problem  *api.Problem
 	Data     any
 }
@@ -258,37 +254,23 @@ func (s *site) render(w http.ResponseWriter, r *http.Request, status int, name s
 		p.Refresh = d.refresh()
 	}
 	_, err := r.Cookie(cookieOf(r))
-	p.LoggedIn, p.Path = err == nil, r.URL.RequestURI()
+	p.LoggedIn = err == nil && proxied(r) == ""
+	p.Path = r.URL.RequestURI()
+	role := job.RoleRead
+	if status != http.StatusUnauthorized {
+		p.Caller = s.whoCalls(r)
+	}
+	if p.Caller.Role.Includes(role) {
+		role = p.Caller.Role
+	}
 	var out bytes.Buffer
-	if err := s.pages[name].ExecuteTemplate(&out, "base.html", p); err != nil {
+	if err := s.pages[role]()[name].ExecuteTemplate(&out, "base.html", p); err != nil {
 		http.Error(w, "this page cannot be shown: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = out.WriteTo(w) // the browser may be gone
-}
-
-// login keeps a token in a cookie, if it is good.
-func (s *site) login(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
-	defer cancel()
-	c := inside.Caller{API: s.api, Request: r, Token: strings.TrimSpace(r.PostFormValue("token"))}
-	if c.Token == "" {
-		s.fail(w, r, &api.Problem{Code: refuse.CodeUnauthenticated, Detail: "no token was given", Next: "an admin makes one with: lancemaster token create"})
-		return
-	}
-	if _, err := inside.Call[api.Catalogs](ctx, c, http.MethodGet, "/catalogs", nil, nil); err != nil {
-		s.fail(w, r, err)
-		return
-	}
-	http.SetCookie(w, &http.Cookie{Name: cookieOf(r), Value: c.Token, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.TLS != nil}) //nolint:gosec // without TLS a browser would not send a secure one
-	http.Redirect(w, r, back(r), http.StatusSeeOther)                                                                                                   //nolint:gosec // back returns only paths of ours
-}
-
-func (s *site) logout(w http.ResponseWriter, r *http.Request) {
-	http.SetCookie(w, &http.Cookie{Name: cookieOf(r), Path: "/", MaxAge: -1, HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.TLS != nil}) //nolint:gosec // without TLS a browser would not send a secure one
-	http.Redirect(w, r, "/login", http.StatusSeeOther)
 }
 
 // back is the page of ours from which a form was sent.

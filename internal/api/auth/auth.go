@@ -7,12 +7,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -22,7 +24,9 @@ type Principal struct {
 	Role job.Role `json:"role"`
 	// TokenHash is never forwarded: the leader checks tokens itself.
 	TokenHash job.Hash     `json:"-"`
-	ExpiresAt times.Millis `json:"expires_at,omitzero"` // of a certificate
+	ExpiresAt times.Millis `json:"expires_at,omitzero"`
+	// Tables are those of a token.
+	Tables rule.Scope `json:"-"`
 	// Alias is what a caller without credentials calls itself.
 	Alias string `json:"alias,omitzero"`
 }
@@ -70,6 +74,8 @@ type Config struct {
 	// Anonymous is the role of a caller that shows neither token nor certificate; zero: it is refused. It is for
 	// listeners that only this machine can reach.
 	Anonymous job.Role
+	// Now is the time by which tokens expire; nil: the machine's.
+	Now func() time.Time
 	// Registerer takes the count of refused callers; nil: nobody counts.
 	Registerer prometheus.Registerer
 }
@@ -89,6 +95,9 @@ const (
 
 // New makes an Authenticator.
 func New(cfg Config) *Authenticator {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
 	a := &Authenticator{cfg: cfg, refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "lancemaster_auth_failures_total", Help: "Requests whose caller was not let in, by reason.",
 	}, []string{"reason"})}
@@ -138,7 +147,7 @@ func (a *Authenticator) refuse(reason, message, next string) (Principal, error) 
 	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Next: next}
 }
 
-// Tokens returns the tokens that are valid here: the cluster's, then those of this node's file.
+// Tokens returns the tokens that are known here, expired or not: the cluster's, then those of this node's file.
 func (a *Authenticator) Tokens() []*job.Token {
 	if a.cfg.Registry == nil {
 		return a.cfg.File.Tokens()
@@ -155,10 +164,14 @@ func (a *Authenticator) byToken(header string) (Principal, error) {
 	if err != nil {
 		return a.refuse(badToken, err.Error(), "check that the whole token was given and nothing else")
 	}
-	if t := find(given, a.Tokens()); t != nil {
-		return Principal{Name: t.Name, Role: t.Role, TokenHash: t.Hash}, nil
+	t := find(given, a.Tokens())
+	switch {
+	case t == nil:
+		return a.refuse(badToken, "this access token is not known", "it may have been revoked; ask an admin for one: lancemaster token create")
+	case t.Expired(times.MillisOf(a.cfg.Now())):
+		return a.refuse(badToken, fmt.Sprintf("the access token %s expired at %s", t.Name, t.ExpiresAt), "ask an admin for a new one: lancemaster token create")
 	}
-	return a.refuse(badToken, "this access token is not known", "it may have been revoked; ask an admin for one: lancemaster token create")
+	return Principal{Name: t.Name, Role: t.Role, TokenHash: t.Hash, ExpiresAt: t.ExpiresAt, Tables: t.Tables}, nil
 }
 
 // byCertificate reads the caller from a certificate that the handshake has verified.
@@ -170,7 +183,7 @@ func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	role, ok := job.ParseRole(string(peer.Role))
 	if !ok {
 		return a.refuse(badCert, fmt.Sprintf("the certificate of %q has the role %s, which calls no master", peer.Name, peer.Role),
-			"use a certificate with one of the roles read, submit, operate and admin, or a token")
+			"use a certificate with one of the roles read, notify, maintain, submit, operate and admin, or a token")
 	}
 	if err := job.CheckCaller(peer.Name); err != nil {
 		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), "have it issued for another name")

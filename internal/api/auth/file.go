@@ -227,7 +227,7 @@ func parseToken(parts []string) (*job.Token, error) {
 	}
 	role, ok := job.ParseRole(parts[1])
 	if !ok {
-		return nil, errors.New("the role is not read, submit, operate or admin")
+		return nil, errors.New("the role is not " + job.RoleNames)
 	}
 	hash, err := hex.DecodeString(parts[2])
 	if err != nil || len(hash) != sha256.Size {

@@ -311,8 +311,8 @@ func TestKeys(t *testing.T) {
 	}
 	c.login(job.RoleRead)
 	c.want("/v1/table/", "", 200, `"typed"`)
-	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role submit", `"code":15`)
-	c.want("/v1/table/indexed/index/id_btree/drop/", `{}`, 403, "needs the role submit")
+	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 403, "needs the role maintain", `"code":15`)
+	c.want("/v1/table/indexed/index/id_btree/drop/", `{}`, 403, "needs the role maintain")
 	c.login(job.RoleSubmit)
 	c.want("/v1/table/typed/create_index/", `{"column":"id"}`, 200, `"job_id":"1"`)
 	c.want("/v1/table/typed/create_index", `{"column":"title"}`, 200, `"job_id":"2"`)

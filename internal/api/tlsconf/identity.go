@@ -15,20 +15,22 @@ import (
 // Role is what a certificate's holder is.
 type Role string
 
-// The roles. The first four call the API, each may do what those before it may; a backend
+// The roles. The first six call the API, as job.Role says; a backend
 // reports; a master is a member of the cluster.
 const (
-	RoleRead    Role = "read"
-	RoleSubmit  Role = "submit"
-	RoleOperate Role = "operate"
-	RoleAdmin   Role = "admin"
-	RoleBackend Role = "backend"
-	RoleMaster  Role = "master"
+	RoleRead     Role = "read"
+	RoleNotify   Role = "notify"
+	RoleMaintain Role = "maintain"
+	RoleSubmit   Role = "submit"
+	RoleOperate  Role = "operate"
+	RoleAdmin    Role = "admin"
+	RoleBackend  Role = "backend"
+	RoleMaster   Role = "master"
 )
 
 // Roles lists the roles that a certificate may name.
 func Roles() []Role {
-	return []Role{RoleRead, RoleSubmit, RoleOperate, RoleAdmin, RoleBackend, RoleMaster}
+	return []Role{RoleRead, RoleNotify, RoleMaintain, RoleSubmit, RoleOperate, RoleAdmin, RoleBackend, RoleMaster}
 }
 
 // ParseRole reads a role's name.

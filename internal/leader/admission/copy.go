@@ -23,6 +23,8 @@ func (s *Service) takeCopy(ctx context.Context, p *plan) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case !s.mayCopyFrom(ctx, p, found):
+		return p.sub.Access.Tables.Excludes(given)
 	case err != nil:
 		return refuse.With(refuse.CodeDatasetUnreadable, fmt.Sprintf("the copy in %s cannot be read: %v", given, err),
 			"let the master read it; it uses the storage options of the damaged table")
@@ -33,6 +35,15 @@ func (s *Service) takeCopy(ctx context.Context, p *plan) error {
 	}
 	p.spec.Integrity.Copy = found
 	return nil
+}
+
+// mayCopyFrom reports whether a copy is among the caller's tables. A limited caller does not learn where there is none.
+func (s *Service) mayCopyFrom(ctx context.Context, p *plan, locator string) bool {
+	if p.sub.Access.Tables == "" {
+		return true
+	}
+	_, err := s.finder(p)(ctx, locator, "")
+	return err == nil
 }
 
 // checkCopy refuses a copy in which the caller could not name a table. A master that shares its disk with its worker takes any.

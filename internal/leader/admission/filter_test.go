@@ -70,7 +70,7 @@ func TestARetryKeepsAnEmptyListOfFilters(t *testing.T) {
 				Name: "Vec_IvfPq", Column: "vec", Quality: job.Quality{Goal: indextype.Goal{Choose: true, Recall: 0.9, Filters: []string{"id"}}},
 			}),
 		})
-		out, err := c.service.Retry(t.Context(), "bob", "", old)
+		out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old)
 		if err != nil || !reflect.DeepEqual(out.Job.Spec.Goal, indextype.Goal{NoFilters: true}) {
 			t.Errorf("the retry of %s is %+v, %v", s.Mutation, out.Job, err)
 		}

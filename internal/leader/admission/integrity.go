@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -44,7 +45,9 @@ func (s *Service) takeUndone(p *plan) error {
 	if err != nil {
 		return err
 	}
-	if old == nil {
+	var catalogs []*catalog.Catalog
+	s.state.Read(func(l *job.Live) { catalogs = l.Catalogs() })
+	if old == nil || !p.sub.Access.Tables.Has(old.Target.FullName(catalogs)) {
 		return refuse.With(refuse.CodeNotFound, fmt.Sprintf("job %d cannot be undone: there is no such job, or its record has expired", p.sub.Undo),
 			"see the jobs that are known with: lancemaster job list")
 	}

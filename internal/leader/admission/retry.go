@@ -18,12 +18,13 @@ import (
 
 // Retry submits the request of a job that failed or was cancelled again, against the table as it is now. It is refused
 // where that could apply a change twice, or undo what somebody has done since.
-func (s *Service) Retry(ctx context.Context, actor, requestID string, old *job.Record) (job.SubmissionOutcome, error) {
+func (s *Service) Retry(ctx context.Context, actor string, access job.Access, requestID string, old *job.Record) (job.SubmissionOutcome, error) {
 	if refusal := old.CheckRetry(); refusal != nil {
 		return job.SubmissionOutcome{}, refusal
 	}
 	sub := requestOf(old)
 	sub.Actor, sub.RequestID = actor, requestID
+	sub.Access = access
 	return s.counted(ctx, request{sub: sub, retries: old})
 }
 
@@ -115,10 +116,14 @@ func (p *plan) keepGoal() {
 	}
 }
 
-// oldestReader is the reader that the request names, else the one that the table shows. A retry serves both.
+// oldestReader is the reader that the request names, else the one that the table shows. A retry serves both, and so does
+// a caller who may override no protection.
 func (p *plan) oldestReader(seen readers.LanceVersion) readers.LanceVersion {
 	if p.retries != nil {
 		return readers.Older(p.retries.Spec.OldestReader, seen)
+	}
+	if p.sub.Access.Maintains {
+		return readers.Older(p.sub.OldestReader, seen)
 	}
 	return cmp.Or(p.sub.OldestReader, seen)
 }

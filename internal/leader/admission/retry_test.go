@@ -54,7 +54,7 @@ func TestARetryAsksForTheSame(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			old := c.cancelled(s)
-			out, err := c.service.Retry(t.Context(), "bob", "r", old)
+			out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "r", old)
 			if err != nil || out.Kind != job.SubmissionAdmitted {
 				t.Fatal(out, err)
 			}
@@ -63,10 +63,10 @@ func TestARetryAsksForTheSame(t *testing.T) {
 			if got := out.Job; !reflect.DeepEqual(got.Spec, want) || got.Target != old.Target || got.Creator != "bob" || want.UUID == old.Spec.UUID {
 				t.Errorf("got  %+v\nwant %+v", got, old)
 			}
-			if again, err := c.service.Retry(t.Context(), "bob", "r", old); err != nil || again.Kind != job.SubmissionExisting {
+			if again, err := c.service.Retry(t.Context(), "bob", job.Access{}, "r", old); err != nil || again.Kind != job.SubmissionExisting {
 				t.Errorf("with the same request id: %+v, %v", again, err)
 			}
-			if _, err := c.service.Retry(t.Context(), "bob", "", old); !refuse.Is(err, refuse.CodeFenceHeld) {
+			if _, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); !refuse.Is(err, refuse.CodeFenceHeld) {
 				t.Errorf("beside the first retry: %v", err)
 			}
 		})
@@ -106,7 +106,7 @@ func TestRetriesThatAreRefused(t *testing.T) {
 			c := newCluster(t)
 			old := c.cancelled(tc.Submission)
 			tc.then(old)
-			if _, err := c.service.Retry(t.Context(), "bob", "", old); err == nil || !strings.Contains(err.Error(), tc.says) || len(c.All()) != 1 {
+			if _, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); err == nil || !strings.Contains(err.Error(), tc.says) || len(c.All()) != 1 {
 				t.Errorf("got %v, want %q", err, tc.says)
 			}
 		})
@@ -119,7 +119,7 @@ func TestARetriedCleanupKeepsWhatItsRuleKeepsNow(t *testing.T) {
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup, Origin: job.Origin{Rule: "rooted/**"}})
 	c.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", KeepVersions: month}}})
-	if out, err := c.service.Retry(t.Context(), "bob", "", old); err != nil || out.Job.Spec.OlderThan != month {
+	if out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); err != nil || out.Job.Spec.OlderThan != month {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }
@@ -129,7 +129,7 @@ func TestARetryKeepsToARuleThatCameLater(t *testing.T) {
 	c.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
 	old := c.cancelled(job.Submission{Catalog: "rooted", Table: "rooted/behind", Mutation: mutation.Cleanup})
 	c.must(job.ChangeRules{Header: job.Header{At: old.CreatedAt + 1, Actor: "ops"}, Put: []rule.Rule{{Tables: "rooted/**", Never: []string{"CLEANUP"}}}})
-	if out, err := c.service.Retry(t.Context(), "bob", "", old); !refuse.Is(err, refuse.CodeWrongState) {
+	if out, err := c.service.Retry(t.Context(), "bob", job.Access{}, "", old); !refuse.Is(err, refuse.CodeWrongState) {
 		t.Errorf("got %+v, %v", out.Job, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -234,6 +235,8 @@ type plan struct {
 	level      int32
 	target     job.Target
 	given      job.Target // the table as the caller has spelled it, if that is another locator
+	aside      string     // why rules leave the table alone
+	protection *rule.Rule // that binds the caller; nil: none does
 	spec       job.Spec
 	snapshot   job.Snapshot
 	column     indextype.Column // of a build
@@ -246,7 +249,7 @@ type plan struct {
 // says why there is nothing to do.
 func (s *Service) prepare(ctx context.Context, p *plan) (noop string, err error) {
 	find := func(p *plan) error { return s.findTable(ctx, p) }
-	for _, step := range []func(*plan) error{checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.checkLocal} {
+	for _, step := range []func(*plan) error{checkAccess, checkRequest, s.takeUndone, checkGoal, checkQueries, find, s.keepProtections, s.checkLocal} {
 		if err := step(p); err != nil {
 			return "", err
 		}

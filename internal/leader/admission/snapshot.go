@@ -98,6 +98,7 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 	}
 	if found { // REPLACE and DROP send what the dataset stores
 		p.target.IndexName = index.Name
+		return "", p.checkReplaceable()
 	}
 	return "", nil
 }

@@ -43,7 +43,7 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 		}
 		return nil
 	}
-	found, err := s.tables.Find(ctx, p.sub.Table, p.sub.Catalog)
+	found, err := s.finder(p)(ctx, p.sub.Table, p.sub.Catalog)
 	if err != nil {
 		return p.unreadable(err)
 	}
@@ -56,6 +56,9 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 		if found.Aside != "" || found.Locator != p.target.Locator || renamed {
 			return DatasetRefusal(&lance.Error{Code: lance.DatasetMissing, Dataset: p.target.Locator, Reason: "it is no longer under the rule"})
 		}
+	}
+	if p.sub.Access.Maintains {
+		s.state.Read(func(l *job.Live) { p.aside = found.Under(l.Rules(), l.Catalogs()).Aside })
 	}
 	if refusal == nil && found.Locator != p.target.Locator { // an earlier release may have locked it as it was given
 		p.given = p.target

@@ -2,9 +2,11 @@ package report
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
 
@@ -16,6 +18,13 @@ type Query struct {
 	Descending bool      `query:"descending" doc:"the largest first"`
 	Offset     int       `query:"offset" minimum:"0" doc:"how many to leave out"`
 	Limit      int       `query:"limit" minimum:"1" maximum:"10000" default:"100"`
+
+	Scope rule.Scope // the caller's
+}
+
+// Selects reports whether a table's name is among those asked for.
+func (q Query) Selects(name string) bool {
+	return q.Scope.Has(name) && (q.Search == "" || strings.Contains(strings.ToLower(name), strings.ToLower(q.Search)))
 }
 
 // Sorts are what tables can be sorted by.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // An audit lists a table's files, to find those that are missing. In an object store it costs up to five requests.
@@ -74,7 +75,7 @@ func (r *run) startAudits(text string) (done []chan struct{}) {
 	defer r.mu.Unlock()
 	var oldest []*table
 	for _, t := range r.tables {
-		if t.absent || t.Polled.IsZero() || t.Failed != "" || t.auditing || !mentions(t.Name, text) {
+		if t.absent || t.Polled.IsZero() || t.Failed != "" || t.auditing || !(report.Query{Search: text}).Selects(t.Name) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(oldest, t, func(a, b *table) int {

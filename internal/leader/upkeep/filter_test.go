@@ -167,12 +167,12 @@ func TestAnEmptiedIndexIsNoGain(t *testing.T) {
 				w.keep(rule.Rule{Tables: "lake/t", Never: []string{"OPTIMIZE"}})
 			}
 			w.wait(day)
-			if g, err := w.service.Gains(w.t.Context()); err != nil || g.Measured != 1 || len(g.Indexes) != 1 || g.Indexes[0].Table != "lake/t" {
+			if g, err := w.service.Gains(w.t.Context(), ""); err != nil || g.Measured != 1 || len(g.Indexes) != 1 || g.Indexes[0].Table != "lake/t" {
 				t.Fatalf("got %+v, %v", g, err)
 			}
 			w.edit(func(d *lance.Dataset) { d.Indexes[0].Covers = roaring.New() })
 			w.wait(day)
-			g, err := w.service.Gains(w.t.Context())
+			g, err := w.service.Gains(w.t.Context(), "")
 			if err != nil || g.Recall != nil || g.SpeedUp != 0 || len(g.Indexes) > 0 || g.Built != 1 || w.quality().Current != nil {
 				t.Errorf("under a rule: %v; got %+v, %v", ruled, g, err)
 			}
@@ -245,7 +245,7 @@ func TestGainsDoNotReadAnUnwatchedTableEachTime(t *testing.T) {
 		expect := func(when string, reads, indexes int) {
 			w.t.Helper()
 			w.locked(func() { w.reads = 0 })
-			g, err := w.service.Gains(w.t.Context())
+			g, err := w.service.Gains(w.t.Context(), "")
 			if err != nil || w.reads != reads || len(g.Indexes) != indexes {
 				t.Errorf("%s it took %d reads: %+v, %v", when, w.reads, g, err)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -25,15 +26,23 @@ const (
 	verdictTTL = 5 * time.Minute
 )
 
-// Gains adds up the last GainsPeriod of all tables, under a rule or not.
-func (s *Service) Gains(ctx context.Context) (report.Gains, error) {
-	if r := s.current(); r != nil {
-		return r.gains.get(ctx, r, s.tally)
+// Gains adds up the last GainsPeriod of the tables in a scope, under a rule or not.
+func (s *Service) Gains(ctx context.Context, scope rule.Scope) (report.Gains, error) {
+	tally := func(ctx context.Context) (report.Gains, error) { return s.tally(ctx, scope) }
+	r := s.current()
+	if r == nil {
+		return tally(ctx)
 	}
-	return s.tally(ctx)
+	r.mu.Lock()
+	if r.gains[scope] == nil {
+		put(&r.gains, scope, &memo[report.Gains]{})
+	}
+	shared := r.gains[scope]
+	r.mu.Unlock()
+	return shared.get(ctx, r, tally)
 }
 
-func (s *Service) tally(ctx context.Context) (report.Gains, error) {
+func (s *Service) tally(ctx context.Context, scope rule.Scope) (report.Gains, error) {
 	var t report.Tally
 	var p places
 	var unwatched []*job.TableRecord
@@ -44,7 +53,11 @@ func (s *Service) tally(ctx context.Context) (report.Gains, error) {
 		for _, c := range page {
 			after = job.TableKey{Store: c.Store, Locator: c.Locator}
 			name, qualities := s.lastSeen(c.Locator)
-			t.AddRecord(cmp.Or(name, catalog.TableName(p.catalogs, c.Locator)), c, since)
+			shown := cmp.Or(name, catalog.TableName(p.catalogs, c.Locator))
+			if !scope.Has(shown) {
+				continue
+			}
+			t.AddRecord(shown, c, since)
 			for _, q := range qualities {
 				if q.Empty {
 					t.Forget(c.Locator, q.Index)

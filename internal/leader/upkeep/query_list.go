@@ -6,13 +6,15 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Summary sums up the tables under a rule.
 func (s *Service) Summary() report.Summary {
 	if r := s.current(); r != nil {
-		return r.sum()
+		return r.sum("")
 	}
 	return report.Summary{}
 }
@@ -24,14 +26,18 @@ func (s *Service) List(q report.Query) report.Listing {
 	if r == nil {
 		return out
 	}
-	out.Summary = r.sum()
+	out.Summary = r.sum(q.Scope)
 	page, more, p := r.page(q)
 	out.More = more
 	gaps, skipped := r.gaps()
 	for _, g := range gaps {
-		out.Warnings = append(out.Warnings, g.text)
+		if q.Scope.Meets(g.rule) {
+			out.Warnings = append(out.Warnings, g.text)
+		}
 	}
-	out.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !mentions(s.Table, q.Search) })
+	out.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool {
+		return q.Scope != "" || !q.Selects(s.Table) // the reason may name a table outside of the scope
+	})
 	for _, t := range page {
 		stored, _ := s.cfg.State.TableRecord(job.TargetIn(p.catalogs, t.Locator).TableKey()) // the list does without it
 		out.Tables = append(out.Tables, t.view(stored, cmp.Or(stored.PlannerStatus(), t.volatile), s.cfg.Now(), out.Summary.Halted))
@@ -39,8 +45,16 @@ func (s *Service) List(q report.Query) report.Listing {
 	return out
 }
 
-func mentions(name, text string) bool {
-	return text == "" || strings.Contains(strings.ToLower(name), strings.ToLower(text))
+// Within leaves out the locators of tables that are not in a scope.
+func (s *Service) Within(scope rule.Scope, locators []string) []string {
+	if scope == "" {
+		return locators
+	}
+	catalogs := s.placesNow().catalogs
+	return slices.DeleteFunc(locators, func(locator string) bool {
+		name, _ := s.lastSeen(locator)
+		return !scope.Has(cmp.Or(name, catalog.TableName(catalogs, locator)))
+	})
 }
 
 // page returns copies of some tables. It sorts without the lock.
@@ -54,7 +68,7 @@ func (r *run) page(q report.Query) (page []table, more int, p places) {
 	found := make([]entry, 0, len(r.tables))
 	now := r.cfg.Now()
 	for _, t := range r.tables {
-		if !t.absent && mentions(t.Name, q.Search) && (q.Condition == "" || q.Condition == t.Condition(now)) {
+		if !t.absent && q.Selects(t.Name) && (q.Condition == "" || q.Condition == t.Condition(now)) {
 			first, second := t.Rank(q, now)
 			found = append(found, entry{t, t.Name, first, second})
 		}

@@ -64,7 +64,7 @@ func TestGainsAndTheTimelineFollowTheJobs(t *testing.T) {
 			w.wait(2 * hour)
 		}
 		w.restart()
-		g, err := w.service.Gains(w.t.Context())
+		g, err := w.service.Gains(w.t.Context(), "")
 		if err != nil || g.Built != 1 || g.Rows != 21_000 || g.Measured != 1 || *g.Recall != 0.98 || g.SpeedUp != 20 {
 			t.Errorf("got %+v, %v", g, err)
 		}
@@ -78,7 +78,7 @@ func TestGainsAndTheTimelineFollowTheJobs(t *testing.T) {
 			t.Errorf("the points are %+v", points)
 		}
 		w.wait(GainsPeriod + 2*day)
-		if g, _ := w.service.Gains(w.t.Context()); g.Built+g.Rows != 0 || g.Measured != 1 {
+		if g, _ := w.service.Gains(w.t.Context(), ""); g.Built+g.Rows != 0 || g.Measured != 1 {
 			t.Errorf("a month later: %+v", g)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -33,11 +34,15 @@ func (s *Service) Behind() (behind []report.Behind) {
 	return behind
 }
 
-func (r *run) sum() (s report.Summary) {
+func (r *run) sum(scope rule.Scope) (s report.Summary) {
 	works := false // or somebody has paused it
 	r.cfg.State.Read(func(l *job.Live) {
 		settings := l.Settings()
-		s.Rules = len(l.Rules())
+		for _, each := range l.Rules() {
+			if scope.Meets(each.Tables) {
+				s.Rules++
+			}
+		}
 		s.Halted = r.halted(l)
 		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
 	})
@@ -47,7 +52,7 @@ func (r *run) sum() (s report.Summary) {
 	var stalled time.Duration
 	var requests estimate
 	for _, t := range r.tables {
-		if t.absent {
+		if t.absent || !scope.Has(t.Name) {
 			continue
 		}
 		s.Add(&t.Table, now)

@@ -32,22 +32,25 @@ type namedTable struct {
 // ListUnruled returns tables that no rule is about. Nothing polls those, so it lists the catalogs, and reads the tables
 // of one page.
 func (s *Service) ListUnruled(ctx context.Context, q report.Query) report.Listing {
-	out := report.Listing{Tables: []report.TableHealth{}, Summary: s.Summary()}
+	out := report.Listing{Tables: []report.TableHealth{}}
 	r := s.current()
 	if r == nil {
 		return out
 	}
+	out.Summary = r.sum(q.Scope)
 	listing, cancel := context.WithTimeout(ctx, unruledTime)
 	defer cancel()
 	all, err := r.census.get(listing, r, s.takeCensus)
-	out.Warnings = all.failures
+	if q.Scope == "" { // they name catalogs and folders
+		out.Warnings = all.failures
+	}
 	if err != nil {
 		out.Warnings = []string{"the catalogs are still being listed; ask again in a moment"}
 	}
 	p := s.placesNow()
 	var found []namedTable
 	for _, f := range all.tables {
-		if mentions(f.name, q.Search) && job.RuleOf(p.rules, p.catalogs, f.Target) == nil {
+		if q.Selects(f.name) && job.RuleOf(p.rules, p.catalogs, f.Target) == nil {
 			found = append(found, f)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -24,7 +25,7 @@ type run struct {
 	budget   *rate.Limiter // of requests to object stores
 	asked    asked
 	lineages lineages
-	gains    memo[report.Gains]
+	gains    map[rule.Scope]*memo[report.Gains]
 	census   memo[census]
 
 	discoverer, scheduler signal
