@@ -1,6 +1,9 @@
 package lance
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
@@ -14,6 +17,10 @@ func (d *Dataset) Application() application.Application {
 		}
 	}
 	return application.Recognize(columns, func(path string) bool {
+		name := path[strings.LastIndexByte(path, '.')+1:]
+		if !slices.ContainsFunc(d.Fields, func(f Field) bool { return f.Name == name }) {
+			return false // most are missing, and Column would word an error for each
+		}
 		column, err := d.Column(path)
 		return err == nil && column.Path == path
 	})

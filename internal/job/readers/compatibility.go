@@ -3,9 +3,9 @@ package readers
 import (
 	_ "embed"
 	"encoding/json"
-	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -53,9 +53,13 @@ type measuredVersion string
 
 // Version returns it as a number.
 func (m measuredVersion) Version() LanceVersion {
-	var major, minor int32
-	_, _ = fmt.Sscanf(strings.TrimPrefix(string(m), "lance-"), "%d.%d", &major, &minor) // a test reads each
-	return Lance(major, minor)
+	major, rest, _ := strings.Cut(strings.TrimPrefix(string(m), "lance-"), ".")
+	minor, _, _ := strings.Cut(rest, ".")
+	number := func(digits string) int32 {
+		n, _ := strconv.ParseInt(digits, 10, 32) // a test reads each
+		return int32(n)
+	}
+	return Lance(number(major), number(minor))
 }
 
 // Unreleased stands for the Lance that will fix what the newest one still gets wrong.
