@@ -30,13 +30,13 @@ def loop(uri, count):
     print(time.monotonic() - began)
 
 
-def bare(uri, count):
+def bare(uri, count, syncs="false"):
     """Only index the new rows, with pylance, and print the seconds likewise."""
     import lance  # noqa: PLC0415
 
     began = time.monotonic()
     for i in range(int(count)):
-        lance.dataset(f"{uri}/t{i}.lance").optimize.optimize_indices()
+        lance.dataset(f"{uri}/t{i}.lance", storage_options={"local_fsync": syncs}).optimize.optimize_indices()
     print(time.monotonic() - began)
 
 

@@ -26,15 +26,20 @@ func BenchmarkStaleTables(b *testing.B) {
 	model := makeModel(b, "stale")
 	copyTable(b, model, twins, count)
 	copyTable(b, model, tb.folder, count)
-	others := b.TempDir()
-	copyTable(b, model, others, count)
+	timeBare := func(syncs bool) float64 {
+		others := b.TempDir()
+		copyTable(b, model, others, count)
+		return lastNumber(b, fleet(b, nil, python, "bare", others, strconv.Itoa(count), strconv.FormatBool(syncs)))
+	}
 	loop := timeLoop(b, nil, twins, count)
-	bare := lastNumber(b, fleet(b, nil, python, "bare", others, strconv.Itoa(count)))
+	bare := timeBare(false)
+	synced := timeBare(true)
 	tb.up()
 	took := tb.timeKeep("local", tb.folder, count)
 	figure(fmt.Sprintf("%d small stale tables in a folder", count), fmt.Sprintf("%.1f s, %.2fx", took, took/loop),
 		fmt.Sprintf("%.1f s, a loop over optimize", loop), "at most 2x")
 	figure("the same", fmt.Sprintf("%.2fx", took/bare), fmt.Sprintf("%.1f s, a loop over optimize_indices", bare), "at most 1.5x")
+	figure("the same", fmt.Sprintf("%.2fx", took/synced), fmt.Sprintf("%.1f s, that loop with local_fsync", synced), "-")
 }
 
 // BenchmarkStaleTablesOnS3 does the same on a server that takes 30 ms for each answer. The loop takes one table after
