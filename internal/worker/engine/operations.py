@@ -20,7 +20,7 @@ from engine.lancelib import disk
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.compaction import compact
 from engine.maintenance.optimize import optimize
-from engine.outcome import Failure, LackOfMemory, Outcome
+from engine.outcome import Failure, LackOfMemory, Outcome, Reason, Refusal
 from engine.protocol import Request, Result, Supervisor
 from engine.quality.check import check
 from engine.safety import compatibility, diskwatch, owner, readers
@@ -64,7 +64,9 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
     """Do what the request says, and say how it ended."""
     job, operation = Job(request, supervisor, cluster), OPERATIONS.get(request["mutation_type"])
     if not operation:
-        return failed(job, Failure(Outcome.REFUSED, f"this worker runs no {request['mutation_type']} jobs; upgrade it"))
+        return failed(
+            job, Refusal(Reason.WORKER_OUTDATED, f"this worker runs no {request['mutation_type']} jobs; upgrade it")
+        )
     try:
         with disk.reclaiming(request.get("reclaim", False)):
             result = perform(job, operation)
@@ -88,7 +90,7 @@ def perform(job: Job, operation: Operation) -> Result:
     if not compatibility.may_write():
         wanted = compatibility.pylance()
         why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}; install that"
-        raise Failure(Outcome.FAILED, why, retry=True)
+        raise Failure(Outcome.FAILED, why, retry=True, reason=Reason.WORKER_OUTDATED)
     if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
         return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
@@ -116,4 +118,6 @@ def failed(job: Job, failure: Failure) -> Result:
     elif job.request.get("merge_only") and outcome == Outcome.REFUSED:  # the table can do without
         outcome, retry = Outcome.DONE if job.figures.get("bytes_written") else Outcome.NOTHING_TO_DO, False
     result: Result = {"outcome": outcome, "message": str(failure), "retry": retry}
+    if failure.reason and outcome == failure.outcome:
+        result["reason"] = failure.reason
     return result | {"starved": True} if isinstance(failure, LackOfMemory) else result

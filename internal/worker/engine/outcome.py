@@ -27,23 +27,56 @@ class Outcome(str, Enum):
     UNPROVABLE = "unprovable"
 
 
+class Reason(str, Enum):
+    """Why a job failed, where its outcome does not tell. internal/job/reason explains each."""
+
+    AUTO_CLEANUP = "AUTO_CLEANUP"
+    DEFERRED_REMAP = "DEFERRED_REMAP"
+    DISK_FULL = "DISK_FULL"
+    FILE_OWNER = "FILE_OWNER"
+    FOREIGN_FILES = "FOREIGN_FILES"
+    INDEX_IRREPRODUCIBLE = "INDEX_IRREPRODUCIBLE"
+    INVALID = "INVALID"
+    MEM_WAL = "MEM_WAL"
+    NOT_UNDOABLE = "NOT_UNDOABLE"
+    OUT_OF_MEMORY = "OUT_OF_MEMORY"
+    PREVIEW_FAILED = "PREVIEW_FAILED"
+    READER_TOO_OLD = "READER_TOO_OLD"
+    REBUILD_NEEDED = "REBUILD_NEEDED"
+    STORE_UNSAFE = "STORE_UNSAFE"
+    TOO_FEW_ROWS = "TOO_FEW_ROWS"
+    WORKER_OUTDATED = "WORKER_OUTDATED"
+
+
 class Failure(Exception):
     """Says how a job ends without success. With retry, another attempt may do better."""
 
-    def __init__(self, outcome: Outcome, message: str, retry: bool = False) -> None:
+    def __init__(self, outcome: Outcome, message: str, retry: bool = False, reason: Reason | None = None) -> None:
         super().__init__(message)
         self.outcome, self.retry = outcome, retry
+        self.reason = reason
+
+    def reworded(self, message: str) -> Failure:
+        """Return the same failure with another message."""
+        return Failure(self.outcome, message, self.retry, self.reason)
 
     def after(self, done: list[str]) -> Failure:
         """Return the same failure, with a message that begins with what the job did before."""
-        return Failure(self.outcome, "; ".join([*done, str(self)]), self.retry)
+        return self.reworded("; ".join([*done, str(self)]))
+
+
+class Refusal(Failure):
+    """Ends a job that would do harm, or cannot be done as asked."""
+
+    def __init__(self, reason: Reason, message: str) -> None:
+        super().__init__(Outcome.REFUSED, message, reason=reason)
 
 
 class LackOfMemory(Failure):
     """Ends an attempt before it runs out of memory. A worker with more may take the job."""
 
     def __init__(self, message: str) -> None:
-        super().__init__(Outcome.FAILED, message, retry=True)
+        super().__init__(Outcome.FAILED, message, retry=True, reason=Reason.OUT_OF_MEMORY)
 
 
 def size(count: float) -> str:

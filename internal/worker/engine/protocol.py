@@ -17,7 +17,7 @@ import threading
 import time
 from typing import TypedDict, cast
 
-from engine.outcome import Outcome
+from engine.outcome import Outcome, Reason
 from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
@@ -121,8 +121,18 @@ class Measurement(TypedDict, total=False):
     warnings: list[str]
 
 
+class Skipped(TypedDict):
+    """An index that an optimize of all has left alone."""
+
+    index: str
+    code: Reason
+    detail: str
+
+
 class Result(TypedDict, total=False):
     outcome: Outcome
+    reason: Reason
+    skipped: list[Skipped]
     message: str
     retry: bool  # another attempt may do better
     starved: bool  # but only with more memory

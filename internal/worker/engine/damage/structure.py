@@ -14,7 +14,7 @@ from engine.lancelib.errors import NO_DAMAGE, brief, proves_damage
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, MAGIC, format_of
 from engine.lancelib.private import bitmap
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Reason, Refusal
 
 WITH_FOOTER = (".lance", ".idx", ".manifest")
 SECOND_FORMAT = (0, 3)  # the first version in its footer
@@ -53,8 +53,8 @@ class CorruptError(Exception):
 
 
 def unchecked(name: str, why: str) -> Failure:
-    return Failure(
-        Outcome.REFUSED,
+    return Refusal(
+        Reason.WORKER_OUTDATED,
         f"{name} could not be checked: {why}; if the application can read it, upgrade lancemaster and its pylance; "
         "if not, repair with --from COPY, or move the file away and repair",
     )

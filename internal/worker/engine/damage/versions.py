@@ -21,7 +21,7 @@ from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import HINT, NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, version_of
 from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Reason, Refusal
 from engine.safety import compatibility
 
 CACHE = 64 << 20  # bytes of metadata, and of indexes
@@ -319,8 +319,8 @@ def is_newer(writer: str) -> bool:
 
 
 def newer(path: str, what: str) -> Failure:
-    return Failure(
-        Outcome.REFUSED,
+    return Refusal(
+        Reason.WORKER_OUTDATED,
         f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}; "
         "upgrade lancemaster and its pylance",
     )

@@ -18,7 +18,7 @@ from engine.lancelib import descriptions, disk, errors, pages, widths
 from engine.lancelib.errors import brief
 from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.safety import readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
@@ -30,9 +30,9 @@ def requested(job: Job, ds: LanceDataset, name: str = "") -> Recipe:
     rows, old = ds.count_rows(), definition.replaced(job, ds)
     name = name or definition.index_type(job.request, old)
     if name not in KINDS:
-        raise Failure(Outcome.REFUSED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
+        raise Refusal(Reason.WORKER_OUTDATED, f"this worker builds no index of type {name}, only {', '.join(KINDS)}")
     if rows < KINDS[name].rows:
-        raise Failure(Outcome.REFUSED, f"{name} needs at least {KINDS[name].rows} rows, the table has {rows}")
+        raise Refusal(Reason.TOO_FEW_ROWS, f"{name} needs at least {KINDS[name].rows} rows, the table has {rows}")
     return Recipe(name, parameters(job, name, ds, rows, old))
 
 
@@ -52,7 +52,9 @@ def build(job: Job, ds: LanceDataset, recipe: Recipe | None = None, checkpoint: 
             raise
         raise Failure(Outcome.UNSUPPORTED, f"{name} cannot be built on column {column!r}: {brief(error)}") from error
     if not set(segment.fragment_ids).issuperset(fragments):
-        raise Failure(Outcome.REFUSED, f"{name} needs at least {KINDS[name].rows} rows where {column!r} is not null")
+        raise Refusal(
+            Reason.TOO_FEW_ROWS, f"{name} needs at least {KINDS[name].rows} rows where {column!r} is not null"
+        )
     definition.verify(job, segment, name, settings)
     return segment
 

@@ -19,7 +19,7 @@ from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
 from engine.job import Job
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import SPLIT_FACTOR
-from engine.outcome import Failure, LackOfMemory, Outcome, size
+from engine.outcome import Failure, LackOfMemory, Outcome, Reason, Refusal, size
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
 from engine.safety import readers
@@ -85,8 +85,10 @@ class Chooser:
         if too_large and not self.offered and max(self.recalls.values(), default=0) < self.bar.target:
             raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))
         if not self.recalls:
-            why = self.objection(exact) or "name a --type"
-            raise Failure(Outcome.REFUSED, f"no vector index can be built on {self.space.column!r}; {why}")
+            objection = self.objection(exact)
+            reason = Reason.READER_TOO_OLD if objection else Reason.INVALID
+            why = objection or "name a --type"
+            raise Refusal(reason, f"no vector index can be built on {self.space.column!r}; {why}")
         if not self.offered:  # the table itself has the last word
             most = max(self.recalls.values())
             enough = most if most >= self.bar.target else most - HEADROOM

@@ -19,7 +19,7 @@ from engine.lancelib.descriptions import VECTOR_DETAILS, Parameters, flattened, 
 from engine.lancelib.errors import DENIED, UNREACHABLE
 from engine.lancelib.files import open_store
 from engine.lancelib.kinds import STREAMING
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Reason, Refusal
 from engine.protocol import Request
 
 if TYPE_CHECKING:
@@ -92,7 +92,9 @@ class Definition:
 
 
 def irreproducible(index: str, why: str) -> Failure:
-    return Failure(Outcome.REFUSED, f"{index} is not replaced: {why}; rebuild it with Lance itself, or drop it first")
+    return Refusal(
+        Reason.INDEX_IRREPRODUCIBLE, f"{index} is not replaced: {why}; rebuild it with Lance itself, or drop it first"
+    )
 
 
 def replaced(job: Job, ds: LanceDataset) -> Definition | None:
@@ -255,8 +257,8 @@ def verify(job: Job, segment: Index, index_type: str, wanted: Parameters) -> Non
     }
     for key, value in wanted.items():
         if built.get(key) != value and key != "document_granularity":  # that is in the manifest alone
-            raise Failure(
-                Outcome.REFUSED,
+            raise Refusal(
+                Reason.INDEX_IRREPRODUCIBLE,
                 f"{job.index} is not committed: it should have {key}={value}, and pylance built it with "
                 f"{built.get(key)}; build it with the application's Lance",
             )

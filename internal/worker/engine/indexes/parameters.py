@@ -14,7 +14,7 @@ from engine.job import Job
 from engine.lancelib import fieldpaths, tokenizers
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import ARGUMENTS, KINDS
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.quality import columns
 from engine.safety import readers
 
@@ -38,7 +38,7 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
         try:
             found[ARGUMENTS.get(key.lower(), key.lower())] = kind.properties[key.lower()](str(text))
         except (KeyError, ValueError) as error:
-            raise Failure(Outcome.REFUSED, f"{name} does not take the property {key}={text}") from error
+            raise Refusal(Reason.INVALID, f"{name} does not take the property {key}={text}") from error
     if kind.partition and "target_partition_size" in found and "num_partitions" not in found:
         wanted = round(rows / found["target_partition_size"])
         found["num_partitions"] = max(1, min(wanted, job.request.get("max_num_partitions", 4096)))
@@ -47,7 +47,7 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
     if name == "INVERTED":
         found = with_tokenizer(job, ds, found)
     if name == "JSON" and "path" not in found:
-        raise Failure(Outcome.REFUSED, "a JSON index needs the key whose values it holds; give it as --set path=KEY")
+        raise Refusal(Reason.INVALID, "a JSON index needs the key whose values it holds; give it as --set path=KEY")
     if name == "RTREE" and not extension_of(column_of(job, ds).to_arrow()).startswith("geoarrow."):
         raise Failure(Outcome.UNSUPPORTED, f"column {job.request['column_name']!r} has no GeoArrow extension type")
     if kind.partition and "num_partitions" not in found:

@@ -27,7 +27,7 @@ from engine.indexes.assembly import OWN_IDS, Assembly
 from engine.indexes.parts import Part, Resources
 from engine.lancelib import disk
 from engine.lancelib.descriptions import Parameters
-from engine.outcome import Failure, Outcome, size
+from engine.outcome import Failure, Outcome, Reason, size
 
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
 PULSE = 1  # seconds between two signs of life
@@ -127,7 +127,7 @@ def in_tasks(assembly: Assembly, plan: list[Part]) -> None:
         raise error.cause from None  # as if it had happened here
     except ray.exceptions.OutOfMemoryError:
         text = "a Ray node ran out of memory for a part; use larger nodes, or write the table in smaller fragments"
-        raise Failure(Outcome.FAILED, text, retry=True) from None
+        raise Failure(Outcome.FAILED, text, retry=True, reason=Reason.OUT_OF_MEMORY) from None
     finally:
         for waiting in running:
             ray.cancel(waiting, force=True)

@@ -19,7 +19,7 @@ from engine.lancelib import disk
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import LATEST, ManifestFile
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 
 OBJECT_VERSIONS = "an earlier object version"
 TRIES = 4  # versions of one object
@@ -43,7 +43,7 @@ class Backups:
             table = Table(copy, job.table.options)
             if not table.bounded(lambda: table.files.under("_versions")):
                 why = f"{table.uri} is no table; give --from the folder that holds its _versions"
-                raise Failure(Outcome.REFUSED, why)
+                raise Refusal(Reason.INVALID, why)
             self.copy = table.files
 
     @functools.cached_property

@@ -16,7 +16,7 @@ from engine.job import Job
 from engine.lancelib import errors
 from engine.lancelib.clone import previewed
 from engine.lancelib.transactions import derive
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Reason, Refusal
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,9 @@ def wrong_indexes(planned: Planned) -> dict[str, str]:
                 except CorruptError as error:
                     wrong[name] = str(error)
     except CorruptError as error:
-        raise Failure(Outcome.REFUSED, f"the commit was not made, since it failed in a preview: {error}") from error
+        raise Refusal(
+            Reason.PREVIEW_FAILED, f"the commit was not made, since it failed in a preview: {error}"
+        ) from error
     return wrong
 
 
@@ -65,8 +67,8 @@ def prepare(
     """Test and guard a commit, and return the function that makes it. A wrong index refuses it, or gets a rebuild."""
     for name, why in wrong_indexes(planned).items():
         if not rebuild:
-            raise Failure(
-                Outcome.REFUSED, f"{name} failed in a preview: {why}; build it with: lancemaster index create"
+            raise Refusal(
+                Reason.PREVIEW_FAILED, f"{name} failed in a preview: {why}; build it with: lancemaster index create"
             )
         rebuild(name)
     head = planned.head

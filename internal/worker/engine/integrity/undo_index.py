@@ -16,7 +16,7 @@ from engine.job import Job
 from engine.lancelib import manifest, reuse, transactions
 from engine.lancelib.clone import cloned
 from engine.lancelib.transactions import derive, read, removed, stub
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Reason, Refusal
 from engine.report import Undone
 from engine.safety import compatibility
 
@@ -25,7 +25,7 @@ REWINDS = (LanceOperation.Overwrite, LanceOperation.Restore)
 
 
 def refused(why: str) -> Failure:
-    return Failure(Outcome.REFUSED, why)
+    return Refusal(Reason.NOT_UNDOABLE, why)
 
 
 def take_back(job: Job, history: History, undone: Undone) -> str:

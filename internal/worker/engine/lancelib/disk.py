@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
 
-from engine.outcome import Failure, Outcome, size
+from engine.outcome import Failure, Reason, Refusal, size
 
 GB = 1000**3
 LAST_RESERVE = 500_000  # bytes, for a journal on the same disk
@@ -41,7 +41,7 @@ def reclaiming(asked: bool) -> Iterator[None]:
         _reclaiming.clear()
 
 
-class NoSpace(Failure):
+class NoSpace(Refusal):
     """It is not retried, but says nothing about the table."""
 
 
@@ -52,7 +52,7 @@ def require(uri: str, need: int) -> None:
     total, _, free = shutil.disk_usage(path)
     if total and free - need < reserve(total):  # some FUSE file systems report no size
         raise NoSpace(
-            Outcome.REFUSED,
+            Reason.DISK_FULL,
             f"not enough disk space at {path}: the job needs about {size(need)}, {size(free)} are free, and "
             f"{size(reserve(total))} are reserved for the application; free some space or enlarge the disk",
         )
@@ -72,4 +72,4 @@ def require_for_index(uri: str, kind: str, need: int, written: int = 0) -> None:
 def full(uri: str) -> Failure:
     """Describe a job that ran out of space. A retry would fill the disk again."""
     where = f"{local(uri) or uri}, or in the worker's temporary folder (TMPDIR or --folder)"
-    return NoSpace(Outcome.REFUSED, f"not enough disk space or quota at {where}; free some space or enlarge the disk")
+    return NoSpace(Reason.DISK_FULL, f"not enough disk space or quota at {where}; free some space or enlarge the disk")

@@ -20,7 +20,7 @@ from engine.lancelib.errors import DENIED
 from engine.lancelib.table import Table
 from engine.maintenance import marker, orphans
 from engine.maintenance.report import report
-from engine.outcome import Failure, Outcome, size
+from engine.outcome import Failure, Outcome, Reason, Refusal, size
 from engine.protocol import Result
 from engine.safety.branches import forks
 
@@ -77,8 +77,8 @@ def check_no_table_inside(files: list[str]) -> None:
     for path in files:
         inner, found, _ = path.partition("/_versions/")
         if found and inner.startswith("data"):
-            raise Failure(
-                Outcome.REFUSED,
+            raise Refusal(
+                Reason.FOREIGN_FILES,
                 f"a cleanup would delete the files of the table {inner!r} in this one's folder; move that table out",
             )
 

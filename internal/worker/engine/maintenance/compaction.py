@@ -30,7 +30,7 @@ from engine.lancelib.table import Table
 from engine.maintenance import copying, deferred, purge, tiers, waste
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.report import report
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.protocol import Result
 from engine.safety import readers
 from engine.safety.writers import Writers
@@ -92,7 +92,7 @@ def compact(job: Job) -> Result:
 
 def would_rewrite(unsafe: dict[str, str]) -> Failure:
     name = next(iter(unsafe))
-    return Failure(Outcome.REFUSED, f"a compaction would rewrite {name}: {unsafe[name]}")
+    return Refusal(Reason.READER_TOO_OLD, f"a compaction would rewrite {name}: {unsafe[name]}")
 
 
 def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int]) -> list[set[int]]:

@@ -22,7 +22,7 @@ from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.kinds import KINDS
 from engine.maintenance import segments
-from engine.outcome import Failure, Outcome
+from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.safety import compatibility, readers
 from engine.safety.features import Features
 from engine.safety.writers import Writers
@@ -41,8 +41,8 @@ def finish(job: Job, ds: LanceDataset) -> list[str]:
     if not record:
         return []
     if record.index_version or ds.has_stable_row_ids:
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.DEFERRED_REMAP,
             f"{CAUSE}, in a form that pylance cannot finish; keep compacting it with the program that did so, "
             "and give its rule --never compact",
         )
@@ -180,8 +180,8 @@ def described(ds: LanceDataset, name: str) -> IndexDescription:
 
 
 def refusal(index: str, why: str) -> Failure:
-    return Failure(
-        Outcome.REFUSED,
+    return Refusal(
+        Reason.DEFERRED_REMAP,
         f"{CAUSE}, so {index} has to be rebuilt first, but {why}; drop that index, compact, and create it again",
     )
 

@@ -11,8 +11,8 @@ from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.maintenance.segments import Index
-from engine.outcome import Failure, Outcome
-from engine.protocol import Result
+from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.protocol import Result, Skipped
 from engine.safety import readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
@@ -24,9 +24,9 @@ def optimize(job: Job) -> Result:
     there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
-    names, unsafe = [job.index] if job.index else sorted(there), spoiled(ds) | readers.unreadable(job.request, ds)
-    # The master reads these words, in internal/job/table_refusals.go.
-    skipped = [f"skipped {name}: {unsafe[name]}" for name in names if name in unsafe]
+    names, unsafe = [job.index] if job.index else sorted(there), unsafe_indexes(job, ds)
+    skipped = [unsafe[name] for name in names if name in unsafe]
+    notes = [f"skipped {s['index']}: {s['detail']}" for s in skipped]  # masters below feature level 4 parse these words
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
     failures: list[Failure] = []
@@ -41,7 +41,7 @@ def optimize(job: Job) -> Result:
             failure = classify(error, job.table, name)
             if failure.outcome == Outcome.UNREACHABLE:
                 raise failure.after(done) from error
-            failures.append(Failure(failure.outcome, f"cannot optimize {name}: {failure}", failure.retry))
+            failures.append(failure.reworded(f"cannot optimize {name}: {failure}"))
             if name != names[-1]:
                 ds = job.table.open()
     if done:
@@ -50,10 +50,22 @@ def optimize(job: Job) -> Result:
         *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
         raise last.after([*done, *map(str, others)])
     if skipped and not done:
-        raise Failure(Outcome.REFUSED, "; ".join(skipped))
+        raise Refusal(skipped[0]["code"], "; ".join(notes))
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
-    return {"outcome": Outcome.DONE, "message": "; ".join(done + readers.warnings(job.request, ds, names) + skipped)}
+    message = "; ".join(done + readers.warnings(job.request, ds, names) + notes)
+    result: Result = {"outcome": Outcome.DONE, "message": message}
+    return result | {"skipped": skipped} if skipped else result
+
+
+def unsafe_indexes(job: Job, ds: LanceDataset) -> dict[str, Skipped]:
+    """Return the indexes that an optimize would ruin, or make unreadable for the application."""
+    unsafe = {}
+    for name, why in spoiled(ds).items():
+        unsafe[name] = Skipped(index=name, code=Reason.REBUILD_NEEDED, detail=why)
+    for name, why in readers.unreadable(job.request, ds).items():
+        unsafe[name] = Skipped(index=name, code=Reason.READER_TOO_OLD, detail=why)
+    return unsafe
 
 
 def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:

@@ -19,7 +19,7 @@ from engine.lancelib.descriptions import parameters_of, stored_type, type_of
 from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
 from engine.maintenance import tiers
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 from engine.safety import readers
 from engine.safety.features import Features
 
@@ -151,8 +151,8 @@ class Index:
             if self.new_rows:  # segments that were trained apart can still grow
                 self.optimize(int(len(self.segments) >= tiers.MAX_SEGMENTS or not self.segmented()))
             elif len(self.segments) > tiers.MAX_SEGMENTS or not self.segmented():
-                raise Failure(
-                    Outcome.REFUSED,
+                raise Refusal(
+                    Reason.REBUILD_NEEDED,
                     f"the segments of {self.name} were trained apart and cannot merge; rebuild with --replace",
                 ) from error
 

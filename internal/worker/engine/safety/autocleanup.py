@@ -15,7 +15,7 @@ from lance import LanceDataset, LanceOperation
 
 from engine.job import Job
 from engine.lancelib import history
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 from engine.safety.branches import spares_branches
 
 PREFIX = "lance.auto_cleanup."
@@ -57,8 +57,8 @@ def check_branches(ds: LanceDataset, commits: int) -> None:
     if not commits or not interval(settings(ds)) or not ds.branches.list():
         return
     if not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.WORKER_OUTDATED,
             f"the table has branches and cleans up within commits (lance.auto_cleanup), and pylance "
             f"{lance.__version__} deleted the files of one in the self-test; install pylance 15.0.0 on this worker",
         )
@@ -89,8 +89,8 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
         kept.add(ds.version)
     written = [cast(datetime, v["timestamp"]).timestamp() for v in versions if v["version"] not in kept]
     if count := sum(since <= at < until for at in written):
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
             "versions that its rule or an open handle still needs; give it a rule with a shorter --keep-versions and "
             "--fresh-handles, or switch its own cleanup off with pylance: dataset.optimize.disable_auto_cleanup()",

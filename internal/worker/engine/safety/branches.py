@@ -9,7 +9,7 @@ import lance
 import pyarrow as pa
 from lance import LanceDataset
 
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 
 
 def spares_branches(cleanup: Callable[[LanceDataset], object]) -> bool:
@@ -33,8 +33,8 @@ def forks(ds: LanceDataset) -> set[int]:
 
 def check_cleanup(ds: LanceDataset, cleanup: Callable[[LanceDataset], object]) -> None:
     if ds.branches.list() and not spares_branches(cleanup):
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.WORKER_OUTDATED,
             f"the table has branches, and pylance {lance.__version__} deleted the files of one in the self-test; "
             "no version was removed; install pylance 15.0.0 on this worker",
         )

@@ -16,7 +16,7 @@ from engine.lancelib import manifest, reuse
 from engine.lancelib.clone import previewed
 from engine.lancelib.manifest import Flags
 from engine.lancelib.transactions import no_change, stub
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 from engine.safety import compatibility, readers
 
 ROWS = 256  # that stay of a fragment
@@ -31,7 +31,7 @@ def check(job: Job, added: Callable[[], Flags]) -> None:
     if found := lockout(job, added()):
         who, harm, flag = found
         why = f"the table is used with {who}, which could no longer {harm} it: the commit would add {flag}"
-        raise Failure(Outcome.REFUSED, f"{why}; upgrade the application")
+        raise Refusal(Reason.READER_TOO_OLD, f"{why}; upgrade the application")
 
 
 def lockout(job: Job, flags: Flags) -> tuple[str, str, str] | None:

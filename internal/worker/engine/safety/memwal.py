@@ -10,7 +10,7 @@ from engine.job import Job
 from engine.lancelib import errors
 from engine.lancelib.clone import previewed
 from engine.lancelib.errors import brief
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 
 NAME = "__lance_mem_wal"  # of the index that records which of its rows are merged into the table
 
@@ -31,12 +31,12 @@ def check(
         after = segments(clone)
         if after.get(NAME) != before.get(NAME):
             why = "the table's MemWAL has changed since that version, and its writers would lose their position"
-            raise Failure(Outcome.REFUSED, f"{why}; use --from COPY or --strategy drop-fragments")
+            raise Refusal(Reason.MEM_WAL, f"{why}; use --from COPY or --strategy drop-fragments")
         # A MemWAL that maintains all indexes names none, and skips those that it cannot maintain.
         for name in details.get("maintained_indexes", []):
             if name in before and name not in after:  # these writers make no commits, so their version is unknown
-                raise Failure(
-                    Outcome.REFUSED,
+                raise Refusal(
+                    Reason.MEM_WAL,
                     f"the table's MemWAL maintains {name}, and without it a writer on Lance 12 or older cannot start; "
                     "if all writers are newer, drop it with Lance itself",
                 )
@@ -54,8 +54,8 @@ def start_writer(clone: LanceDataset, index: str) -> None:
     except (OSError, ValueError) as error:
         if errors.about_storage(error):
             raise
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.MEM_WAL,
             f"the table's MemWAL maintains {index}, and the new index would lock out the writers; "
             f"keep its type and column, or give the new index another name ({brief(error)})",
         ) from error

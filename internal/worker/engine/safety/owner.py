@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from engine.lancelib.disk import local
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 
 PR_SET_PDEATHSIG = 1
 ACL_USER, ACL_GROUP, RWX = 2, 8, 7
@@ -41,8 +41,8 @@ def adopted(uri: str, creates: bool) -> Iterator[None]:
             undo.callback(become, 0, os.getegid())
             impersonate(model)
         if creates and model.st_uid not in (0, os.geteuid()) and not shared(table, model):
-            raise Failure(
-                Outcome.REFUSED,
+            raise Refusal(
+                Reason.FILE_OWNER,
                 f"the table belongs to user {model.st_uid}, who could not use files of this worker (user "
                 f"{os.geteuid()}); run the worker as that user, or share the table through a group of both: "
                 "chgrp -R, then chmod g+rwxs on its folders",
@@ -56,8 +56,8 @@ def check_links(table: Path) -> None:
         with contextlib.suppress(FileNotFoundError):
             link = path.lstat()
             if stat.S_ISLNK(link.st_mode) and link.st_uid not in (0, path.stat().st_uid):
-                raise Failure(
-                    Outcome.REFUSED,
+                raise Refusal(
+                    Reason.FILE_OWNER,
                     f"root does not follow the link {path} of user {link.st_uid} to the files of another user; "
                     "if it is meant so, give it to root: chown -h root",
                 )

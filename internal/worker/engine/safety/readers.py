@@ -12,7 +12,7 @@ from engine.job import Job
 from engine.lancelib import manifest
 from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Outcome
+from engine.outcome import Reason, Refusal
 from engine.protocol import Request
 from engine.safety import compatibility
 from engine.safety.compatibility import Finding
@@ -56,10 +56,10 @@ def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Paramet
     if job.damaged and is_filter(index_type):
         # The application had this index, with the faults of its own Lance. An optimize would write the same files.
         if why := objection(job.request, "optimize", index_type, build.features, parameters):
-            raise Failure(Outcome.REFUSED, why)
+            raise Refusal(Reason.READER_TOO_OLD, why)
         return
     if why := build.objection(index_type, parameters):
-        raise Failure(Outcome.REFUSED, why)
+        raise Refusal(Reason.READER_TOO_OLD, why)
     job.warnings += build.tolerated(index_type, parameters) + build.risks(index_type, parameters)
 
 
@@ -70,15 +70,15 @@ def check_maintenance(job: Job, ds: LanceDataset) -> None:
     if name == "cleanup":
         reasons += unreadable(job.request, ds).values()
     for why in filter(None, reasons):
-        raise Failure(Outcome.REFUSED, why)
+        raise Refusal(Reason.READER_TOO_OLD, why)
 
 
 def check_segments(job: Job, ds: LanceDataset) -> None:
     """Refuse a table with index segments that this pylance ignores. A commit beside one can make searches fail."""
     seen = {segment.uuid for index in ds.describe_indices() for segment in index.segments} | job.damaged
     if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.WORKER_OUTDATED,
             f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have "
             "written; upgrade lancemaster and its pylance, or drop that index with the library that made it",
         )
@@ -89,8 +89,8 @@ def check_foreign_indexes(job: Job, harm: str) -> None:
     if not harm:
         return
     for folder in foreign_indexes(job.table):
-        raise Failure(
-            Outcome.REFUSED,
+        raise Refusal(
+            Reason.FOREIGN_FILES,
             f"{folder} is not an index of Lance, and {harm}; if it is one of Tantivy, "
             "create it with use_tantivy=False and remove that folder",
         )

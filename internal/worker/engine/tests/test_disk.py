@@ -30,6 +30,7 @@ def files(uri):
 def assert_refused(ended):
     assert (ended["outcome"], ended["retry"]) == (Outcome.REFUSED, False), ended
     assert "not enough disk space" in ended["message"]
+    assert ended["reason"] == "DISK_FULL"
 
 
 @pytest.mark.parametrize(("total", "reserve"), [(60 * MB, 6 * MB), (500 * GB, GB), (10_000 * GB, 10 * GB)])

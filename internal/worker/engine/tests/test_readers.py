@@ -127,7 +127,9 @@ def test_maintenance_skips_only_the_affected_index(uri, findings):
     for metric in ("cosine", "l2"):
         ds.create_index("vector", "IVF_FLAT", name=metric, metric=metric, num_partitions=1)
     lance.write_dataset(rows(50, ROWS), uri, mode="append")
-    message = done(uri, "OPTIMIZE", "9.0.0", index_name="")["message"]
+    ended = done(uri, "OPTIMIZE", "9.0.0", index_name="")
+    assert [(s["index"], s["code"]) for s in ended["skipped"]] == [("cosine", "READER_TOO_OLD")]
+    message = ended["message"]
     assert ("rows in l2" in message, "skipped cosine" in message) == (True, True), message
     assert "metric=cosine" in refusal(uri, "COMPACT", "9.0.0", index_name="")
     done(uri, "COMPACT", "10.0.0", index_name="")

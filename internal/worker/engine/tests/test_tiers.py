@@ -223,6 +223,7 @@ def test_nothing_is_written_to_a_full_disk(uri, monkeypatch, mutation):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: (1000, 890, 110))
     ended = keep(uri, mutation)
     assert ("not enough disk space" in ended["message"], ended["retry"]) == (True, False)
+    assert ended["reason"] == "DISK_FULL"
     assert set(Path(uri).rglob("*")) == before
 
 
