@@ -45,6 +45,10 @@ struct TLanceIndexJobReport {
   20010: optional string measurements_json
   /** The damage that was found, and its repair: a JSON object, as result.integrity in the API. */
   20011: optional string integrity_json
+  /** Why the job failed: a code of docs/reference/reasons.md. It is empty if the outcome says all. */
+  20012: optional string reason
+  /** The indexes that an optimize has left alone: a JSON list, as result.skipped in the API. It is read only beside reason. */
+  20013: optional string skipped_json
 }
 
 struct TLanceIndexJobTerminationReport {

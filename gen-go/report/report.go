@@ -46,6 +46,8 @@ var _ = shared.GoUnusedProtection__
 //
 // With distance_scale, the text of wrong is the first of the warnings.
 //   - IntegrityJSON: The damage that was found, and its repair: a JSON object, as result.integrity in the API.
+//   - Reason: Why the job failed: a code of docs/reference/reasons.md. It is empty if the outcome says all.
+//   - SkippedJSON: The indexes that an optimize has left alone: a JSON list, as result.skipped in the API. It is read only beside reason.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -69,6 +71,8 @@ type TLanceIndexJobReport struct {
 	Figures              map[string]int64 `thrift:"figures,20009" db:"figures" json:"figures,omitempty"`
 	MeasurementsJSON     *string          `thrift:"measurements_json,20010" db:"measurements_json" json:"measurements_json,omitempty"`
 	IntegrityJSON        *string          `thrift:"integrity_json,20011" db:"integrity_json" json:"integrity_json,omitempty"`
+	Reason               *string          `thrift:"reason,20012" db:"reason" json:"reason,omitempty"`
+	SkippedJSON          *string          `thrift:"skipped_json,20013" db:"skipped_json" json:"skipped_json,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -235,6 +239,24 @@ func (p *TLanceIndexJobReport) GetIntegrityJSON() string {
 	}
 	return *p.IntegrityJSON
 }
+
+var TLanceIndexJobReport_Reason_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetReason() string {
+	if !p.IsSetReason() {
+		return TLanceIndexJobReport_Reason_DEFAULT
+	}
+	return *p.Reason
+}
+
+var TLanceIndexJobReport_SkippedJSON_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetSkippedJSON() string {
+	if !p.IsSetSkippedJSON() {
+		return TLanceIndexJobReport_SkippedJSON_DEFAULT
+	}
+	return *p.SkippedJSON
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -297,6 +319,14 @@ func (p *TLanceIndexJobReport) IsSetMeasurementsJSON() bool {
 
 func (p *TLanceIndexJobReport) IsSetIntegrityJSON() bool {
 	return p.IntegrityJSON != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetReason() bool {
+	return p.Reason != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetSkippedJSON() bool {
+	return p.SkippedJSON != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -527,6 +557,26 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 		case 20011:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20011(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20012:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20012(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20013:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20013(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -775,6 +825,24 @@ func (p *TLanceIndexJobReport) ReadField20011(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20012(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20012: ", err)
+	} else {
+		p.Reason = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobReport) ReadField20013(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20013: ", err)
+	} else {
+		p.SkippedJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -841,6 +909,12 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20011(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20012(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20013(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1169,6 +1243,36 @@ func (p *TLanceIndexJobReport) writeField20011(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20012(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetReason() {
+		if err := oprot.WriteFieldBegin(ctx, "reason", thrift.STRING, 20012); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20012:reason: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Reason)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.reason (20012) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20012:reason: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobReport) writeField20013(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetSkippedJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "skipped_json", thrift.STRING, 20013); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20013:skipped_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.SkippedJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.skipped_json (20013) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20013:skipped_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1316,6 +1420,22 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 			return false
 		}
 		if (*p.IntegrityJSON) != (*other.IntegrityJSON) {
+			return false
+		}
+	}
+	if p.Reason != other.Reason {
+		if p.Reason == nil || other.Reason == nil {
+			return false
+		}
+		if (*p.Reason) != (*other.Reason) {
+			return false
+		}
+	}
+	if p.SkippedJSON != other.SkippedJSON {
+		if p.SkippedJSON == nil || other.SkippedJSON == nil {
+			return false
+		}
+		if (*p.SkippedJSON) != (*other.SkippedJSON) {
 			return false
 		}
 	}

@@ -24,6 +24,8 @@ func (s *Server) registerBackends() {
 		summary: "Register a backend", lost: lookAtBackends}, s.addBackend)
 	register(s, operation{id: "register-worker", method: http.MethodPost, path: "/workers", role: job.RoleWorker, access: writes,
 		summary: "Register a worker, which workers do themselves", lost: "register again"}, s.registerWorker)
+	register(s, operation{id: "worker-stopped", method: http.MethodPost, path: "/workers/stopped", role: job.RoleWorker, access: writes,
+		summary: "Note that a worker stops on purpose, which workers do themselves", lost: "send it again"}, s.workerStopped)
 	register(s, operation{id: "remove-backend", method: http.MethodDelete, path: "/backends/{id}", role: job.RoleOperate, access: writes,
 		summary: "Remove a worker, or a backend that runs no job", lost: lookAtBackends}, s.removeBackend)
 	for state, what := range map[job.BackendState][2]string{

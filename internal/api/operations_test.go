@@ -39,6 +39,11 @@ func anotherBackend(t *testing.T, m *apitest.Master) {
 	m.Must(t, job.AddBackend{Header: head(m, "ops"), Address: job.Address{Host: "b", BePort: 9061, HeartbeatPort: 9051}})
 }
 
+func anonymousWorker(t *testing.T, m *apitest.Master) {
+	t.Helper()
+	m.Must(t, job.AddBackend{Header: head(m, job.ActorAnonymous), Worker: true, Address: job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}})
+}
+
 // rooted adds a catalog with tables, and a rule.
 func rooted(t *testing.T, m *apitest.Master) {
 	t.Helper()
@@ -97,6 +102,7 @@ func operations(t *testing.T) []operation {
 		{"list-backends", job.RoleRead, "GET", "/backends", nil, `"slots_held":2`, nil},
 		{"add-backend", job.RoleOperate, "POST", "/backends", api.NewBackend{Address: job.Address{Host: "c", BePort: 9060, HeartbeatPort: 9050}}, `"host":"c"`, nil},
 		{"register-worker", job.RoleWorker, "POST", "/workers", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"worker":true`, nil},
+		{"worker-stopped", job.RoleWorker, "POST", "/workers/stopped", job.Address{Host: "w", BePort: 9060, HeartbeatPort: 9050}, `"stopped":true`, anonymousWorker},
 		{"remove-backend", job.RoleOperate, "DELETE", "/backends/2", nil, `"be_port":9061`, anotherBackend},
 		{"drain-backend", job.RoleOperate, "POST", "/backends/1/drain", nil, `"state":"draining"`, nil},
 		{"undrain-backend", job.RoleOperate, "POST", "/backends/1/undrain", nil, `"state":"active"`, nil},

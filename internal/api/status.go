@@ -26,6 +26,7 @@ type Status struct {
 	Attention []report.TableHealth `json:"attention" doc:"the 10 worst tables that need attention or are behind their rule"`
 	Degraded  []report.TableHealth `json:"degraded,omitzero" doc:"the 10 worst tables with refused work, or a problem that their rule does not cover"`
 	Gaps      []string             `json:"gaps,omitzero" doc:"rules that count for no table, or name a column that none has"`
+	Troubles  []report.Trouble     `json:"troubles,omitzero" doc:"the 20 worst tables and catalogs of each code, also damaged tables under no rule"`
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
 	MoreFailed int         `json:"more_failed,omitzero"`
@@ -63,6 +64,8 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
 	}
+	out.Troubles = out.Summary.Troubles
+	out.Warnings = append(out.Warnings, troubleWarnings(slices.DeleteFunc(slices.Clone(out.Troubles), report.Trouble.Listed))...)
 	if out.Summary.Conditions[report.Degraded] > 0 {
 		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
 	}

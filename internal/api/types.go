@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
@@ -24,6 +25,7 @@ type Job struct {
 
 	Targets map[string]float64 `json:"targets,omitzero" doc:"of a CHECK: the recall targets that the measured indexes have now"`
 	Damaged bool               `json:"damaged,omitzero" doc:"a VERIFY has found damage, or a REPAIR has left some; result.integrity has the report"`
+	Why     reason.Reason      `json:"why,omitzero" doc:"why it has not done its work, or waits for another attempt"`
 }
 
 // Jobs is one page of jobs, the newest first.

@@ -42,6 +42,23 @@ func (s *Server) registerWorker(ctx context.Context, in *struct{ Body job.Addres
 	return s.onBackend(ctx, add)
 }
 
+// workerStopped keeps a worker's silence from raising an alert. The entry stays, so a restart keeps its id and its drain.
+func (s *Server) workerStopped(ctx context.Context, in *struct{ Body job.Address }) (Backend, error) {
+	var b *job.Backend
+	s.cfg.State.Read(func(l *job.Live) {
+		if id, taken := l.BackendAt(in.Body); taken {
+			b = l.Backend(id)
+		}
+	})
+	if b == nil || !b.Worker || b.Address != in.Body {
+		return Backend{}, refuse.With(refuse.CodeNotFound, "no worker is registered at this address", "see: lancemaster worker list")
+	}
+	if refusal := b.CheckOwner(principal(ctx).Credential()); refusal != nil {
+		return Backend{}, refusal
+	}
+	return s.onBackend(ctx, job.SetBackendState{Header: s.header(ctx), Backend: b.ID, State: b.State, Stopped: true})
+}
+
 // removeWorkersOf removes the workers of a revoked token before the revocation is answered. A failure is only logged: they
 // get no jobs anyway, and the heartbeat monitor removes them.
 func (s *Server) removeWorkersOf(ctx context.Context, t *job.Token) {

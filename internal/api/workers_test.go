@@ -58,3 +58,29 @@ func TestAWorkersEntryBelongsToItsToken(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyItsOwnerStopsAWorkerAndARestartKeepsItsDrain(t *testing.T) {
+	m := apitest.NewAt(t, job.CurrentLevel)
+	ctx := t.Context()
+	addresses := []string{m.Serve(t)}
+	admin := apitest.Client(t, client.Config{Addresses: addresses})
+	token, err := admin.CreateToken(ctx, api.NewToken{Name: "w", Role: job.RoleWorker})
+	if err != nil {
+		t.Fatal(err)
+	}
+	owner := apitest.Client(t, client.Config{Addresses: addresses, Token: token.Text})
+	at := job.Address{Host: "w", BePort: 1, HeartbeatPort: 2}
+	if _, err := owner.RegisterWorker(ctx, at); err != nil {
+		t.Fatal(err)
+	}
+	m.Must(t, job.SetBackendState{Header: head(m, "ops"), Backend: 1, State: job.BackendDraining})
+	if _, err := admin.WorkerStopped(ctx, at); err == nil {
+		t.Error("another caller has silenced the worker's alert")
+	}
+	if b, err := owner.WorkerStopped(ctx, at); err != nil || !b.Stopped {
+		t.Errorf("after the stop: %+v, %v", b, err)
+	}
+	if b, err := owner.RegisterWorker(ctx, at); err != nil || b.Stopped || b.ID != 1 || b.State != job.BackendDraining {
+		t.Errorf("after the restart: %+v, %v", b, err)
+	}
+}

@@ -276,7 +276,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 	}
 	a.webhook, err = webhook.New(webhook.Config{
 		State: a.machine, Journal: a.journal, Resolver: references, Post: refresh.HTTP{Resolver: references}.Post,
-		Behind: a.upkeep.Behind, LowRecall: a.upkeep.LowRecall,
+		Behind: a.upkeep.Behind, LowRecall: a.upkeep.LowRecall, Troubles: a.upkeep.Troubles,
 		Describe: describe, Now: a.now, Logger: a.log.With("part", "webhook"), Registerer: a.registry,
 	})
 	return err

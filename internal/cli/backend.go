@@ -131,6 +131,9 @@ func workerTable(out *page, list api.Backends) {
 		state, info, memory := "offline", cmp.Or(b.Info, &job.WorkerInfo{}), ""
 		if b.Alive {
 			state = "online"
+		} else if b.Stopped {
+			state = "stopped"
+			b.LastError = ""
 		}
 		if b.State == job.BackendDraining {
 			state += ", draining"

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -238,7 +239,7 @@ func (r *runner) deadTable(ctx context.Context, rules ruleSet, locator string) d
 	its := cmp.Or(protectingRule(rules.rules, rules.catalogs, shown), &rule.Rule{})
 	t := deadTable{Table: shown.Name, Keeps: its.Keeps(), Waits: forbids(its, mutation.Cleanup, r.now())}
 	t.Protected = t.Waits != "" || its.KeepVersions != 0
-	if slices.ContainsFunc(shown.Next, func(c planner.Chore) bool { return c.Waits == planner.FirstCleanupWaits }) {
+	if slices.ContainsFunc(shown.Next, func(c planner.Chore) bool { return c.Why.Code == reason.FirstCleanup }) {
 		t.Waits = planner.FirstCleanupWaits
 	}
 	request := job.Submission{Mutation: mutation.Cleanup, Table: locator, Reclaim: true, OlderThan: t.Keeps, OrphanAge: times.Duration(defaultOrphanAge)}

@@ -36,6 +36,7 @@ func jobCard(out *page, j api.Job) {
 	c := newCard(out)
 	if j.Failed() {
 		c.add("error", j.Result.Cause())
+		c.add("code", string(j.Why.Code))
 	}
 	c.add("request", text.Change(j))
 	c.add("table", j.Target.Locator)

@@ -103,11 +103,16 @@ func tableListing(out *page, l report.Listing, q report.Query) {
 // tableCounts says how many tables under rules are in each state.
 func tableCounts(s report.Summary) string {
 	var counts []string
+	unlisted := s.Tables
 	for _, c := range report.Conditions {
+		unlisted -= s.Conditions[c]
 		words := map[report.Condition]string{report.Due: "with work due", report.Late: "behind their rule", report.Attention: "in need of attention"}[c]
 		if n := s.Conditions[c]; n > 0 {
 			counts = append(counts, fmt.Sprintf("%s %s", text.Grouped(int64(n)), cmp.Or(words, c.Words())))
 		}
+	}
+	if unlisted > 0 {
+		counts = append(counts, text.Grouped(int64(unlisted))+" known only from the journal")
 	}
 	return text.Counted(s.Tables, "table") + " under rules: " + strings.Join(counts, ", ")
 }

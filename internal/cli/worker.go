@@ -187,8 +187,21 @@ func (r registered) Disconnect()        {} // for Done only
 
 func (r registered) Stop(ctx context.Context) error {
 	r.end()
-	<-r.done
-	return r.Worker.Stop(ctx)
+	err := r.Worker.Stop(ctx)
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
+	return err
+}
+
+// announceStop tells the masters that the worker's silence will be no failure. It waits long enough for an election.
+func announceStop(ctx context.Context, c *client.Client, at job.Address, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	if _, err := c.WorkerStopped(ctx, at); err != nil {
+		log.Info("the masters were not notified of the stop, so they will report this worker as down", "error", err.Error())
+	}
 }
 
 func runWorker(ctx context.Context, cfg worker.Config, c *client.Client, host string, log *slog.Logger) error {
@@ -215,6 +228,7 @@ func runWorker(ctx context.Context, cfg worker.Config, c *client.Client, host st
 					_, err := c.RegisterWorker(ctx, at)
 					return err
 				})
+				announceStop(ctx, c, at, log)
 			}()
 			return r, nil
 		},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -26,6 +27,7 @@ type Attempt struct {
 	Message   string       `cbor:"7,keyasint,omitzero" json:"message,omitzero"`
 
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as the worker says it"`
+	Why     reason.Code   `cbor:"9,keyasint,omitzero" json:"-" level:"4"`
 }
 
 // MaxTransaction bounds the id of a transaction, in bytes.
@@ -114,7 +116,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 	r.Result = &Result{
 		Code: c.Code, Reason: outcome.Reason, Message: safetext.Cut(joined(r.Settling, c.Message), safetext.MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
-		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements, Integrity: c.Integrity,
+		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements, Integrity: c.Integrity, Why: c.Why, Skipped: c.Skipped,
 	}
 	r.Settling, r.InDoubt, r.Spec.Queries = "", false, ""
 }
@@ -131,7 +133,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 	r.InDoubt = r.InDoubt || outcome.State == StateUnknown && !d.Settle && !r.Spec.Mutation.Upkeep()
 	ended := Attempt{
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
-		Code: c.Code, Message: c.Message, Outcome: c.Outcome,
+		Code: c.Code, Message: c.Message, Outcome: c.Outcome, Why: c.Why,
 	}
 	// Settling must not displace the last attempt: that one says how long a commit may still come.
 	n := len(r.Attempts)

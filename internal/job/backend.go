@@ -56,6 +56,11 @@ func setBackendState(v View, c SetBackendState) (Change, *refuse.Refusal) {
 	if !c.State.Valid() {
 		return Change{}, refuse.Invalid("a backend is active or draining and nothing else")
 	}
+	if c.Stopped {
+		b := *old
+		b.Stopped = true
+		return Change{Backend: &BackendChange{ID: b.ID, Old: old, New: &b}, Answer: Answer{Backend: &b}}, nil
+	}
 	if old.State == c.State {
 		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
 	}

@@ -3,6 +3,7 @@ package job
 import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -102,6 +103,9 @@ type Complete struct {
 	Measurements []Measurement `cbor:"19,keyasint,omitzero" level:"2"`
 
 	Integrity *integrity.Report `cbor:"20,keyasint,omitzero" level:"3"`
+
+	Why     reason.Code    `cbor:"21,keyasint,omitzero" level:"4"` // empty where the outcome says all
+	Skipped []SkippedIndex `cbor:"22,keyasint,omitzero" level:"4"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.
@@ -245,6 +249,8 @@ type SetBackendState struct {
 	Header
 	Backend BackendID    `cbor:"3,keyasint"`
 	State   BackendState `cbor:"4,keyasint"`
+	// Stopped notes that a worker stops on purpose. Its state then stays as it is.
+	Stopped bool `cbor:"5,keyasint,omitzero" level:"4"`
 }
 
 // RemoveBackend forgets a backend that holds no slot.

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -95,13 +96,15 @@ func (b *Backend) CheckOwner(c Credential) *refuse.Refusal {
 
 // registerAgain answers a worker that has an entry, and records its credential there.
 func registerAgain(old *Backend, c AddBackend) (Change, *refuse.Refusal) {
-	if c.Credential == (Credential{}) || c.Credential == old.Credential {
+	sameCredential := c.Credential == (Credential{}) || c.Credential == old.Credential
+	if sameCredential && !old.Stopped {
 		return Change{Answer: Answer{Backend: old, Existing: true}}, nil
 	}
-	if refusal := old.CheckOwner(c.Credential); refusal != nil {
+	if refusal := old.CheckOwner(c.Credential); refusal != nil && !sameCredential {
 		return Change{}, refusal
 	}
 	b := *old
-	b.Credential = c.Credential
+	b.Credential = cmp.Or(c.Credential, old.Credential)
+	b.Stopped = false
 	return Change{Backend: &BackendChange{ID: b.ID, Old: old, New: &b}, Answer: Answer{Backend: &b}}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -210,6 +211,9 @@ type Result struct {
 	Measurements []Measurement `cbor:"10,keyasint,omitzero" json:"measurements,omitzero" level:"2" doc:"of the index that was built, also if it was not committed, or of those that were checked"`
 
 	Integrity *integrity.Report `cbor:"11,keyasint,omitzero" json:"integrity,omitzero" level:"3" doc:"of VERIFY and REPAIR"`
+
+	Why     reason.Code    `cbor:"12,keyasint,omitzero" json:"-" level:"4"` // see Record.Why
+	Skipped []SkippedIndex `cbor:"13,keyasint,omitzero" json:"skipped,omitzero" level:"4" doc:"OPTIMIZE: the indexes that it has left alone"`
 }
 
 // Report returns what a VERIFY or a REPAIR has found, or nil.

@@ -30,7 +30,7 @@ func (c *Change) noteEnd(v View) {
 		}
 		status := stored.Status.After(r, v.Settings().UpkeepInterval)
 		if v.Cluster().Level >= 3 {
-			status.noteRefusals(r, v.Settings().UpkeepInterval)
+			status.noteRefusals(r, v.Cluster().Level, v.Settings().UpkeepInterval)
 		}
 		if v.Cluster().Level >= RoutineLevel {
 			status.noteChoice(r)
@@ -38,6 +38,7 @@ func (c *Change) noteEnd(v View) {
 		if r.hasUndone() {
 			status.undone(r, v.Job(r.Spec.Undoes.Job), RuleOf(v.Rules(), v.Catalogs(), r.Target))
 		}
+		status.Seen.Name = cmp.Or(r.Target.Name, status.Seen.Name)
 		stored.Status = new(withinLevel(*status, v.Cluster().Level))
 		stored.Timeline = stored.Timeline.after(r, stored.Status)
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -14,6 +15,7 @@ import (
 // Bounds of a table's status.
 const (
 	MaxIndexStatuses = 128
+	MaxAppManaged    = 4
 	maxBackoffs      = 64
 	maxCharges       = 32
 	// maxTableSamples bounds the histories of all indexes together. It leaves each the two that confirm a slowdown.
@@ -44,6 +46,20 @@ type PlannerStatus struct {
 	Integrity IntegrityStatus `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
 	// Holds are what people have undone, the oldest first. The list is replaced, never changed.
 	Holds []Hold `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
+
+	Seen LastSeen `cbor:"12,keyasint,omitzero" json:"-" level:"4"`
+}
+
+// LastSeen is what a new leader reports of a table until it has read it. Its lists are replaced, never changed.
+type LastSeen struct {
+	Name       string        `cbor:"1,keyasint,omitzero"` // see Target.Name
+	Troubles   []reason.Code `cbor:"2,keyasint,omitzero"` // for which it needs attention
+	AppManaged []string      `cbor:"3,keyasint,omitzero"` // indexes that are left to the application, so their lag does not count
+}
+
+// Equal reports whether both say the same.
+func (s LastSeen) Equal(o LastSeen) bool {
+	return s.Name == o.Name && slices.Equal(s.Troubles, o.Troubles) && slices.Equal(s.AppManaged, o.AppManaged)
 }
 
 // IndexStatus is that of one index. It is kept while the index exists, or a rule asks for one on its column.
@@ -103,6 +119,8 @@ type Backoff struct {
 	Outcome WorkerOutcome `cbor:"10,keyasint,omitzero" json:"-" level:"3"`
 	// OutOfMemory says that the last job exceeded a worker's memory.
 	OutOfMemory bool `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
+	// Code is missing below level 4; see Why.
+	Code reason.Code `cbor:"12,keyasint,omitzero" json:"code,omitzero" level:"4"`
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.

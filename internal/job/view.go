@@ -220,4 +220,5 @@ type Backend struct {
 	Worker bool `cbor:"8,keyasint,omitzero" json:"worker"`
 	// Credential is what a worker registered with. Read it through Owner.
 	Credential Credential `cbor:"9,keyasint,omitzero" json:"credential,omitzero" level:"2"`
+	Stopped    bool       `cbor:"10,keyasint,omitzero" json:"stopped,omitzero" level:"4" doc:"the worker was stopped on purpose, and has not registered since"`
 }

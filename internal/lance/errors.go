@@ -3,6 +3,7 @@ package lance
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"strings"
 )
 
@@ -85,4 +86,10 @@ func NextOf(err error) string {
 func StoreDown(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && (e.Down || StoreDown(e.Err))
+}
+
+// AccessDenied reports whether a store or a file system has refused the caller.
+func AccessDenied(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return errors.Is(err, fs.ErrPermission) || ok && (e.denied || AccessDenied(e.Err))
 }

@@ -15,6 +15,7 @@ import (
 type Jobs struct {
 	transitions *prometheus.CounterVec
 	outcomes    *prometheus.CounterVec
+	failures    *prometheus.CounterVec
 	pending     prometheus.Histogram
 	running     *prometheus.HistogramVec
 }
@@ -45,6 +46,10 @@ func NewJobs(r prometheus.Registerer) *Jobs {
 			Name: "lancemaster_job_outcomes_total",
 			Help: "Jobs that came to an outcome under this leader, by the outcome and the result code it rests on; NONE where the job was never sent.",
 		}, []string{"state", "code"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "lancemaster_job_failures_total",
+			Help: "Jobs that failed or were refused by their worker under this leader, by reason code.",
+		}, []string{"reason"}),
 		pending: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lancemaster_job_pending_duration_seconds",
 			Help:    "Time from a job's admission to its being marked RUNNING.",
@@ -67,7 +72,7 @@ func NewJobs(r prometheus.Registerer) *Jobs {
 		}
 	}
 	j.outcomes.WithLabelValues(job.StateNotCommitted.String(), codeNone)
-	r.MustRegister(j.transitions, j.outcomes, j.pending, j.running)
+	r.MustRegister(j.transitions, j.outcomes, j.failures, j.pending, j.running)
 	return j
 }
 
@@ -95,6 +100,9 @@ func (j *Jobs) moved(from job.State, rec *job.Record) {
 		code = rec.Result.Code.String()
 	}
 	j.outcomes.WithLabelValues(rec.State.String(), code).Inc()
+	if rec.Result != nil && rec.Failed() {
+		j.failures.WithLabelValues(string(rec.Why().Code)).Inc()
+	}
 	if from == job.StateRunning && rec.Result != nil {
 		j.running.WithLabelValues(rec.State.String()).Observe(seconds(rec.Dispatch.StartedAt, rec.Result.At))
 	}

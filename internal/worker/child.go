@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
 // ErrNoPylance says that there is no Python, or that it has no pylance, or one that is too old.
@@ -51,6 +52,8 @@ type event struct {
 	Integrity    json.RawMessage   // of "result"; read later, so that a bad one does not cost the result
 
 	Outcome     job.WorkerOutcome // of "result"
+	Reason      reason.Code
+	Skipped     []job.SkippedIndex
 	Message     string
 	Retry       bool
 	Starved     bool // the job would not fit its memory

@@ -38,6 +38,10 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	if len(end.Measurements) > 0 {
 		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, t.dispatch.StorageOptions))
 	}
+	r.Reason = new(string(end.Reason))
+	if len(end.Skipped) > 0 {
+		r.SkippedJSON = new(skippedJSON(end.Skipped, t.dispatch.StorageOptions))
+	}
 	r.IntegrityJSON = integrityJSON(end.Integrity, t.dispatch.StorageOptions)
 	if end.Version > 0 {
 		r.CommittedVersion, r.CommittedTransaction = &end.Version, &end.Transaction
@@ -56,6 +60,15 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 		*m = m.ScaleAsWarning()
 	}
 	text, _ := json.Marshal(measurements) //nolint:errchkjson // its numbers were read from JSON
+	return string(text)
+}
+
+func skippedJSON(skipped []job.SkippedIndex, options map[string]string) string {
+	skipped = skipped[:min(len(skipped), job.MaxSkippedIndexes)]
+	for i, x := range skipped {
+		skipped[i].Detail = clean(x.Detail, options)
+	}
+	text, _ := json.Marshal(skipped) //nolint:errchkjson // it has only strings
 	return string(text)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/worker/endpoint"
 )
@@ -278,6 +279,9 @@ func (t *task) died(why error) event {
 		end.Outcome, why = job.OutcomeStopped, context.Cause(t.life)
 	}
 	end.Retry = !errors.Is(why, errDeadline)
+	if !end.Retry {
+		end.Reason = reason.DeadlineExceeded
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {

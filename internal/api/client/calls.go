@@ -179,6 +179,11 @@ func (c *Client) RegisterWorker(ctx context.Context, at job.Address) (api.Backen
 	return call[api.Backend](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/workers", body: at, what: "registering the worker", repeatable: true})
 }
 
+// WorkerStopped says that a worker stops on purpose.
+func (c *Client) WorkerStopped(ctx context.Context, at job.Address) (api.Backend, error) {
+	return call[api.Backend](ctx, c, request{method: http.MethodPost, path: api.Prefix + "/workers/stopped", body: at, what: "announcing the stop", repeatable: true})
+}
+
 // RemoveBackend removes a backend.
 func (c *Client) RemoveBackend(ctx context.Context, id job.BackendID) (api.Backend, error) {
 	return change[api.Backend](ctx, c, "removing the backend", http.MethodDelete, nil, "/backends/%d", id)

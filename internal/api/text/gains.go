@@ -1,15 +1,20 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Gain is one figure of what was gained, as "1.2 GB" and "freed".
-type Gain struct{ Figure, Of string }
+type Gain struct {
+	Figure, Of string
+	Poor       bool // it tells of a low recall
+}
 
 // shownIndexGains is how many indexes have a line of their own.
 const shownIndexGains = 5
@@ -18,12 +23,12 @@ const shownIndexGains = 5
 func Gains(g report.Gains) (list []Gain) {
 	shown, more := BestIndexes(g)
 	for _, x := range shown {
-		list = append(list, Gain{Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), indexGain(x)})
+		list = append(list, Gain{Figure: Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), Of: indexGain(x)})
 	}
 	if more == 1 {
-		list = append(list, Gain{"1", "more index, which saves less time"})
+		list = append(list, Gain{Figure: "1", Of: "more index, which saves less time"})
 	} else if more > 1 {
-		list = append(list, Gain{Grouped(int64(more)), "more indexes, which save less time"})
+		list = append(list, Gain{Figure: Grouped(int64(more)), Of: "more indexes, which save less time"})
 	}
 	return append(list, Totals(g)...)
 }
@@ -59,28 +64,31 @@ func timed(fetchesRows bool) string {
 // Totals returns the figures of all indexes and jobs together that are not zero.
 func Totals(g report.Gains) (list []Gain) {
 	if g.Measured == 1 {
-		list = append(list, Gain{job.FormatRecall(*g.Recall), "recall"})
+		list = append(list, Gain{Figure: job.FormatRecall(*g.Recall), Of: "recall"})
 	} else if g.Measured > 1 {
-		list = append(list, Gain{job.FormatRecall(*g.Recall), fmt.Sprintf("median recall of %d indexes; the lowest is %s", g.Measured, job.FormatRecall(*g.LowestRecall))})
+		list = append(list, Gain{Figure: job.FormatRecall(*g.Recall), Of: fmt.Sprintf("median recall of %d indexes; the lowest is %s", g.Measured, job.FormatRecall(*g.LowestRecall))})
+	}
+	if g.Measured > 0 {
+		list[0].Poor = *cmp.Or(g.LowestRecall, g.Recall) < planner.PoorRecall
 	}
 	if lowest := g.LowestFilteredRecall; lowest != nil {
-		list = append(list, Gain{job.FormatRecall(*lowest), "recall under the worst filter"})
+		list = append(list, Gain{Figure: job.FormatRecall(*lowest), Of: "recall under the worst filter", Poor: *lowest < planner.PoorRecall})
 	}
 	if g.IndexBytes > 0 && len(g.Indexes) > 1 {
-		list = append(list, Gain{Bytes(g.IndexBytes), "added by indexes"})
+		list = append(list, Gain{Figure: Bytes(g.IndexBytes), Of: "added by indexes"})
 	}
 	count := func(n int64, one, many string) {
 		if n == 1 {
-			list = append(list, Gain{"1", one})
+			list = append(list, Gain{Figure: "1", Of: one})
 		} else if n > 1 {
-			list = append(list, Gain{Grouped(n), many})
+			list = append(list, Gain{Figure: Grouped(n), Of: many})
 		}
 	}
 	count(g.Built, "index built", "indexes built")
 	count(g.Rows, "row indexed", "rows indexed")
 	count(g.Fragments, "fragment compacted", "fragments compacted")
 	if g.Freed > 0 {
-		list = append(list, Gain{Bytes(g.Freed), "freed"})
+		list = append(list, Gain{Figure: Bytes(g.Freed), Of: "freed"})
 	}
 	return list
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -17,9 +18,10 @@ const (
 	EventUnknown      = "job.unknown"
 	EventBehind       = "tables.behind"
 	EventLowRecall    = "indexes.low_recall" // from feature level 2 on
+	EventAttention    = "tables.attention"   // from feature level 4 on
 )
 
-var webhookEvents = []string{EventCommitted, EventNotCommitted, EventUnknown, EventBehind, EventLowRecall}
+var webhookEvents = []string{EventCommitted, EventNotCommitted, EventUnknown, EventBehind, EventLowRecall, EventAttention}
 
 // allEvents is the default of webhook.events. Clusters have it in their journals, so it stands for newer events, too.
 const allEvents = EventCommitted + "," + EventNotCommitted + "," + EventUnknown + "," + EventBehind
@@ -33,6 +35,9 @@ func (s Settings) Notifies(event string) bool {
 func checkEvents(level int32, s Settings) *refuse.Refusal {
 	if level < 2 && strings.Contains(s.WebhookEvents, EventLowRecall) {
 		return refuse.AboveLevel("the event "+EventLowRecall, 2, level)
+	}
+	if level < reason.Level && strings.Contains(s.WebhookEvents, EventAttention) {
+		return refuse.AboveLevel("the event "+EventAttention, reason.Level, level)
 	}
 	return nil
 }

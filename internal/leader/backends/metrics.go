@@ -2,6 +2,7 @@ package backends
 
 import (
 	"errors"
+	"net"
 	"strconv"
 	"time"
 
@@ -73,6 +74,7 @@ func SeriesLabel(position int, id job.BackendID) string {
 type collector struct {
 	m                 *Monitor
 	up, age, failures *prometheus.Desc
+	info, online      *prometheus.Desc
 }
 
 func newCollector(m *Monitor) *collector {
@@ -80,8 +82,10 @@ func newCollector(m *Monitor) *collector {
 		return prometheus.NewDesc("lancemaster_backend_"+name, help, []string{"backend_id"}, nil)
 	}
 	return &collector{
-		m: m,
-		up: d("up", "1 while the backend answers the leader's heartbeats, else 0. Only on the leader."+
+		m:      m,
+		info:   prometheus.NewDesc("lancemaster_backend_info", "1, with the address of a worker or backend. Only on the leader.", []string{"backend_id", "address"}, nil),
+		online: prometheus.NewDesc("lancemaster_backends_online", "Workers and backends that answer the leader's heartbeats. Only on the leader.", nil, nil),
+		up: d("up", "1 while the backend answers the leader's heartbeats, else 0. A worker that was stopped on purpose has no series. Only on the leader."+
 			" In the series of all others: 1 while all of them do."),
 		age: d("heartbeat_age_seconds", "Time since the backend last answered a heartbeat of this term with OK; if it never has, since"+
 			" it was first asked. Only on the leader. In the series of all others: the longest."),
@@ -92,6 +96,8 @@ func newCollector(m *Monitor) *collector {
 // Describe names the metrics.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.up
+	ch <- c.info
+	ch <- c.online
 	ch <- c.age
 	ch <- c.failures
 	c.m.metrics.heartbeats.Describe(ch)
@@ -100,19 +106,32 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect reads the present term's heartbeats.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.m.metrics.heartbeats.Collect(ch)
+	statuses := c.m.Statuses()
+	if statuses == nil {
+		return
+	}
+	online := 0
 	now := time.Now()
 	type series struct{ up, age, failures float64 }
 	var order []string
 	byLabel := make(map[string]*series)
-	for i, s := range c.m.Statuses() {
+	for i, s := range statuses {
+		var b *job.Backend
+		c.m.cfg.Reader.Read(func(l *job.Live) { b = l.Backend(s.Backend) })
+		if b == nil || b.Stopped && !s.Alive {
+			continue
+		}
 		label := SeriesLabel(i, s.Backend)
 		one := byLabel[label]
 		if one == nil {
 			one = &series{up: 1}
 			byLabel[label] = one
 			order = append(order, label)
+			ch <- prometheus.MustNewConstMetric(c.info, prometheus.GaugeValue, 1, label, addressLabel(label, b))
 		}
-		if !s.Alive {
+		if s.Alive {
+			online++
+		} else {
 			one.up = 0
 		}
 		since := s.LastOK
@@ -122,10 +141,18 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		one.age = max(one.age, now.Sub(since).Seconds())
 		one.failures += float64(s.Failures)
 	}
+	ch <- prometheus.MustNewConstMetric(c.online, prometheus.GaugeValue, float64(online))
 	for _, label := range order {
 		s := byLabel[label]
 		ch <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, s.up, label)
 		ch <- prometheus.MustNewConstMetric(c.age, prometheus.GaugeValue, s.age, label)
 		ch <- prometheus.MustNewConstMetric(c.failures, prometheus.CounterValue, s.failures, label)
 	}
+}
+
+func addressLabel(series string, b *job.Backend) string {
+	if series == OtherBackends {
+		return OtherBackends
+	}
+	return net.JoinHostPort(b.Address.Host, strconv.Itoa(int(b.Address.BePort)))
 }

@@ -409,7 +409,17 @@ lancemaster_backend_heartbeats_total{result="no_start_time"} 2
 lancemaster_backend_heartbeats_total{result="ok"} 2
 lancemaster_backend_heartbeats_total{result="refused"} 2
 lancemaster_backend_heartbeats_total{result="timeout"} 1
-# HELP lancemaster_backend_up 1 while the backend answers the leader's heartbeats, else 0. Only on the leader. In the series of all others: 1 while all of them do.
+# HELP lancemaster_backends_online Workers and backends that answer the leader's heartbeats. Only on the leader.
+# TYPE lancemaster_backends_online gauge
+lancemaster_backends_online 1
+# HELP lancemaster_backend_info 1, with the address of a worker or backend. Only on the leader.
+# TYPE lancemaster_backend_info gauge
+lancemaster_backend_info{address="be1:9060",backend_id="1"} 1
+lancemaster_backend_info{address="be2:9060",backend_id="2"} 1
+lancemaster_backend_info{address="be3:9060",backend_id="3"} 1
+lancemaster_backend_info{address="be4:9060",backend_id="4"} 1
+lancemaster_backend_info{address="be5:9060",backend_id="5"} 1
+# HELP lancemaster_backend_up 1 while the backend answers the leader's heartbeats, else 0. A worker that was stopped on purpose has no series. Only on the leader. In the series of all others: 1 while all of them do.
 # TYPE lancemaster_backend_up gauge
 lancemaster_backend_up{backend_id="1"} 1
 lancemaster_backend_up{backend_id="2"} 0
@@ -439,7 +449,7 @@ func TestMetricsAreBounded(t *testing.T) {
 		f.set("be150", "error", 100)
 		f.start(1)
 		advance(500 * time.Millisecond)
-		for _, name := range []string{"up", "heartbeat_age_seconds", "heartbeat_failures_total"} {
+		for _, name := range []string{"up", "info", "heartbeat_age_seconds", "heartbeat_failures_total"} {
 			if n, err := testutil.GatherAndCount(registry, "lancemaster_backend_"+name); err != nil || n != MaxSeries+1 {
 				t.Errorf("%d series of %s, %v", n, name, err)
 			}
@@ -450,7 +460,7 @@ func TestMetricsAreBounded(t *testing.T) {
 		}
 		for _, family := range families {
 			for _, m := range family.GetMetric() {
-				if m.GetLabel()[0].GetValue() != OtherBackends {
+				if len(m.GetLabel()) == 0 || m.GetLabel()[0].GetValue() != OtherBackends {
 					continue
 				}
 				switch family.GetName() {

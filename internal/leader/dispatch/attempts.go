@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -74,7 +75,7 @@ func (r *run) sweepHopeless(s *state) time.Time {
 		if rec.Memory > 0 && rec.Settling == "" && r.allTooSmall(rec, s.backends) {
 			due = append(due, proposal{rec, "no worker has enough memory for a job", job.Complete{
 				Header: r.header(), Identity: rec.Identity(), Code: job.CodeResourceRejected, Proof: job.ProofNone,
-				Message: message(rec.Attempts[len(rec.Attempts)-1].Message),
+				Message: message(rec.Attempts[len(rec.Attempts)-1].Message), Why: r.storable(reason.OutOfMemory),
 			}})
 		}
 	}

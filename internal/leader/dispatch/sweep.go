@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -52,13 +53,25 @@ func (r *run) expiry(rec *job.Record) job.Complete {
 	c := job.Complete{
 		Header: r.header(), Identity: rec.Identity(), Code: job.CodeNoTrustedResult, Proof: job.ProofNone,
 		Message: fmt.Sprintf("the execute deadline of %s passed without a report", took), MayRetry: rec.Dispatch.Settle,
+		Why: r.storable(reason.DeadlineExceeded),
 	}
 	if rec.Waiting() && rec.AwaitsStore() {
 		c.Code, c.Outcome = job.OutcomeUnreachable.Code(), job.OutcomeUnreachable
+		c.Why = ""
 		c.Message = message(fmt.Sprintf("the store was unreachable until the execute deadline of %s passed; submit the job again once it is back: %s",
 			times.FormatDuration(took), rec.Attempts[len(rec.Attempts)-1].Message))
 	}
 	return c
+}
+
+// storable returns a code, or nothing while some master could not read it.
+func (r *run) storable(code reason.Code) (stored reason.Code) {
+	r.d.cfg.Reader.Read(func(l *job.Live) {
+		if l.Cluster().Level >= reason.Level {
+			stored = code
+		}
+	})
+	return stored
 }
 
 // ownerConcludes reports whether the send's owner will say how it ended. It closes the latch. The owner will if the

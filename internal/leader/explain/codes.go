@@ -1,7 +1,9 @@
 package explain
 
+import "github.com/lancemaster/lancemaster/internal/job/reason"
+
 // Code types a Reason for programs.
-type Code string
+type Code = reason.Code
 
 // Why a PENDING job is not sent. The first six are about the job, the rest about who
 // could take it.
@@ -68,9 +70,4 @@ const (
 const Closed Code = "CLOSED"
 
 // Reason is one part of an explanation.
-type Reason struct {
-	Code    Code   `json:"code"`
-	Message string `json:"message"`
-	Next    string `json:"next,omitzero"` // what to do about it; empty where nothing needs to be done
-	Detail  string `json:"detail,omitzero" doc:"the protocol's codes and ids"`
-}
+type Reason = reason.Reason

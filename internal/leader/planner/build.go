@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -39,9 +40,10 @@ func (p *planner) create(m missing) Chore {
 	name := m.index.Name
 	c := Chore{
 		Mutation: mutation.Create, Index: name, Text: fmt.Sprintf("create index %s on %s", name, m.index.Column),
-		Reason: "the rule asks for an index on " + m.index.Column, Waits: m.waits, Stuck: m.waits != "", Wrong: m.wrong, Refused: m.refused,
+		Reason: "the rule asks for an index on " + m.index.Column, Stuck: m.waits.Code != "", Wrong: m.wrong, Refused: m.refused,
 		Rows: max(p.report.Rows, 0), build: &m.index, kind: m.kind,
 	}
+	c.WaitFor(m.waits)
 	if m.former != "" {
 		c.Reason = fmt.Sprintf("index %s is gone, and %s", m.former, c.Reason)
 	}
@@ -51,7 +53,7 @@ func (p *planner) create(m missing) Chore {
 	c.Mutation, c.Reason, c.build = mutation.Replace, m.because+m.instead, new(p.aimed(m.index))
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", name, c.Reason)
 	if p.index(name).Rebuilt {
-		c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and still differs; change the rule, or drop the index"
+		c.Escalate(reason.IndexIrreproducible.With("it was rebuilt, and still differs; change the rule, or drop the index"))
 	}
 	return c
 }
@@ -68,7 +70,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	case q.Wrong != "" && !q.WrongScale():
 		short, c.Reason = "it gives wrong rows", "a check found: "+q.Wrong
 		if st.Quality.Repaired {
-			c.Stuck, c.Wrong, c.Waits = true, true, "it was rebuilt, and is wrong again; drop it, or choose another type"
+			c.Escalate(reason.IndexWrong.With("it was rebuilt, and is wrong again; drop it, or choose another type"))
 		}
 	case !kept:
 	case st.Futile > 0 && !st.Rebuilt:
@@ -81,9 +83,8 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 			}
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
-			c.Stuck, c.Wrong = true, true
-			c.Waits = "new rows would wait for long; set a target with --recall, or choose a good time and run: " +
-				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target)
+			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long; set a target with --recall, or choose a good time and run: " +
+				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target)))
 		}
 	}
 	if short == "" && q.WrongScale() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -60,5 +61,5 @@ func (p *planner) orphans(keep times.Duration) []Chore {
 const FirstCleanupWaits = "a table's first cleanup waits a day"
 
 func (p *planner) delayFirst(c *Chore) {
-	c.notBefore(p.Record.CleanupFrom(p.Rule, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), FirstCleanupWaits)
+	c.notBefore(p.Record.CleanupFrom(p.Rule, times.MillisOf(cmp.Or(p.Retained, p.Now))).Time(), reason.FirstCleanup.With(FirstCleanupWaits))
 }

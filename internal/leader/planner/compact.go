@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -37,7 +38,7 @@ func (p *planner) worseThan(f job.Fragments) bool {
 // compact returns the compaction that the table needs. While there is none, or it waits, small fragments are merged.
 func (p *planner) compact(builds []Chore) []Chore {
 	needed := p.neededCompaction(builds)
-	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Waits != waitsForSpace) {
+	if len(needed) > 0 && (needed[0].Stuck || needed[0].Due(p.Now) || needed[0].Why.Code != reason.SpaceBudget) {
 		return needed
 	}
 	if merge, pays := p.mergeFragments(builds); pays && p.isFree(merge) && (len(needed) == 0 || merge.At < needed[0].At) {
@@ -66,11 +67,11 @@ func (p *planner) neededCompaction(builds []Chore) []Chore {
 		return []Chore{c}
 	}
 	if !p.worseThan(p.status.Compaction.Left) {
-		c.notBefore(p.appWrote().Add(interval), "the last compaction left them, and the table is not quiet yet")
+		c.notBefore(p.appWrote().Add(interval), reason.TableBusy.With("the last compaction left them, and the table is not quiet yet"))
 	}
 	p.waitAfterLosses(&c)
 	c.spared = p.sparedIndexes(builds)
-	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared}), gain), waitsForSpace)
+	c.notBefore(p.roomToCompact(health.NextCompaction(p.Manifest, health.Policy{Floor: p.floor, Spared: c.spared}), gain), reason.SpaceBudget.With(waitsForSpace))
 	return []Chore{c}
 }
 
@@ -81,11 +82,11 @@ func (p *planner) waitAfterLosses(c *Chore) {
 		// A table that is quiet since then is tried sooner.
 		lost, pause := p.Record.LostAt.Time(), min(interval<<min(p.Record.Lost-1, 16), leftovers)
 		quiet := times.Later(p.Written.Add(interval), lost.Add(pause))
-		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), "others were changing the fragments")
+		c.notBefore(times.Earlier(quiet, lost.Add(min(lossPauses*pause, leftovers))), reason.TableBusy.With("others were changing the fragments"))
 	}
 	wasted := p.Record.Wasted(times.MillisOf(p.Now.Add(-leftovers)))
 	if p.report.LiveBytes > 0 && float64(wasted) > wastedShare*max(float64(p.report.LiveBytes), leastBudget) {
-		c.notBefore(p.Now.Add(24*time.Hour), "compactions that lost have left many files, which go after 7 days")
+		c.notBefore(p.Now.Add(24*time.Hour), reason.SpaceBudget.With("compactions that lost have left many files, which go after 7 days"))
 	}
 }
 
@@ -117,12 +118,12 @@ func (p *planner) stopFutile(c *Chore) {
 	switch last := p.status.Compaction; {
 	case p.report.Rows == indextype.RowsUnknown:
 		c.Text = "compact " + counted(p.report.Fragments, "fragment")
-		c.refuse("a very old Lance did not note their rows" + next)
+		c.refuse(reason.NotCompactable.With("a very old Lance did not note their rows" + next))
 	case p.worseThan(last.Settled):
 	case last.Settled.Small >= health.SmallFragments || last.Settled.ManyDeleted > 0:
-		c.refuse(cmp.Or(strings.TrimPrefix(last.Why, "nothing to compact: "), "the last compaction could rewrite none of them") + next)
+		c.refuse(reason.NotCompactable.With(cmp.Or(strings.TrimPrefix(last.Why, "nothing to compact: "), "the last compaction could rewrite none of them") + next))
 	default:
-		c.Stuck = true
-		c.Waits = fmt.Sprintf("the last compaction could not merge %d of them, so the next is due at %d", last.Settled.Small, last.Settled.Small+health.SmallFragments)
+		why := fmt.Sprintf("the last compaction could not merge %d of them, so the next is due at %d", last.Settled.Small, last.Settled.Small+health.SmallFragments)
+		c.Suspend(reason.NotWorthwhile.With(why))
 	}
 }

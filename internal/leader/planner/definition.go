@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
@@ -60,12 +61,12 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 		if _, refusal := choose(with); refusal == nil {
 			*x = with
 		} else if !optional {
-			m.wrong, m.waits = true, "it had "+pair+", which only Lance itself can build; do that, or set another value in the rule"
+			m.wrong, m.waits = true, reason.IndexIrreproducible.With("it had "+pair+", which only Lance itself can build; do that, or set another value in the rule")
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
-		m.wrong, m.waits = true, "the metric that it had is not known; set one in the rule, or run: "+
-			job.CreateCommand(p.Table, x.Column, x.Name)+" --metric METRIC"
+		m.wrong, m.waits = true, reason.MetricUnknown.With("the metric that it had is not known; set one in the rule, or run: "+
+			job.CreateCommand(p.Table, x.Column, x.Name)+" --metric METRIC")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -60,13 +61,13 @@ func (p *planner) leaveAlone(c *Chore) {
 	const cure = "; once it refreshes its handles, give the rule --fresh-handles"
 	switch managed := slices.Contains(p.managed, c.Index); {
 	case managed && c.Mutation != mutation.Optimize:
-		c.refuse(owner + " keeps replacing this index, and would lose that commit against ours;" +
-			" leave it to the application, or have that build it only once")
+		c.refuse(reason.IndexOfApplication.With(owner + " keeps replacing this index, and would lose that commit against ours;" +
+			" leave it to the application, or have that build it only once"))
 	case p.freshHandles():
 	case managed:
-		c.refuse(owner + " keeps replacing this index, which fails on an open handle after an optimize" + cure)
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing this index, which fails on an open handle after an optimize" + cure))
 	case c.Mutation == mutation.Compact:
-		c.refuse(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction" + cure)
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction" + cure))
 	}
 }
 

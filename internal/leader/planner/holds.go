@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
 // observeHolds ends those about which the rule says something new.
@@ -15,9 +16,7 @@ func (p *planner) observeHolds() {
 // HoldBack stops a task that builds or drops an index, if a person has undone such a job. The status may be nil.
 func (c *Chore) HoldBack(status *job.PlannerStatus) {
 	if h := status.HoldOn(c.Index); h != nil {
-		c.Stuck = true
-		c.Wrong = false
-		c.Waits = HoldText(*h)
+		c.Suspend(reason.JobUndone.With(HoldText(*h)))
 	}
 }
 

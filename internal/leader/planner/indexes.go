@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -20,7 +21,7 @@ type missing struct {
 	kind    indextype.Type // that it would get
 	instead string         // how the one in its place differs
 	former  string         // the name under which the table had it before
-	waits   string         // why it cannot be built yet
+	waits   reason.Reason  // why it cannot be built yet
 	wrong   bool           // and never will be
 	refused bool           // until a person has chosen, but nothing fails meanwhile
 	because string         // who asks for the difference
@@ -64,9 +65,9 @@ func seek(x rule.Index, d *lance.Dataset, asked map[string]bool) (m missing, fou
 		case fits && (named || x.Name == "" && !found):
 			found, m.index.Name = true, has.Name
 		case named && !same && err == nil:
-			m.wrong, m.waits = true, "there is an index of this name on another column; drop it, or give the new one a name of its own"
+			m.wrong, m.waits = true, reason.IndexNameTaken.With("there is an index of this name on another column; drop it, or give the new one a name of its own")
 		case named && same && (has.Type == indextype.Inverted || has.Type == lance.OtherIndex):
-			m.wrong, m.waits = true, "searches may need the index of another type that has this name; drop it, or give the new one a name of its own"
+			m.wrong, m.waits = true, reason.IndexNameTaken.With("searches may need the index of another type that has this name; drop it, or give the new one a name of its own")
 		case named:
 			m.instead = differs
 		}
@@ -100,7 +101,7 @@ const enoughRows = 1 << 20
 func (p *planner) define(m *missing) {
 	was, remembered := p.remembered(m.index)
 	m.index.Name = m.index.IndexName()
-	if m.waits != "" {
+	if m.waits.Code != "" {
 		return
 	}
 	if remembered && m.instead == "" {
@@ -114,9 +115,9 @@ func (p *planner) define(m *missing) {
 		contract, err = lance.SchemaContract(column)
 	}
 	if err != nil {
-		m.waits, m.wrong = err.Error(), true
+		m.waits, m.wrong = reason.Column.With(err.Error()), true
 		if problem, ok := errors.AsType[*lance.Error](err); ok {
-			m.waits, m.wrong = problem.Reason, !p.Rule.Pattern() || problem.Code != lance.ColumnMissing
+			m.waits, m.wrong = reason.Column.With(problem.Reason), !p.Rule.Pattern() || problem.Code != lance.ColumnMissing
 		}
 		return
 	}
@@ -127,14 +128,14 @@ func (p *planner) define(m *missing) {
 		p.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
-		m.waits, m.wrong = cmp.Or(m.waits, permanent.Error()), true
+		m.waits, m.wrong = cmp.Or(m.waits, reason.OfRefusal(permanent).With(permanent.Error())), true
 	} else if kind, refusal := choose(m.index, p.Manifest.Rows); refusal != nil {
-		m.waits = cmp.Or(m.waits, refusal.Message)
+		m.waits = cmp.Or(m.waits, reason.TooFewRows.With(refusal.Message))
 	} else {
 		m.kind = kind
 	}
-	if m.waits == "" && m.instead == "" && p.guessesMetric(m.index) && p.checkReader(mutation.Create, m.kind) == nil {
-		m.waits = p.metricChoice()
+	if m.waits.Code == "" && m.instead == "" && p.guessesMetric(m.index) && p.checkReader(mutation.Create, m.kind) == nil {
+		m.waits = reason.MetricUnknown.With(p.metricChoice())
 		m.refused = true
 	}
 	if len(m.index.Filters) == 0 && p.Level >= indextype.FilterLevel && p.measures() {

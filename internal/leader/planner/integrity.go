@@ -30,6 +30,7 @@ func ForUnopened(in Input, symptom string) Plan {
 	for i := range out.Tasks {
 		out.Tasks[i].AnyHour = true
 		p.schedule(&out.Tasks[i])
+		out.Tasks[i].Why = out.Tasks[i].Why.For(p.Table)
 	}
 	out.Status, out.Transition = p.nextStatus()
 	return out

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -43,11 +44,11 @@ func (p *planner) measure(builds []Chore) (list []Chore) {
 			continue
 		}
 		if c := p.checkOf(*st); c.Reason != "" {
-			c.notBefore(p.paced(p.last(mutation.Check), p.interval()), "the last check was less than "+times.FormatDuration(p.interval())+" ago")
-			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), "checks have used the table's budget of reads until then")
+			c.notBefore(p.paced(p.last(mutation.Check), p.interval()), reason.Interval.With("the last check was less than "+times.FormatDuration(p.interval())+" ago"))
+			c.notBefore(p.status.ReadsPaidAt.Time().Add(-readsAhead), reason.ReadBudget.With("checks have used the table's budget of reads until then"))
 			if indexed := p.Rule.Allows(mutation.Optimize) && !p.unoptimizable(x); indexed &&
 				float64(p.report.Rows-p.covered(x)) >= health.UncoveredShare*float64(p.report.Rows) {
-				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), "new rows are indexed first")
+				c.notBefore(st.StaleSince.Time().Add(p.Rule.MaxLag()), reason.OtherWorkFirst.With("new rows are indexed first"))
 			}
 			list = append(list, c)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -54,7 +55,7 @@ func (p *planner) mergeSegments(x health.IndexHealth) (c Chore, pays bool) {
 	idle := p.appWrote().Add(idleAfter)
 	if (count == 0 || !idle.After(p.Now)) && p.index(x.Name).OptimizedAt.Time().Before(idle) && p.paysAsOne(x) {
 		count = x.Segments
-		c.notBefore(idle, "it pays only after a day without writes")
+		c.notBefore(idle, reason.TableBusy.With("it pays only after a day without writes"))
 		c.routine.MergeRoom = int64(p.roomToMerge())
 	}
 	c.Text = fmt.Sprintf("merge %d segments of %s", count, x.Name)

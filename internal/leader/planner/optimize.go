@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -30,7 +31,7 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		st := p.index(x.Name)
 		if p.unoptimizable(x) {
 			if !p.rebuilds(builds, x.Name) && p.stale(x) {
-				c.refuse(ruinedByOptimize + "; " + Retarget(p.Table, p.Rule, st.Column, x.Name))
+				c.refuse(reason.RebuildNeeded.With(ruinedByOptimize + "; " + Retarget(p.Table, p.Rule, st.Column, x.Name)))
 				c.Wrong = p.excess(x) != ""
 				list = append(list, c)
 			}
@@ -43,12 +44,13 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		if together {
 			c.scope, last = joinable, p.last(mutation.Optimize)
 		}
-		c.notBefore(p.paced(last, p.interval()), "the last optimize was less than "+times.FormatDuration(p.interval())+" ago")
-		c.notBefore(p.roomToOptimize(x), waitsForSpace)
+		c.notBefore(p.paced(last, p.interval()), reason.Interval.With("the last optimize was less than "+times.FormatDuration(p.interval())+" ago"))
+		c.notBefore(p.roomToOptimize(x), reason.SpaceBudget.With(waitsForSpace))
 		if st.Futile > 0 {
-			const why = "it covered nothing after the last optimize; see whether its column has values"
+			why := reason.TooFewRows.With("it covered nothing after the last optimize; see whether its column has values")
 			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
-			c.Waits, c.Wrong = why, st.Futile >= attention
+			c.WaitFor(why)
+			c.Wrong = st.Futile >= attention
 		}
 		if !c.routine.MergeOnly || p.isFree(c) {
 			list = append(list, c)

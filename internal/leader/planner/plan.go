@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -84,6 +85,18 @@ type Plan struct {
 	// Status is that of the input, brought up to date. Transition says that it differs, and should be stored.
 	Status     *job.PlannerStatus
 	Transition bool
+}
+
+// Remember adds to the status what reports will need after a failover.
+func (p *Plan) Remember(seen job.LastSeen) {
+	if seen.Equal(cmp.Or(p.Status, &job.PlannerStatus{}).Seen) {
+		return
+	}
+	if !p.Transition {
+		p.Status = p.Status.Clone().Next()
+		p.Transition = true
+	}
+	p.Status.Seen = seen
 }
 
 // attention is after how many failures in a row a person is asked to look.
@@ -167,6 +180,7 @@ func (p *planner) tasks() []Chore {
 	list = slices.Concat(first, p.withoutRepeatedAdvice(list))
 	for i, c := range list {
 		list[i].Refused = c.Refused || c.Wrong
+		list[i].Why = c.Why.For(p.Table)
 	}
 	return list
 }
@@ -174,7 +188,7 @@ func (p *planner) tasks() []Chore {
 // judge stops a task that must not be done, and schedules any other.
 func (p *planner) judge(c *Chore) {
 	if !p.Rule.Allows(c.Mutation) {
-		c.Waits, c.Stuck, c.Wrong = "the rule says never "+strings.ToLower(c.Mutation.String()), true, false
+		c.Suspend(reason.RuleForbids.With("the rule says never " + strings.ToLower(c.Mutation.String())))
 		c.Refused = false
 		return
 	}
@@ -197,23 +211,24 @@ func (p *planner) schedule(c *Chore) {
 			continue
 		}
 		if b.Cause == job.CauseRejected {
-			c.Stuck, c.Wrong, c.At = true, true, times.MillisOf(p.Now)
-			c.Waits = b.Message + "; it is tried again when the rule or half of the rows have changed"
+			c.At = times.MillisOf(p.Now)
+			c.Escalate(reason.IndexRejected.With(b.Message + "; it is tried again when the rule or half of the rows have changed"))
 			return
 		}
 		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {
 			continue
 		}
-		c.notBefore(b.RetryAt.Time(), b.Message)
+		c.notBefore(b.RetryAt.Time(), b.Why())
 		if needsPerson(b) {
-			c.Wrong, c.Waits = true, b.Message
+			c.Wrong = true
+			c.WaitFor(b.Why())
 		}
 	}
 	if !c.AnyHour {
-		c.notBefore(p.Rule.Opens(c.At.Time()), "work may begin in the hours "+p.Rule.HoursText())
+		c.notBefore(p.Rule.Opens(c.At.Time()), reason.OutsideHours.With("work may begin in the hours "+p.Rule.HoursText()))
 	}
 	if c.Due(p.Now) && !c.Wrong {
-		c.Waits = ""
+		c.WaitFor(reason.Reason{})
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
@@ -46,9 +47,8 @@ const ScaleAdvice = "correcting the scale changes the application's scores, so a
 
 // heldForScale keeps distances of another scale from causing a rebuild, and says what a person can do.
 func (p *planner) heldForScale(c *Chore, column string) {
-	c.Stuck = true
-	c.Wrong = true
-	c.Waits = ScaleAdvice + retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
+	rebuild := retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
+	c.Escalate(reason.IndexWrong.With(ScaleAdvice + rebuild))
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -58,9 +59,8 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation.Def().ReadOnly {
 		return
 	}
-	stop := func(why string) { c.Stuck, c.Wrong, c.Waits = true, true, why }
 	if err := p.nameable(c.Index); err != nil && c.Mutation != mutation.Optimize {
-		stop(err.Error())
+		c.Escalate(reason.Invalid.With(err.Error()))
 		return
 	} else if err != nil {
 		c.scope = joinedOnly
@@ -75,15 +75,16 @@ func (p *planner) check(c *Chore) {
 	}
 	if refusal := have.Check(p.reader, c.Mutation, p.writtenTypes(c)...); refusal != nil {
 		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
-		stop(refusal.Message + "; " + cure + p.otherCure(c))
+		c.Escalate(reason.OfRefusal(refusal).With(refusal.Message + "; " + cure + p.otherCure(c)))
 		if c.leavesChoice() && c.Mutation == mutation.Create { // no type is safe, and a cron job would build none either
-			c.refuse(c.Waits)
+			c.refuse(c.Why)
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
-		stop("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
-			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index))
+		c.Escalate(reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
+			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index)))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
-		c.Stuck, c.Waits = true, refusal.Error() // the level rises by itself
+		c.Stuck = true
+		c.WaitFor(reason.UnsupportedLevel.With(refusal.Error())) // the level rises by itself
 	}
 }
 

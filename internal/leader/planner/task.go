@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -23,6 +24,7 @@ type Chore struct {
 	Reason   string        `json:"reason,omitzero" doc:"why it is needed"`
 	At       times.Millis  `json:"at" doc:"when it is due"`
 	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
+	Why      reason.Reason `json:"why,omitzero" doc:"the same, with its code and its next step"`
 	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
 	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
 	Refused  bool          `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
@@ -62,12 +64,29 @@ func (c *Chore) Refusal() string {
 	return c.Text + ": " + c.Waits
 }
 
-// refuse stops a task because of how the table is laid out or used. That is reported, but fails no run.
-func (c *Chore) refuse(why string) {
+// WaitFor says why the task is not done yet.
+func (c *Chore) WaitFor(why reason.Reason) {
+	c.Why = why
+	c.Waits = why.Detail
+}
+
+// Suspend stops a task until the table or its rule changes. Nobody has to act.
+func (c *Chore) Suspend(why reason.Reason) {
 	c.Stuck = true
-	c.Refused = true
 	c.Wrong = false
-	c.Waits = why
+	c.WaitFor(why)
+}
+
+// Escalate stops a task until a person has acted.
+func (c *Chore) Escalate(why reason.Reason) {
+	c.Suspend(why)
+	c.Wrong = true
+}
+
+// refuse stops a task because of how the table is laid out or used. That is reported, but fails no run.
+func (c *Chore) refuse(why reason.Reason) {
+	c.Suspend(why)
+	c.Refused = true
 }
 
 // Builds reports whether the task builds an index on a column.
@@ -88,12 +107,12 @@ func (c *Chore) Warn(d *lance.Dataset) {
 }
 
 // notBefore puts the task off.
-func (c *Chore) notBefore(at time.Time, why string) {
+func (c *Chore) notBefore(at time.Time, why reason.Reason) {
 	if times.MillisOf(at) <= c.At {
 		return
 	}
 	if c.At = times.MillisOf(at); !c.Wrong {
-		c.Waits = why
+		c.WaitFor(why)
 	}
 }
 

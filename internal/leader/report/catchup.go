@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -68,13 +69,14 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	var trouble string
 	switch {
 	case t.attention() > 0, t.lowRecall() && !t.due(now):
-		trouble = t.Health(d, now).Trouble()
-		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Locator: t.Locator, Error: trouble})
-		if t.Failed != "" {
+		h := t.Health(d, now)
+		trouble = h.Trouble()
+		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Locator: t.Locator, Error: trouble, Why: h.Why()})
+		if t.Failed.Code != "" {
 			return
 		}
 	case p.NotSubmitted:
-		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Error: "its jobs could not be submitted; the master's log says why"})
+		m.Attention = append(m.Attention, Unread(t.Name, "", reason.Refused.With("its jobs could not be submitted; the master's log says why")))
 		return
 	case poor != "": // nobody has asked for more, so the run does not fail
 		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.Name, poor, indextype.DefaultRecall))
@@ -90,7 +92,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 			continue
 		}
 		if p.Unfinished && task.Due(now) {
-			task.Waits = "the run has ended first"
+			task.WaitFor(reason.RunEnded.With("the run has ended first"))
 		} else if !isPutOff(task, now) || slices.ContainsFunc(d.Lacks, task.Builds) {
 			continue
 		}

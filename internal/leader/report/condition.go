@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -113,10 +114,11 @@ const (
 
 func (t *Table) attention() int {
 	switch {
-	case t.Failed != "":
+	case t.Failed.Code != "":
 		return unreadable
 	case t.Outlook.Blocked != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
-		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }):
+		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }),
+		slices.ContainsFunc(t.Remembered, func(c reason.Code) bool { return c != reason.RecallLow && c != reason.RecallPoor }):
 		return wrong
 	}
 	return 0

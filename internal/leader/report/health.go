@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -40,6 +41,7 @@ type TableHealth struct {
 	Error        string                  `json:"error,omitzero" doc:"why the last poll failed"`
 
 	Condition     Condition      `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
+	Troubles      []Trouble      `json:"troubles,omitzero" doc:"why it needs attention, is behind or has refused work; the worst first"`
 	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
 	Lag           times.Duration `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
 	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
@@ -93,6 +95,14 @@ func (v TableHealth) Trouble() string {
 	return cmp.Or(append(worst, v.Problems...)...)
 }
 
+// Why is the reason of the worst trouble, or zero.
+func (v TableHealth) Why() reason.Reason {
+	if len(v.Troubles) == 0 {
+		return reason.Reason{}
+	}
+	return v.Troubles[0].Reason
+}
+
 // QualityOf returns that of an index. It is empty if nothing is known.
 func (v TableHealth) QualityOf(index string) planner.IndexQuality {
 	return planner.QualityOf(v.Quality, index)
@@ -114,8 +124,8 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	o := &t.Outlook
 	v := TableHealth{
 		Name: t.Name, Locator: t.Locator, Health: o.Report, Problems: []string{}, Next: append([]planner.Chore{}, o.Tasks...), Blocked: o.Blocked,
-		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), Error: t.Failed, Halted: d.Halted,
-		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: o.Warnings,
+		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), Error: t.Failed.Detail, Halted: d.Halted,
+		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: o.Warnings, Troubles: t.Troubles(now),
 		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
 	}
 	if d.Record != nil && len(d.Record.Days) > 0 {

@@ -2,6 +2,7 @@ package report
 
 import (
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -43,7 +44,13 @@ type UnreadTable struct {
 	Table string `json:"table"`
 	Error string `json:"error"`
 
-	Locator string `json:"locator,omitzero" doc:"missing if the error is not about one table"`
+	Locator string        `json:"locator,omitzero" doc:"missing if the error is not about one table"`
+	Why     reason.Reason `json:"why,omitzero" doc:"the error's code and next step"`
+}
+
+// Unread returns the entry for a table, a folder or a rule.
+func Unread(name, locator string, why reason.Reason) UnreadTable {
+	return UnreadTable{Table: name, Locator: locator, Error: why.Detail, Why: why.For(name)}
 }
 
 // LostProtection is a protection that tables have today, and would not have under changed rules.

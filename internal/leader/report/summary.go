@@ -1,8 +1,10 @@
 package report
 
 import (
+	"slices"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -25,6 +27,14 @@ type Summary struct {
 	Bytes       int64             `json:"bytes" doc:"of their newest versions, where that is known"`
 	Reclaimable int64             `json:"reclaimable_bytes"`
 	Halted      string            `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	HaltedWhy   reason.Reason     `json:"halted_why,omitzero" doc:"the same, with its code"`
+
+	Unread     int  `json:"unread,omitzero" doc:"tables that this leader has not read yet"`
+	Incomplete bool `json:"incomplete,omitzero" doc:"not all tables were found and read, so the totals are lower bounds"`
+	// Troubled counts the tables, and Delayed the tasks that wait.
+	Troubled map[reason.Code]int `json:"troubled,omitzero" doc:"how many tables have each trouble, also damaged ones under no rule"`
+	Delayed  map[reason.Code]int `json:"-"`
+	Troubles []Trouble           `json:"-"`
 
 	// For the metrics of the worst tables and indexes.
 	Worst   []Standing    `json:"-"`
@@ -38,19 +48,43 @@ type Standing struct {
 	Late time.Duration
 }
 
-// Add counts a table.
+func count[K comparable](counts *map[K]int, key K) {
+	if *counts == nil {
+		*counts = map[K]int{}
+	}
+	(*counts)[key]++
+}
+
+// AddCondition counts that of a table which lists can show.
+func (s *Summary) AddCondition(t *Table, now time.Time) { count(&s.Conditions, t.Condition(now)) }
+
+// Add counts a table. Of one under no rule, only the troubles count.
 func (s *Summary) Add(t *Table, now time.Time) {
+	for _, trouble := range t.Troubles(now) {
+		s.Troubles = append(s.Troubles, trouble)
+		count(&s.Troubled, trouble.Code)
+	}
+	if t.Rule == nil {
+		return
+	}
+	for i := range t.Outlook.Tasks {
+		if code := t.Outlook.Tasks[i].Why.Code; code != "" {
+			count(&s.Delayed, code)
+		}
+	}
+	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {
+		s.Unread++
+		s.Incomplete = true
+	}
+	if slices.Contains(t.Remembered, reason.RecallLow) || slices.Contains(t.Remembered, reason.IndexWrong) {
+		s.LowRecall++
+	}
 	late := t.Overdue(now)
 	rows := t.UnindexedRows()
 	s.Tables++
 	s.Rows += rows
 	s.Bytes += max(t.Outlook.Report.LiveBytes, 0)
 	s.Reclaimable += t.reclaimable()
-	c := t.Condition(now)
-	if s.Conditions == nil {
-		s.Conditions = map[Condition]int{}
-	}
-	s.Conditions[c]++
 	s.Overdue = max(s.Overdue, times.Duration(late))
 	if late > 0 {
 		s.Late++

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -17,11 +19,14 @@ type Table struct {
 	Name    string     // CATALOG/NAME
 	Rule    *rule.Rule // nil: it has none
 
-	Polled   time.Time // zero: never with success
-	Failed   string    // why the last poll failed
+	Polled   time.Time     // zero: never with success
+	Failed   reason.Reason // why the last poll failed
 	Outlook  Outlook
 	Unused   int64     // bytes, by the last audit and the jobs since
 	DueSince time.Time // since when tasks wait to be submitted
+
+	// Remembered are the troubles that an earlier leader has found, of a table that this one has not read.
+	Remembered []reason.Code
 }
 
 // Outlook is what is kept of the last plan.
@@ -42,16 +47,20 @@ type Outlook struct {
 
 // OutlookOf keeps of a plan what the loop and the reports need.
 func OutlookOf(p planner.Plan) Outlook {
-	o := Outlook{
+	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
-		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
+		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, StaleSince: StaleSince(p.Status, p.AppManaged),
 	}
-	for _, x := range p.Status.Clone().Indexes {
-		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(p.AppManaged, x.Name) && (o.StaleSince.IsZero() || x.StaleSince.Time().Before(o.StaleSince)) {
-			o.StaleSince = x.StaleSince.Time()
+}
+
+// StaleSince is since when the index that has waited longest for an optimize has unindexed rows, or zero.
+func StaleSince(status *job.PlannerStatus, appManaged []string) (since time.Time) {
+	for _, x := range status.Clone().Indexes {
+		if x.StaleSince != 0 && !x.Unoptimizable() && !slices.Contains(appManaged, x.Name) && (since.IsZero() || x.StaleSince.Time().Before(since)) {
+			since = x.StaleSince.Time()
 		}
 	}
-	return o
+	return since
 }
 
 // UnindexedRows counts the unindexed rows of the index that has the most.

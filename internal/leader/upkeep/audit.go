@@ -37,6 +37,8 @@ func (v *visit) auditDue(work bool) bool {
 		return v.events.outdated() || age >= auditLocally
 	case local(v.target.Locator):
 		return age >= auditLocally
+	case v.audited.IsZero() && v.input.Status != nil && v.input.Status.Integrity.Symptom != "": // an earlier leader missed files
+		return true
 	case v.audited.IsZero(): // the tables that a new leader has found take turns
 		turn := int64(crc32.ChecksumIEEE([]byte(v.target.Locator))) % int64(max(v.tables, 1))
 		return v.began.Sub(v.firstRead) >= time.Duration(turn)*auditPace%latestAudit
@@ -75,7 +77,7 @@ func (r *run) startAudits(text string) (done []chan struct{}) {
 	defer r.mu.Unlock()
 	var oldest []*table
 	for _, t := range r.tables {
-		if t.absent || t.Polled.IsZero() || t.Failed != "" || t.auditing || !(report.Query{Search: text}).Selects(t.Name) {
+		if t.absent || t.Polled.IsZero() || t.Failed.Code != "" || t.auditing || !(report.Query{Search: text}).Selects(t.Name) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(oldest, t, func(a, b *table) int {

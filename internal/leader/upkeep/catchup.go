@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -56,7 +57,7 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 			switch {
 			case !overlap(g.folder, ask.Folder):
 			case g.column != nil: // most likely a typing error, which would go unnoticed in a cron job
-				left.Attention = append(left.Attention, report.UnreadTable{Table: g.rule, Error: g.text})
+				left.Attention = append(left.Attention, report.Unread(g.rule, "", reason.Invalid.With(g.text)))
 				left.Unknown = append(left.Unknown, *g.column)
 			default:
 				left.Warnings = append(left.Warnings, g.text)
@@ -203,7 +204,7 @@ func (c *catchUp) waitsFor(t *table) bool {
 	switch {
 	case t.planned.Before(c.began), t.poll == pollPlanning, t.tasks == tasksSubmitting:
 		return true
-	case t.Failed != "" && t.unreachable, t.putOff >= mostPutOff: // the report says so
+	case t.Failed.Code != "" && t.unreachable, t.putOff >= mostPutOff: // the report says so
 		return false
 	}
 	soon := c.began.Add(nearlyDue)
@@ -225,8 +226,8 @@ func (r *run) listing(folder string) bool {
 func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 	out := &report.Remainder{Attention: []report.UnreadTable{}, Later: []report.PlannedJob{}}
 	for at, l := range r.listings {
-		if l.failure != "" && overlap(c.folder, at.Locator) {
-			out.Attention = append(out.Attention, report.UnreadTable{Table: at.Locator, Error: "not all tables could be found: " + l.failure})
+		if l.failure.Code != "" && overlap(c.folder, at.Locator) {
+			out.Attention = append(out.Attention, report.Unread(at.Locator, "", l.failure.Code.With("not all tables could be found: "+l.failure.Detail)))
 		}
 	}
 	lacking := map[string][]string{} // tables, by column

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -47,7 +48,10 @@ type listing struct {
 	complete bool  // the last time
 	requests int64 // that the last time took
 	skipped  []report.Skipped
-	failure  string // of the last time
+	failure  reason.Reason // of the last time
+
+	succeeded bool // at least once
+	outages   int  // times in a row that it failed without finding anything
 }
 
 // discover follows changed rules and catalogs, and starts the listings that are due.
@@ -69,6 +73,8 @@ func (r *run) discover(now time.Time) (next time.Time) {
 		case l.at.After(now):
 			next = times.Earlier(next, l.at)
 		case r.known(folder.Locator): // the folder is a table, and known
+			l.failure = reason.Reason{}
+			l.succeeded = true
 			if l.at, l.complete, l.requests = now.Add(listPause(folder.Locator)), true, 0; !l.repeats {
 				delete(r.listings, folder)
 			}
@@ -234,9 +240,8 @@ func (r *run) list(folder job.Target, l *listing) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l.skipped, l.failure = nil, ""; err != nil {
-		l.failure = err.Error()
-	}
+	l.skipped = nil
+	r.noteListing(folder, l, len(found), err)
 	for _, f := range found {
 		if f.Aside != "" && r.places.concerns(r.places.rules, f) {
 			l.skipped = append(l.skipped, report.SkippedOf(r.places.catalogs, f))
@@ -259,6 +264,30 @@ func (r *run) list(folder job.Target, l *listing) {
 		}
 	}
 	r.discoverer.send()
+}
+
+// noteListing keeps how a listing has ended. One that an outage has cut short is cheap, so it is repeated soon. Once it
+// succeeds, the folder's tables need not wait out their own backoffs.
+func (r *run) noteListing(folder job.Target, l *listing, found int, err error) {
+	now := r.cfg.Now()
+	if err != nil {
+		l.failure = report.ReasonOf(err)
+		if found == 0 && !r.cfg.OnDemand {
+			l.at = times.Earlier(l.at, now.Add(soonestPoll<<min(l.outages, 5)))
+			l.outages++
+		}
+		return
+	}
+	if l.outages > 0 {
+		for _, t := range r.tablesIn(folder.Locator, r.places) {
+			if t.unreachable {
+				r.pollBy(t, now)
+			}
+		}
+	}
+	l.failure = reason.Reason{}
+	l.succeeded = true
+	l.outages = 0
 }
 
 // add takes in the tables that are new or renamed, and drops those that are set aside. Those that were stale or maintained lately are read first, which keeps their lag

@@ -9,6 +9,7 @@
 //	planning.go     reads it, asks package planner, and journals the transitions of its status
 //	scheduling.go   submits the tasks that are due, as far as the workers have slots
 //	catchup.go      does all that is pending in a folder, for `lancemaster run`
+//	remembered.go   what reports say of a table that was not read
 //	states.go       the states of a table in this loop
 //
 // Each catalog has its own queue of polls, so that a store that hangs holds up no other. Polling and scheduling take one

@@ -1,7 +1,9 @@
 package upkeep
 
 import (
+	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -74,6 +76,12 @@ var (
 	worstRows   = gauge("table_unindexed_rows", "Unindexed rows of the 20 worst tables. Only on the leader.", "table")
 	worstLag    = gauge("table_overdue_seconds", "The time by which an index lags longer than its rule allows, of the 20 worst tables. Only on the leader.", "table")
 
+	unreadDesc   = gauge("unread_tables", "Tables under a rule that this leader has not read yet. They are reported as the journal remembers them. Only on the leader.")
+	troubledDesc = gauge("troubled_tables", "Tables that need attention, are behind or have refused work, by reason code. Only on the leader.", "reason")
+	troubleDesc  = gauge("table_trouble", "1 for each of the 20 worst tables of each reason code. Only on the leader.", "catalog", "table", "reason", "condition")
+	catalogDesc  = gauge("catalog_trouble", "1 for a catalog whose tables cannot be listed; at most 20 for each reason code. Only on the leader.", "catalog", "reason")
+	delayedDesc  = gauge("delayed_tasks", "Maintenance tasks that are put off or refused, by reason code. Only on the leader.", "reason")
+
 	lowDesc    = gauge("low_recall_indexes", "Indexes whose recall is below their target or clearly below what they had, or that give wrong rows or distances. Only on the leader.")
 	recallDesc = gauge("index_recall", "The last measured recall@10, of the 20 worst indexes. Only on the leader.", "table", "index")
 	filterDesc = gauge("index_filtered_recall", "The last measured recall@10 under the worst filter, of the same indexes as the plain recall. Only on the leader.", "table", "index")
@@ -87,6 +95,7 @@ type collector struct{ *Service }
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		tablesDesc, lateDesc, failedDesc, wrongDesc, rowsDesc, overdueDesc, waitingDesc, stalledDesc, worstRows, worstLag, lowDesc, recallDesc, filterDesc, targetDesc,
+		unreadDesc, troubledDesc, troubleDesc, catalogDesc, delayedDesc,
 	} {
 		ch <- d
 	}
@@ -108,17 +117,41 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	sum := r.sum("")
 	send := func(d *prometheus.Desc, v float64, labels ...string) {
+		for i, label := range labels {
+			if !utf8.ValidString(label) { // a folder may have any name
+				labels[i] = strconv.Quote(label)
+			}
+		}
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	send(tablesDesc, float64(sum.Tables))
-	send(lateDesc, float64(sum.Late))
-	send(failedDesc, float64(sum.Unreadable))
-	send(wrongDesc, float64(sum.Wrong))
-	send(rowsDesc, float64(sum.Rows))
-	send(overdueDesc, time.Duration(sum.Overdue).Seconds())
-	send(waitingDesc, float64(sum.Waiting))
+	total := func(d *prometheus.Desc, v float64) {
+		if v != 0 || !sum.Incomplete { // unknown is not zero
+			send(d, v)
+		}
+	}
+	total(tablesDesc, float64(sum.Tables))
+	total(lateDesc, float64(sum.Late))
+	total(failedDesc, float64(sum.Unreadable))
+	total(wrongDesc, float64(sum.Wrong))
+	total(rowsDesc, float64(sum.Rows))
+	total(overdueDesc, time.Duration(sum.Overdue).Seconds())
+	total(waitingDesc, float64(sum.Waiting))
 	send(stalledDesc, time.Duration(sum.Stalled).Seconds())
-	send(lowDesc, float64(sum.LowRecall))
+	total(lowDesc, float64(sum.LowRecall))
+	total(unreadDesc, float64(sum.Unread))
+	for code, n := range sum.Troubled {
+		send(troubledDesc, float64(n), string(code))
+	}
+	for code, n := range sum.Delayed {
+		send(delayedDesc, float64(n), string(code))
+	}
+	for _, t := range sum.Troubles {
+		if t.Table == "" {
+			send(catalogDesc, 1, t.Catalog, string(t.Code))
+		} else {
+			send(troubleDesc, 1, t.Catalog, t.Table, string(t.Code), string(t.Condition))
+		}
+	}
 	for _, x := range sum.Recalls {
 		if x.Recall != nil {
 			send(recallDesc, *x.Recall, x.Table, x.Index)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -99,6 +100,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 		plan = v.plan()
 	}
 	v.noticeOthers(previous, plan)
+	plan.Remember(v.toRemember(plan))
 	if err := v.store(plan, due); err != nil {
 		return nil, err
 	}
@@ -122,11 +124,12 @@ func withCure(damaged error, plan planner.Plan) error {
 }
 
 // failure says why a table could not be read and, if it is damaged, what to do.
-func failure(err error) string {
+func failure(err error) reason.Reason {
+	why := report.ReasonOf(err)
 	if next := lance.NextOf(err); next != "" && lance.CodeOf(err) == lance.ManifestDamaged {
-		return err.Error() + "; " + next
+		why.Detail += "; " + next
 	}
-	return err.Error()
+	return why
 }
 
 // forget drops what was cached of the table's versions, whose numbers will be used again.

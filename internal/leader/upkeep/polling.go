@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -143,7 +144,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		}
 		t.cache = v.cache
 		t.Polled = v.began
-		t.Failed = ""
+		t.Failed = reason.Reason{}
 		t.faults = 0
 		if v.audited.Equal(v.began) {
 			t.Unused = v.unused
@@ -186,7 +187,7 @@ func (r *run) unopened(t *table, v *visit, plan *planner.Plan, err error, now ti
 }
 
 func (r *run) noteFailure(t *table, err error) {
-	if !strings.HasPrefix(t.Failed, err.Error()) {
+	if !strings.HasPrefix(t.Failed.Detail, err.Error()) {
 		r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
 	}
 	t.Failed = failure(err)

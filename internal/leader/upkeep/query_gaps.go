@@ -49,10 +49,10 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	columns := r.coverages()
 	pending := map[string]bool{}
 	for folder, l := range r.listings {
-		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete
+		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || !l.complete
 		skipped = append(skipped, l.skipped...)
-		if l.failure != "" {
-			skipped = append(skipped, report.Skipped{Table: catalog.TableName(r.places.catalogs, folder.Locator), Locator: folder.Locator, Reason: "not all tables could be found: " + l.failure})
+		if l.failure.Code != "" {
+			skipped = append(skipped, report.Skipped{Table: catalog.TableName(r.places.catalogs, folder.Locator), Locator: folder.Locator, Reason: "not all tables could be found: " + l.failure.Detail})
 		}
 	}
 	for _, rule := range r.places.rules {

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -98,7 +99,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 	for _, place := range p.folders(given) {
 		below, err := s.cfg.Tables.List(ctx, place, lance.Thorough())
 		if err != nil && (lance.CodeOf(err) != lance.DatasetMissing || place.Locator == p.catalog(place.Catalog).Root) {
-			out.Failed = append(out.Failed, report.UnreadTable{Table: place.Locator, Error: err.Error()})
+			out.Failed = append(out.Failed, report.Unread(place.Locator, "", report.ReasonOf(err)))
 			unmatched = slices.DeleteFunc(unmatched, func(r *rule.Rule) bool { return p.folder(r).Catalog == place.Catalog })
 		}
 		for _, f := range below {
@@ -171,7 +172,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 				columns[rule] = cmp.Or(columns[rule], &coverage{})
 				columns[rule].add(v.mismatch)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
-				out.Failed = append(out.Failed, report.UnreadTable{Table: name, Locator: f.Locator, Error: failure(err)})
+				out.Failed = append(out.Failed, report.Unread(name, f.Locator, failure(err)))
 			}
 			return nil
 		})
@@ -189,7 +190,7 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+v.ignoredFilters)
 	}
 	if plan.Blocked != "" {
-		p.Blocked = append(p.Blocked, report.UnreadTable{Table: name, Locator: v.target.Locator, Error: plan.Blocked})
+		p.Blocked = append(p.Blocked, report.Unread(name, v.target.Locator, reason.TableDamaged.With(plan.Blocked)))
 	} else {
 		p.AddUnindexed(name, v.rule, plan.Report)
 	}
@@ -229,10 +230,8 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 		s.OldestReader = cmp.Or(plan.OldestReader, readers.CurrentLance)
 		_, err := v.cfg.Submit(v.ctx, s)
 		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
-			plan.Tasks[i].Stuck = true
-			plan.Tasks[i].Wrong = true
+			plan.Tasks[i].Escalate(reason.OfRefusal(refusal).With(refusal.Error()).For(v.input.Table))
 			plan.Tasks[i].Refused = true
-			plan.Tasks[i].Waits = refusal.Error()
 		}
 	}
 	return plan, nil
@@ -248,8 +247,7 @@ func (s *Service) drops(v *visit, plan planner.Plan) (list []planner.Chore) {
 			target.IndexName = name
 			target.IndexKey = job.FenceName(c.Mutation, name)
 			if refusal := job.CheckFence(l, target); refusal != nil && l.Job(job.ID(refusal.Holder)).Creator != job.ActorSystem {
-				c.Stuck = true
-				c.Waits = refusal.Message // a drop on its way, mostly
+				c.Suspend(reason.OtherWorkFirst.With(refusal.Message)) // a drop on its way, mostly
 			}
 			c.HoldBack(plan.Status)
 			list = append(list, c)

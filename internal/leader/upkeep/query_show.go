@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -68,7 +69,7 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	shown.cache = v.cache
 	shown.Outlook = report.OutlookOf(plan)
 	shown.Polled = v.read
-	shown.Failed = ""
+	shown.Failed = reason.Reason{}
 	shown.Unused = v.unused
 	out := shown.view(v.input.Record, plan.Status, v.read, halted)
 	out.Timeline = new(v.input.Record.RecordedTimeline().With(v.point(plan.Report)))
@@ -105,7 +106,7 @@ func (r *run) compare(v *visit) {
 		return
 	}
 	lost := t.cache.Loss.String() != v.Loss.String()
-	if lost || t.cache.version != v.version || !t.cache.stored.Equal(v.stored) || t.Failed != "" {
+	if lost || t.cache.version != v.version || !t.cache.stored.Equal(v.stored) || t.Failed.Code != "" {
 		t.events.suspect = t.events.suspect || lost
 		r.refresh(t, v.began)
 	}

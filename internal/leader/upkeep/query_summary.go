@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -44,6 +45,7 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 			}
 		}
 		s.Halted = r.halted(l)
+		s.HaltedWhy = whyHalted(s.Halted)
 		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
 	})
 	r.mu.Lock()
@@ -55,13 +57,18 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 		if t.absent || !scope.Has(t.Name) {
 			continue
 		}
-		s.Add(&t.Table, now)
+		s.AddCondition(&t.Table, now)
+		if !t.Polled.IsZero() || r.remembered[t.Locator] == nil { // else it is among the unread ones
+			s.Add(&t.Table, now)
+		}
 		requests.poll(t, r.places.settings, len(r.tables), now)
 		if !t.DueSince.IsZero() && !works {
 			stalled = max(stalled, now.Sub(times.Later(t.DueSince, r.started)))
 		}
 		stalled = max(stalled, now.Sub(t.pollAt))
 	}
+	r.addUnknown(&s, scope, now)
+	s.Troubles = report.WorstTroubles(s.Troubles, worstShown)
 	for folder, l := range r.listings {
 		requests.list += float64(l.requests) * daily(listPause(folder.Locator))
 	}
@@ -76,6 +83,42 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 	s.Recalls = s.Recalls[:min(len(s.Recalls), worstShown)]
 	return s
 }
+
+// addUnknown adds the tables that this leader has not read, and the folders that it could not list.
+func (r *run) addUnknown(s *report.Summary, scope rule.Scope, now time.Time) {
+	s.Incomplete = s.Incomplete || s.Rules > 0 && r.loading.Load()
+	for t := range r.unread() {
+		if scope.Has(t.Name) {
+			s.Add(t, now)
+		}
+	}
+	for folder, l := range r.listings {
+		if !l.repeats || !scope.Meets(folder.Catalog+"/**") {
+			continue
+		}
+		s.Incomplete = s.Incomplete || !l.succeeded
+		why := l.failure
+		if scope != "" { // the error may name a table outside of the scope
+			why.Detail = ""
+		}
+		if why.Code != "" {
+			s.Troubles = append(s.Troubles, report.Trouble{Catalog: folder.Catalog, Condition: report.Attention, Reason: why})
+		}
+	}
+}
+
+func whyHalted(halted string) reason.Reason {
+	switch halted {
+	case "":
+		return reason.Reason{}
+	case report.NoWorker:
+		return reason.NoWorker.With(halted)
+	}
+	return reason.Paused.With(halted)
+}
+
+// Troubles lists the worst tables and catalogs for each reason.
+func (s *Service) Troubles() []report.Trouble { return s.Summary().Troubles }
 
 // LowRecall lists the indexes whose recall is too low or that give wrong rows, the worst first.
 func (s *Service) LowRecall() (low []report.IndexRecall) {

@@ -109,7 +109,7 @@ func (s *Service) glance(ctx context.Context, p places, found []namedTable) []re
 				t.Unused = v.unused
 				t.Polled = v.read
 			} else if ctx.Err() == nil {
-				t.Failed = err.Error()
+				t.Failed = report.ReasonOf(err)
 			}
 			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), "")
 			return nil

@@ -3,6 +3,7 @@ package upkeep
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -27,14 +28,16 @@ type run struct {
 	lineages lineages
 	gains    map[rule.Scope]*memo[report.Gains]
 	census   memo[census]
+	loading  atomic.Bool // the remembered tables
 
 	discoverer, scheduler signal
 
-	mu       sync.Mutex // comes before the state's lock
-	places   places
-	tables   map[string]*table        // by locator
-	catalogs map[string]*catalogQueue // that have or had tables
-	catchUps map[catchUpKey]*catchUp
+	mu         sync.Mutex // comes before the state's lock
+	places     places
+	tables     map[string]*table        // by locator
+	catalogs   map[string]*catalogQueue // that have or had tables
+	catchUps   map[catchUpKey]*catchUp
+	remembered map[string]*remembered // by locator
 	discovery
 	scheduling
 }
@@ -50,6 +53,11 @@ func newRun(ctx context.Context, s *Service) *run {
 
 func (r *run) start() {
 	r.sweepAt = r.cfg.Now().Add(time.Hour)
+	if !r.cfg.OnDemand {
+		r.adopt(r.placesNow(), r.cfg.Now())
+		r.loading.Store(true)
+		r.running.Go(r.keepRemembered)
+	}
 	r.loop(r.discoverer, r.discover)
 	r.loop(r.scheduler, r.schedule)
 }
@@ -91,6 +99,9 @@ func (r *run) loop(wake signal, step func(now time.Time) (next time.Time)) {
 func (r *run) applied(c job.Change) {
 	if len(c.Rules) > 0 || c.Catalog != nil || len(c.Settings) > 0 {
 		r.discoverer.send()
+	}
+	for _, t := range c.Tables {
+		r.statusChanged(t)
 	}
 	for _, j := range c.Jobs {
 		if j.Old == nil && j.New != nil {

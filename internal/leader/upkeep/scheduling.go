@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -208,6 +209,7 @@ func (v *visit) submit(s job.Submission) verdict {
 		return admitted
 	case err == nil:
 		b.Message = "nothing to do: " + outcome.Detail
+		b.Code = reason.TableChanged
 	case refused && refusal.Code == refuse.CodeDatasetMissing:
 		return misplaced
 	case !refused || passing(refusal):
@@ -217,10 +219,14 @@ func (v *visit) submit(s job.Submission) verdict {
 		return postponed
 	default:
 		b.Message = "refused: " + refusal.Error()
+		b.Code = reason.OfRefusal(refusal)
 		if !overtaken(refusal) {
 			b.Cause = job.CausePermanent
 		}
 		v.cfg.Logger.Warn("a maintenance job was refused; it is tried again", "table", s.Table, "mutation", s.Mutation.String(), "reason", refusal.Message)
+	}
+	if v.places.level < reason.Level {
+		b.Code = ""
 	}
 	b.Message = safetext.SanitizeMessage(b.Message)
 	status = status.Clone()

@@ -40,7 +40,7 @@ func (r *run) sweep() {
 		page, err := r.cfg.State.TableRecordsAfter(after, sweepPage)
 		for _, stored := range page {
 			after = job.TableKey{Store: stored.Store, Locator: stored.Locator}
-			if err == nil && stored.Status != nil && !r.watches(after) && !r.stillMeasured(after, stored.Status) {
+			if err == nil && stored.Status != nil && !r.watches(after) && !r.stillDamaged(after) && !r.stillMeasured(after, stored.Status) {
 				err = r.noteGone(after, stored)
 			}
 		}

@@ -39,6 +39,7 @@ type world struct {
 	down              func(locator string) error // how the store fails
 	said              job.WorkerOutcome          // of jobs that fail
 	message           string                     // of all jobs
+	skipped           []job.SkippedIndex         // likewise
 	more              int32                      // slots that the worker offers besides
 	slow              map[string]time.Duration   // what jobs on some tables take
 	reporting         time.Duration              // between the commit of a job and its report

@@ -59,6 +59,7 @@ func (w *world) work(id job.ID) {
 		code = job.CodeResourceRejected
 	}
 	end := job.Complete{Header: w.head("backend:1"), Identity: answer.Job.Identity(), Code: code, Message: cmp.Or(w.message, "told"), Proof: job.ProofChildReaped, Work: done}
+	end.Skipped = w.skipped
 	var verified bool
 	w.locked(func() { verified = w.verifier != nil && w.verifier.do(w, rec, &end) })
 	if !verified {

@@ -29,15 +29,16 @@ const (
 // teller is one term's work.
 type teller struct {
 	*Service
-	after   uint64               // all up to this Raft index is told, or among the retries
-	sent    map[job.ID]bool      // jobs of the next index of which that holds, too
-	dirty   bool                 // the journal lacks that an event is done with
-	told    map[string]time.Time // when a table was said to be behind, by its locator
-	looked  time.Time
-	rest    time.Duration   // the pause after the last failure; 0 after a message was accepted
-	fresh   []report.Behind // tables that are being told; a retry has the same ones, and so the same id
-	freshAt time.Time
-	low     lowRecall
+	after    uint64               // all up to this Raft index is told, or among the retries
+	sent     map[job.ID]bool      // jobs of the next index of which that holds, too
+	dirty    bool                 // the journal lacks that an event is done with
+	told     map[string]time.Time // when a table was said to be behind, by its locator
+	looked   time.Time
+	rest     time.Duration   // the pause after the last failure; 0 after a message was accepted
+	fresh    []report.Behind // tables that are being told; a retry has the same ones, and so the same id
+	freshAt  time.Time
+	low      lowRecall
+	troubles troubles
 
 	retries       []*retry // the oldest first
 	tries         int      // of the next message, which found the receiver unavailable
@@ -80,6 +81,7 @@ func (t *teller) run(ctx context.Context, done chan struct{}) {
 func (t *teller) reset() {
 	clear(t.told)
 	t.rest, t.tries, t.gone, t.fresh, t.low = 0, 0, "", nil, lowRecall{}
+	t.troubles = troubles{}
 	for _, r := range t.retries {
 		r.rest, r.due, r.overtaken = 0, time.Time{}, 0
 	}
@@ -222,6 +224,9 @@ func (t *teller) tellTables(ctx context.Context) error {
 		return nil
 	}
 	if err := t.tellLowRecall(ctx); err != nil {
+		return err
+	}
+	if err := t.sendTroubles(ctx); err != nil {
 		return err
 	}
 	return t.tellBehind(ctx)

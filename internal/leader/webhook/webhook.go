@@ -43,6 +43,8 @@ type Config struct {
 	Behind func() []report.Behind
 	// LowRecall are the indexes whose recall is too low, the worst first.
 	LowRecall func() []report.IndexRecall
+	// Troubles are those of the worst tables and catalogs, the worst first.
+	Troubles func() []report.Trouble
 	// Describe says in a sentence how a job ended, and gives all that is known of it.
 	Describe   func(*job.Record) (text string, details any)
 	Now        func() time.Time // the cluster's time
@@ -88,7 +90,7 @@ type Fault struct {
 // New returns a service that is not started.
 func New(cfg Config) (*Service, error) {
 	if cfg.State == nil || cfg.Journal == nil || cfg.Resolver == nil || cfg.Post == nil || cfg.Behind == nil || cfg.LowRecall == nil ||
-		cfg.Describe == nil || cfg.Now == nil {
+		cfg.Troubles == nil || cfg.Describe == nil || cfg.Now == nil {
 		return nil, errors.New("webhook: all of Config but Logger and Registerer are required")
 	}
 	if cfg.Logger == nil {

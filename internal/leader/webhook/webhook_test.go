@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
@@ -37,6 +38,7 @@ type world struct {
 	changed  chan struct{}
 	behind   []report.Behind
 	low      []report.IndexRecall
+	troubles []report.Trouble
 	received []event
 	// take says what the receiver makes of a message, and journal what becomes of a command. What they say can be an error
 	// although it was done.
@@ -67,6 +69,7 @@ func (w *world) lead() *Service {
 		State: w, Journal: w, Resolver: w, Post: w.post, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 		Behind:    func() []report.Behind { w.mu.Lock(); defer w.mu.Unlock(); return w.behind },
 		LowRecall: func() []report.IndexRecall { w.mu.Lock(); defer w.mu.Unlock(); return w.low },
+		Troubles:  func() []report.Trouble { w.mu.Lock(); defer w.mu.Unlock(); return w.troubles },
 		Describe:  func(r *job.Record) (string, any) { return "job " + r.State.String(), r.ID },
 	})
 	if err == nil {
@@ -449,4 +452,28 @@ func TestMaintenanceTellsOfNewDamageAndOfRepairs(t *testing.T) {
 			t.Errorf("%s: told is %t", name, !c.told)
 		}
 	}
+}
+
+func TestALastingTroubleIsSentOnce(t *testing.T) {
+	play(t, func(w *world) {
+		w.set("webhook.url", "https://host/x")
+		defer w.lead().Stop()
+		expect := func(want int, lasting time.Duration, code reason.Code) {
+			t.Helper()
+			w.mu.Lock()
+			w.troubles = []report.Trouble{{Table: "lake/t", Condition: report.Attention, Reason: code.With("")}}
+			w.mu.Unlock()
+			await.Pass(lasting)
+			if got := w.ids(); len(got) != want {
+				t.Fatalf("with %s got %v, want %d", code, got, want)
+			}
+		}
+		expect(0, time.Minute, reason.StoreUnreachable)
+		expect(1, 48*time.Hour, reason.DiskFull)
+		expect(1, time.Hour, reason.RecallLow)
+		expect(2, time.Hour, reason.DiskFull)
+		if e := w.received[1]; e.Type != "lancemaster.tables.attention" || e.ID == w.received[0].ID || !strings.Contains(fmt.Sprint(e.Data), "code:DISK_FULL") {
+			t.Errorf("got %+v", e)
+		}
+	})
 }

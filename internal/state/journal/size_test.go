@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -54,7 +55,12 @@ func largestStatus() *job.PlannerStatus {
 	for _, x := range status.Indexes {
 		status.BackOff(job.Backoff{
 			Mutation: mutation.Replace, Index: x.Name, Cause: job.CausePermanent, Message: strings.Repeat("x", safetext.MaxMessage), TriedAt: at, Rows: many,
+			Code: reason.LockedOut,
 		}, at, time.Minute)
+	}
+	status.Seen = job.LastSeen{
+		Name: long(0, safetext.MaxName), Troubles: slices.Repeat([]reason.Code{reason.LockedOut}, 32),
+		AppManaged: slices.Repeat([]string{status.Indexes[0].Name}, job.MaxAppManaged),
 	}
 	return status
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -119,6 +120,10 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 	}
 	if rec.Dispatch.Settles && level >= mutation.Verify.Def().Level {
 		c.Integrity = e.Result.Integrity
+	}
+	if rec.Dispatch.Settles && level >= reason.Level {
+		c.Why = e.Result.Why
+		c.Skipped = e.Result.Skipped
 	}
 	_, err := s.cfg.Journal.Propose(ctx, c)
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -43,6 +44,9 @@ type Result struct {
 
 	Measurements []job.Measurement `json:"measurements,omitzero"`
 	Integrity    *integrity.Report `json:"integrity,omitzero"`
+
+	Why     reason.Code        `json:"why,omitzero"`
+	Skipped []job.SkippedIndex `json:"skipped,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -85,6 +89,8 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 
 			Measurements: measurementsOf(r.GetMeasurementsJSON()),
 			Integrity:    integrity.Parse([]byte(r.GetIntegrityJSON()), nil),
+			Why:          reasonOf(r),
+			Skipped:      skippedOf(r),
 		},
 	}
 	if outcome := job.WorkerOutcome(r.GetOutcome()); outcome.Known() { // a newer worker's is left to its code

@@ -1,0 +1,123 @@
+package reason
+
+// What is wrong with a table, its indexes or its store.
+var (
+	TableDamaged = define("TABLE_DAMAGED", "the table has damaged or missing files",
+		"lancemaster repair TABLE")
+	LockedOut = define("APPLICATION_LOCKED_OUT", "the application's Lance can no longer open or write the table",
+		"upgrade the application, or run: lancemaster repair TABLE")
+	StoreUnreachable = define("STORE_UNREACHABLE", "the store does not answer, or throttles requests",
+		"check the store and the catalog's endpoint")
+	AccessDenied = define("ACCESS_DENIED", "the store denies access",
+		"check the catalog's credentials and their permissions")
+	Unreadable = define("UNREADABLE", "the master cannot read this location",
+		"check the catalog's root and options with: lancemaster doctor")
+	StoreUnsafe = define("STORE_UNSAFE", "the store does not guard against concurrent commits",
+		"use a store with conditional writes, or the catalog option ddbTableName")
+	DiskFull = define("DISK_FULL", "the disk has too little free space",
+		"enlarge the disk, or free space with: lancemaster reclaim FOLDER")
+	IndexWrong = define("INDEX_WRONG", "an index returns wrong rows or distances",
+		"see how to rebuild it with: lancemaster table show TABLE")
+	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
+		"see why it is not rebuilt with: lancemaster table show TABLE")
+	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",
+		"name its column in the rule with --index, and add --recall 0.95")
+	IndexLag = define("INDEX_LAG", "rows have been unindexed for longer than the rule allows",
+		"see what the work waits for with: lancemaster table show TABLE")
+)
+
+// Why work is refused.
+var (
+	ReaderTooOld = define("READER_TOO_OLD", "the application's Lance could not use the result",
+		"upgrade the application, or choose a safe index type")
+	WorkerOutdated = define("WORKER_OUTDATED", "the worker or its pylance cannot do this safely",
+		"upgrade the worker, with the pylance that it asks for")
+	UnsupportedLevel = define("UNSUPPORTED_LEVEL", "the cluster's feature level is too low",
+		"upgrade every master")
+	Invalid = define("INVALID", "a parameter does not fit",
+		"correct the request or the rule")
+	Column = define("COLUMN", "the column is missing, or does not take this index",
+		"see the columns with: lancemaster table inspect TABLE")
+	TooFewRows = define("TOO_FEW_ROWS", "the column has too few values for this index",
+		"add rows, or choose another index type")
+	MetricUnknown = define("METRIC_UNKNOWN", "the metric of the application's queries is not known",
+		"give the rule --metric")
+	IndexNameTaken = define("INDEX_NAME_TAKEN", "another index has this name",
+		"drop it, or give the new one a name of its own")
+	IndexIrreproducible = define("INDEX_IRREPRODUCIBLE", "the worker cannot build the index with these parameters",
+		"build it with Lance itself, or choose other parameters")
+	IndexVanishes = define("INDEX_VANISHES", "another program keeps removing the index",
+		"stop or upgrade that program, then create the index again")
+	IndexOfApplication = define("INDEX_OF_APPLICATION", "the application keeps replacing this index",
+		"take it out of the rule, or have the application build it only once")
+	RebuildNeeded = define("REBUILD_NEEDED", "the index needs a rebuild that nobody has asked for",
+		"rebuild it with --replace, or give the rule --recall")
+	OpenHandles = define("OPEN_HANDLES", "the work would break the application's open handles",
+		"once it refreshes its handles, give the rule --fresh-handles")
+	NotCompactable = define("NOT_COMPACTABLE", "a compaction cannot improve the fragments",
+		"write the table again, or give the rule --never compact")
+	DeferredRemap = define("DEFERRED_REMAP", "a compaction with defer_index_remap cannot be finished",
+		"compact with the program that began it, and give the rule --never compact")
+	AutoCleanup = define("AUTO_CLEANUP", "a commit would have the table delete versions that must stay",
+		"switch lance.auto_cleanup off, or shorten --keep-versions")
+	MemWAL = define("MEM_WAL", "the change would break the writers of the table's MemWAL",
+		"keep the MemWAL and the indexes that it maintains as they are")
+	ForeignFiles = define("FOREIGN_FILES", "a cleanup would delete files that are not the table's",
+		"move them out of the table's folder")
+	FileOwner = define("FILE_OWNER", "the table belongs to another user",
+		"run the worker as that user")
+	PreviewFailed = define("PREVIEW_FAILED", "the change failed its test in a clone",
+		"lancemaster verify TABLE --read-data")
+	NotUndoable = define("NOT_UNDOABLE", "the job can no longer be taken back safely",
+		"make the opposite change with a new job")
+	Refused = define("REFUSED", "the job was refused",
+		"remove the cause that the detail names")
+)
+
+// Why a job has failed.
+var (
+	IndexRejected = define("INDEX_REJECTED", "the new index missed its target or failed its test",
+		"lower --recall, raise --max-size, or choose another type")
+	OutOfMemory = define("OUT_OF_MEMORY", "the job needs more memory than the worker allows",
+		"raise --job-memory, or add a larger worker")
+	DeadlineExceeded = define("DEADLINE_EXCEEDED", "the job did not end in time",
+		"give it a longer deadline, or raise the setting dispatch.execute_deadline")
+	CommitConflict = define("COMMIT_CONFLICT", "other writers committed first",
+		"try again when the table is quieter, as a rule does by itself")
+	TableChanged = define("TABLE_CHANGED", "the table, column or index has changed since the job was planned",
+		"submit a new job, as a rule does by itself")
+	WorkerLost = define("WORKER_LOST", "the worker stopped or fell silent",
+		"see its log, and: lancemaster worker list")
+	NotAccepted = define("NOT_ACCEPTED", "no backend accepted the job",
+		"start a worker that can do it, and retry the job")
+	OutcomeUnknown = define("OUTCOME_UNKNOWN", "it is not known whether the job changed the table",
+		"see its indexes with: lancemaster index list TABLE")
+	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
+	Failed    = define("FAILED", "the job failed",
+		"see the worker's log, and retry the job")
+)
+
+// Why work waits.
+var (
+	NoWorker = define("NO_WORKER", "no worker takes jobs",
+		"start one with: lancemaster worker")
+	Paused = define("PAUSED", "an operator has halted all work",
+		"see how to resume with: lancemaster doctor")
+	RuleForbids = define("RULE_FORBIDS", "the rule forbids this work",
+		"to allow it, change the rule's --never")
+	OutsideHours = define("OUTSIDE_HOURS", "the rule allows work only at other hours",
+		"wait, or change the rule's --hours")
+	SpaceBudget = define("SPACE_BUDGET", "maintenance has spent the table's space budget",
+		"wait for a cleanup, or shorten --keep-versions")
+	ReadBudget   = define("READ_BUDGET", "checks have spent the table's budget of reads", "")
+	FirstCleanup = define("FIRST_CLEANUP", "the first cleanup waits for a day",
+		"to start it now, give the rule --keep-versions")
+	Interval       = define("INTERVAL", "the same work was done a short while ago", "")
+	TableBusy      = define("TABLE_BUSY", "the work waits until the table is quiet", "")
+	OtherWorkFirst = define("OTHER_WORK_FIRST", "other work on the table comes first", "")
+	NotWorthwhile  = define("NOT_WORTHWHILE", "the work does not pay yet", "")
+	JobUndone      = define("JOB_UNDONE", "somebody has undone this work",
+		"do it again yourself, or change the rule")
+	RunEnded = define("RUN_ENDED", "the run ended first",
+		"run it again, or give it a longer --timeout")
+)

@@ -1,0 +1,69 @@
+package job
+
+import (
+	"cmp"
+
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+)
+
+var outcomeReasons = map[WorkerOutcome]reason.Code{
+	OutcomeStale: reason.TableChanged, OutcomeUnsupported: reason.Column, OutcomeRefused: reason.Refused,
+	OutcomeRejected: reason.IndexRejected, OutcomeDenied: reason.AccessDenied, OutcomeDamaged: reason.TableDamaged,
+	OutcomeUnreachable: reason.StoreUnreachable, OutcomeConflict: reason.CommitConflict, OutcomeStopped: reason.WorkerLost,
+	OutcomeFailed: reason.Failed, OutcomeUnknown: reason.WorkerLost, OutcomeSealed: reason.WorkerLost,
+}
+
+var resultReasons = map[ResultCode]reason.Code{
+	CodeStaleAdmission: reason.TableChanged, CodeUnsupportedSchemaContract: reason.Column, CodeCredentialExpired: reason.AccessDenied,
+	CodeResourceRejected: reason.Refused, CodeNativeCommitConflict: reason.CommitConflict, CodeNativeNotFound: reason.TableChanged,
+	CodeNoTrustedResult: reason.WorkerLost,
+}
+
+// reasonOf returns the most precise code that a report allows. Other backends send only a result code.
+func reasonOf(named reason.Code, outcome WorkerOutcome, code ResultCode) reason.Code {
+	return cmp.Or(named, outcomeReasons[outcome], resultReasons[code], reason.Failed)
+}
+
+// Why says why a job has not done its work, or waits for another attempt. For any other job it is zero.
+func (r *Record) Why() reason.Reason {
+	var why reason.Reason
+	switch {
+	case r.Result != nil && !r.WentWell():
+		why = r.failureCode().With(r.Result.Cause())
+	case r.Waiting() && len(r.Attempts) > 0:
+		a := r.Attempts[len(r.Attempts)-1]
+		why = reasonOf(a.Why, a.Outcome, a.Code).With(a.Message)
+	}
+	return why.For(r.Target.DisplayName())
+}
+
+func (r *Record) failureCode() reason.Code {
+	result := r.Result
+	switch n := len(r.Attempts); {
+	case r.WasCancelled():
+		return reason.Cancelled
+	case r.State == StateUnknown:
+		return reason.OutcomeUnknown
+	case result.Why == "" && (result.Code == 0 || r.Dispatch.Proof == ProofNotEnqueued):
+		return reason.NotAccepted
+	case result.Outcome == OutcomeSealed && n > 1: // the seal only made the end of the attempt before it final
+		a := r.Attempts[n-2]
+		return reasonOf(a.Why, a.Outcome, a.Code)
+	}
+	return reasonOf(result.Why, result.Outcome, result.Code)
+}
+
+// Why says why the task backs off. Below [reason.Level], that follows from the other fields.
+func (b Backoff) Why() reason.Reason {
+	code := b.Code
+	switch {
+	case b.Cause == CausePreempted:
+		code = reason.OtherWorkFirst
+	case code != "":
+	case b.Cause == CauseCancelled:
+		code = reason.Cancelled
+	case b.OutOfMemory:
+		code = reason.OutOfMemory
+	}
+	return reasonOf(code, b.Outcome, 0).With(b.Message)
+}

@@ -1,0 +1,135 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/health"
+)
+
+// Trouble is one reason for which a table or a catalog is not healthy. Alerts, the webhook and warnings are made of these.
+type Trouble struct {
+	Catalog   string    `json:"catalog,omitzero"`
+	Table     string    `json:"table,omitzero" doc:"missing: the catalog cannot be listed"`
+	Condition Condition `json:"condition" enum:"attention,behind,degraded"`
+	reason.Reason
+
+	degree float64 // orders the tables that have the same code
+	listed bool
+}
+
+// Listed reports whether the list of the tables under a rule shows the trouble, too.
+func (t Trouble) Listed() bool { return t.listed }
+
+// Subject names the table or the catalog.
+func (t Trouble) Subject() string { return cmp.Or(t.Table, "catalog "+t.Catalog) }
+
+// ReasonOf says why a table or a folder could not be read.
+func ReasonOf(err error) reason.Reason {
+	code := reason.Unreadable
+	switch {
+	case lance.CodeOf(err) == lance.ManifestDamaged:
+		code = reason.TableDamaged
+	case lance.StoreDown(err):
+		code = reason.StoreUnreachable
+	case lance.AccessDenied(err):
+		code = reason.AccessDenied
+	}
+	return code.With(err.Error())
+}
+
+// troubles are those of one table, with each code once.
+type troubles struct {
+	table *Table
+	list  []Trouble
+}
+
+func (ts *troubles) add(c Condition, why reason.Reason, degree float64) {
+	if why.Code == "" || slices.ContainsFunc(ts.list, func(t Trouble) bool { return t.Code == why.Code }) {
+		return
+	}
+	t := Trouble{Table: ts.table.Name, Condition: c, Reason: why.For(ts.table.Name), degree: degree}
+	t.listed = !ts.table.Polled.IsZero() || why == ts.table.Failed
+	if !strings.Contains(t.Table, "://") {
+		t.Catalog, _, _ = strings.Cut(t.Table, "/")
+	}
+	ts.list = append(ts.list, t)
+}
+
+// Troubles returns those of the table, the worst first. What was found before a failed poll still counts.
+func (t *Table) Troubles(now time.Time) []Trouble {
+	ts := troubles{table: t}
+	o := &t.Outlook
+	ts.add(Attention, t.Failed, 0)
+	if o.Blocked != "" {
+		ts.add(Attention, reason.TableDamaged.With(o.Blocked), 0)
+	}
+	for _, p := range o.Problems {
+		if p.Cure == health.Repair {
+			ts.add(Attention, reason.LockedOut.With(p.Text), 0)
+		}
+	}
+	for i := range o.Tasks {
+		if o.Tasks[i].Wrong {
+			ts.add(Attention, o.Tasks[i].Why, 0)
+		}
+	}
+	for _, q := range o.Quality {
+		switch recall, _ := q.Recall(); {
+		case q.Wrong != "":
+			ts.add(Attention, reason.IndexWrong.With(q.Problem()), 0)
+		case q.Low != "":
+			ts.add(Attention, reason.RecallLow.With(q.Problem()), -recall)
+		case q.Poor() != "":
+			ts.add(Attention, reason.RecallPoor.With(q.Poor()), -recall)
+		}
+	}
+	for _, code := range t.Remembered {
+		ts.add(Attention, code.With(""), 0)
+	}
+	if t.Rule != nil && t.Overdue(now) > 0 {
+		ts.add(Late, reason.IndexLag.With(""), t.Overdue(now).Seconds())
+	}
+	for i := range o.Tasks {
+		if o.Tasks[i].Refused {
+			ts.add(Degraded, o.Tasks[i].Why, 0)
+		}
+	}
+	return ts.list
+}
+
+// WorstTroubles sorts a list, catalogs and damage first, and keeps at most n tables and n catalogs of each code. Ties go by
+// name, so that an alert stays with its table.
+func WorstTroubles(all []Trouble, n int) (worst []Trouble) {
+	slices.SortFunc(all, func(a, b Trouble) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Code, b.Code), cmp.Compare(b.degree, a.degree),
+			cmp.Compare(a.Table, b.Table), cmp.Compare(a.Catalog, b.Catalog))
+	})
+	type group struct {
+		code     reason.Code
+		catalogs bool
+	}
+	kept := map[group][]string{}
+	for _, t := range all {
+		g := group{t.Code, t.Table == ""}
+		if len(kept[g]) < n && !slices.Contains(kept[g], t.Subject()) {
+			kept[g] = append(kept[g], t.Subject())
+			worst = append(worst, t)
+		}
+	}
+	return worst
+}
+
+func (t Trouble) rank() int {
+	switch {
+	case t.Table == "":
+		return -2
+	case t.Code == reason.TableDamaged:
+		return -1
+	}
+	return slices.Index(Conditions, t.Condition)
+}
