@@ -2,8 +2,75 @@
 # to have a label cluster of its own, as in ../prometheus.yml. Each one's runbook is the section of its name in docs/runbooks/alerts.md: put the place where you
 # publish the documentation in front of runbook_url.
 #
-# critical: jobs are not served, or soon will not be. warning: somebody should look today.
+# critical: jobs are not served, or soon will not be, or a table is damaged. warning: somebody should look today.
+#
+# Only the leader reports tables and workers. Their alerts look back two minutes, so that a failover does not clear them.
 groups:
+  - name: lancemaster-tables
+    rules:
+      - alert: LancemasterTableDamaged
+        expr: lancemaster:table_trouble:max2m{reason="TABLE_DAMAGED"}
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Table {{ $labels.table }} is damaged.
+          description: Files are missing or corrupt, so its queries may fail. It needs a repair.
+          runbook_url: docs/runbooks/alerts.md#lancemastertabledamaged
+
+      - alert: LancemasterCatalogUnreadable
+        expr: lancemaster:catalog_trouble:max2m
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Catalog {{ $labels.catalog }} cannot be listed ({{ $labels.reason }}).
+          description: New tables are not found. Those that cannot be read are not maintained, and keep their last known alerts.
+          runbook_url: docs/runbooks/alerts.md#lancemastercatalogunreadable
+
+      # An outage of a whole catalog is one alert.
+      - alert: LancemasterTablesUnreadable
+        expr: |
+          lancemaster:table_trouble:max2m{reason=~"STORE_UNREACHABLE|ACCESS_DENIED|UNREADABLE"}
+            unless on (job, cluster, catalog, reason) lancemaster:catalog_trouble:max2m
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Table {{ $labels.table }} cannot be accessed ({{ $labels.reason }}).
+          description: It is not maintained meanwhile.
+          runbook_url: docs/runbooks/alerts.md#lancemastertablesunreadable
+
+      # The excepted reasons have alerts of their own, but for RECALL_POOR: nobody has set a target there.
+      - alert: LancemasterTablesNeedAttention
+        expr: |
+          lancemaster:table_trouble:max2m{
+            condition="attention",
+            reason!~"TABLE_DAMAGED|STORE_UNREACHABLE|ACCESS_DENIED|UNREADABLE|RECALL_LOW|INDEX_WRONG|RECALL_POOR"
+          }
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Table {{ $labels.table }} needs attention ({{ $labels.reason }}).
+          description: It cannot be maintained as its rule says until somebody changes something.
+          runbook_url: docs/runbooks/alerts.md#lancemastertablesneedattention
+
+      - alert: LancemasterIndexesLag
+        expr: max by (job, cluster, table) (max_over_time(lancemaster_upkeep_table_overdue_seconds[2m])) > 600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An index of {{ $labels.table }} lags for longer than its rule allows.
+          description: It is {{ $value | humanizeDuration }} over. Queries scan the unindexed rows meanwhile.
+          runbook_url: docs/runbooks/alerts.md#lancemasterindexeslag
+
+      # A rebuild usually follows by itself, and gets two hours.
+      - alert: LancemasterRecallLow
+        expr: lancemaster:table_trouble:max2m{reason=~"RECALL_LOW|INDEX_WRONG"}
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: Searches on {{ $labels.table }} miss results ({{ $labels.reason }}).
+          description: An index is below its target, has clearly lost recall, or gives wrong rows.
+          runbook_url: docs/runbooks/alerts.md#lancemasterrecalllow
+
   - name: lancemaster-cluster
     rules:
       # What looks at `up` cannot see a cluster that lost its targets too, hence this one.
@@ -210,20 +277,23 @@ groups:
   - name: lancemaster-backends
     rules:
       - alert: LancemasterBackendDown
-        expr: max by (job, cluster, backend_id) (lancemaster_backend_up) == 0
-        for: 5m
+        expr: |
+          (max by (job, cluster, backend_id) (max_over_time(lancemaster_backend_up[2m])) == 0)
+            * on (job, cluster, backend_id) group_right ()
+          max by (job, cluster, backend_id, address) (max_over_time(lancemaster_backend_info[2m]))
+        for: 3m
         labels: {severity: warning}
         annotations:
-          summary: Backend {{ $labels.backend_id }} does not answer heartbeats.
-          description: It gets no jobs while it does not answer.
+          summary: Worker {{ $labels.address }} does not answer heartbeats.
+          description: It was not stopped on purpose, and gets no jobs. Its id is {{ $labels.backend_id }}.
           runbook_url: docs/runbooks/alerts.md#lancemasterbackenddown
 
       - alert: LancemasterNoBackendUp
-        expr: max by (job, cluster) (lancemaster_backend_up) == 0
-        for: 2m
+        expr: max by (job, cluster) (max_over_time(lancemaster_backends_online[2m])) == 0
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No backend answers heartbeats.
+          summary: No worker is online.
           description: Jobs are admitted and none can be sent.
           runbook_url: docs/runbooks/alerts.md#lancemasternobackendup
 
@@ -303,25 +373,6 @@ groups:
           description: "Tables are due for a poll, or work waits, and nothing has happened for {{ $value | humanizeDuration }}."
           runbook_url: docs/runbooks/alerts.md#lancemasterupkeepstopped
 
-      - alert: LancemasterIndexesLag
-        expr: max by (job, cluster) (lancemaster_upkeep_overdue_seconds) > 600
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: An index lags behind its table for longer than its rule allows.
-          description: "It is {{ $value | humanizeDuration }} over. Queries scan the unindexed rows meanwhile."
-          runbook_url: docs/runbooks/alerts.md#lancemasterindexeslag
-
-      # A rebuild usually follows by itself, and gets two hours.
-      - alert: LancemasterRecallLow
-        expr: max by (job, cluster) (lancemaster_upkeep_low_recall_indexes) > 0
-        for: 2h
-        labels: {severity: warning}
-        annotations:
-          summary: Searches miss results, because an index has a low recall or gives wrong rows.
-          description: "Indexes below their target, or clearly below what they had: {{ $value }}."
-          runbook_url: docs/runbooks/alerts.md#lancemasterrecalllow
-
       - alert: LancemasterWebhookFailing
         expr: max by (job, cluster) (lancemaster_webhook_failing_seconds) > 900
         for: 5m
@@ -330,24 +381,6 @@ groups:
           summary: The webhook rejects notifications.
           description: "Events have not been accepted for {{ $value | humanizeDuration }}. Whoever relies on it does not know what happens."
           runbook_url: docs/runbooks/alerts.md#lancemasterwebhookfailing
-
-      - alert: LancemasterTablesUnreadable
-        expr: max by (job, cluster) (lancemaster_upkeep_unreadable_tables) > 0
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: Tables under a rule cannot be read.
-          description: "{{ $value }} could not be read at their last poll."
-          runbook_url: docs/runbooks/alerts.md#lancemastertablesunreadable
-
-      - alert: LancemasterTablesNeedAttention
-        expr: max by (job, cluster) (lancemaster_upkeep_wrong_tables) > 0
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: Tables need attention.
-          description: "Tables that cannot be maintained as their rule says until somebody changes something: {{ $value }}."
-          runbook_url: docs/runbooks/alerts.md#lancemastertablesneedattention
 
       - alert: LancemasterCertificateExpiring
         expr: lancemaster_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400

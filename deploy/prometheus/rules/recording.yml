@@ -3,6 +3,13 @@
 groups:
   - name: lancemaster-recording
     rules:
+      # The window bridges a failover, during which no master reports tables.
+      - record: lancemaster:table_trouble:max2m
+        expr: max by (job, cluster, catalog, table, reason, condition) (max_over_time(lancemaster_upkeep_table_trouble[2m]))
+
+      - record: lancemaster:catalog_trouble:max2m
+        expr: max by (job, cluster, catalog, reason) (max_over_time(lancemaster_upkeep_catalog_trouble[2m]))
+
       - record: lancemaster:jobs_unresolved:max
         expr: max by (job, cluster, state) (lancemaster_jobs_unresolved)
 

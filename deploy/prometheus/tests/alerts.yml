@@ -32,33 +32,11 @@ tests:
               description: "Events have not been accepted for 21m 0s. Whoever relies on it does not know what happens."
               runbook_url: "docs/runbooks/alerts.md#lancemasterwebhookfailing"
 
-  - name: "a rebuild restores one recall within the hour, and another stays low"
-    interval: 1m
-    input_series:
-      - series: 'lancemaster_upkeep_low_recall_indexes{job="lancemaster",cluster="c",instance="m1:8030"}'
-        values: '1x59 0x59 1x200'
-    alert_rule_test:
-      - eval_time: 3h50m
-        alertname: LancemasterRecallLow
-        exp_alerts: []
-      - eval_time: 4h
-        alertname: LancemasterRecallLow
-        exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
-            exp_annotations:
-              summary: "Searches miss results, because an index has a low recall or gives wrong rows."
-              description: "Indexes below their target, or clearly below what they had: 1."
-              runbook_url: "docs/runbooks/alerts.md#lancemasterrecalllow"
-
-  - name: "upkeep stands still, an index lags, and two tables cannot be read"
+  - name: "upkeep stands still"
     interval: 1m
     input_series:
       - series: 'lancemaster_upkeep_stalled_seconds{job="lancemaster",cluster="c",instance="m1:8030"}'
         values: '0+60x60'
-      - series: 'lancemaster_upkeep_overdue_seconds{job="lancemaster",cluster="c",instance="m1:8030"}'
-        values: '0x30 1800x30'
-      - series: 'lancemaster_upkeep_unreadable_tables{job="lancemaster",cluster="c",instance="m1:8030"}'
-        values: '2x60'
     alert_rule_test:
       - eval_time: 20m
         alertname: LancemasterUpkeepStopped
@@ -71,49 +49,6 @@ tests:
               summary: "Maintenance has stalled."
               description: "Tables are due for a poll, or work waits, and nothing has happened for 21m 0s."
               runbook_url: "docs/runbooks/alerts.md#lancemasterupkeepstopped"
-      - eval_time: 40m
-        alertname: LancemasterIndexesLag
-        exp_alerts: []
-      - eval_time: 41m
-        alertname: LancemasterIndexesLag
-        exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
-            exp_annotations:
-              summary: "An index lags behind its table for longer than its rule allows."
-              description: "It is 30m 0s over. Queries scan the unindexed rows meanwhile."
-              runbook_url: "docs/runbooks/alerts.md#lancemasterindexeslag"
-      - eval_time: 30m
-        alertname: LancemasterTablesUnreadable
-        exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
-            exp_annotations:
-              summary: "Tables under a rule cannot be read."
-              description: "2 could not be read at their last poll."
-              runbook_url: "docs/runbooks/alerts.md#lancemastertablesunreadable"
-  - name: "LancemasterTablesNeedAttention: c needs it across a change of the leader, until it is repaired; d only briefly"
-    interval: 1m
-    input_series:
-      - series: 'lancemaster_upkeep_wrong_tables{job="lancemaster",cluster="c",instance="m1:8030"}'
-        values: '0x4 2x14 stale'
-      - series: 'lancemaster_upkeep_wrong_tables{job="lancemaster",cluster="c",instance="m2:8030"}'
-        values: '_x20 2x19 0x10'
-      - series: 'lancemaster_upkeep_wrong_tables{job="lancemaster",cluster="d",instance="n1:8030"}'
-        values: '1x20 0x30'
-    alert_rule_test:
-      - eval_time: 34m
-        alertname: LancemasterTablesNeedAttention
-        exp_alerts: []
-      - eval_time: 35m
-        alertname: LancemasterTablesNeedAttention
-        exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c"}
-            exp_annotations:
-              summary: "Tables need attention."
-              description: "Tables that cannot be maintained as their rule says until somebody changes something: 2."
-              runbook_url: "docs/runbooks/alerts.md#lancemastertablesneedattention"
-      - eval_time: 41m
-        alertname: LancemasterTablesNeedAttention
-        exp_alerts: []
   - name: "no target was ever there"
     interval: 1m
     input_series:
@@ -1147,50 +1082,6 @@ tests:
               summary: "The leader's dispatcher does not move."
               description: "No round has ended for 8m 0s; one is due each dispatch.interval (default 10s)."
               runbook_url: "docs/runbooks/alerts.md#lancemasterdispatcherstuck"
-  - name: "LancemasterBackendDown: one of two, as only the leader tells"
-    interval: 1m
-    input_series:
-      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="1"}'
-        values: '1x60'
-      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="2"}'
-        values: '1x5 0x60'
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: LancemasterBackendDown
-        exp_alerts: []
-      - eval_time: 9m
-        alertname: LancemasterBackendDown
-        exp_alerts: []
-      - eval_time: 12m
-        alertname: LancemasterBackendDown
-        exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", backend_id: "2"}
-            exp_annotations:
-              summary: "Backend 2 does not answer heartbeats."
-              description: "It gets no jobs while it does not answer."
-              runbook_url: "docs/runbooks/alerts.md#lancemasterbackenddown"
-  - name: "LancemasterNoBackendUp: both"
-    interval: 1m
-    input_series:
-      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="1"}'
-        values: '1x3 0x60'
-      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="2"}'
-        values: '1x5 0x60'
-    alert_rule_test:
-      - eval_time: 4m
-        alertname: LancemasterNoBackendUp
-        exp_alerts: []
-      - eval_time: 6m
-        alertname: LancemasterNoBackendUp
-        exp_alerts: []
-      - eval_time: 9m
-        alertname: LancemasterNoBackendUp
-        exp_alerts:
-          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c"}
-            exp_annotations:
-              summary: "No backend answers heartbeats."
-              description: "Jobs are admitted and none can be sent."
-              runbook_url: "docs/runbooks/alerts.md#lancemasternobackendup"
   - name: "LancemasterSlotsOnDeadBackend: backend 2 is down with a slot, 1 is up with two, 3 is down without; a follower tells of slots only"
     interval: 1m
     input_series:
@@ -1573,3 +1464,206 @@ tests:
             value: 0
           - labels: 'lancemaster:raft_apply_lag_entries{job="lancemaster",cluster="c",instance="m2:8030"}'
             value: 10
+  - name: "LancemasterTableDamaged: across a failover, until it is cured"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",table="lake/items",reason="TABLE_DAMAGED",condition="attention"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="TABLE_DAMAGED",condition="attention"}'
+        values: '_x3 1x3 stale'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LancemasterTableDamaged
+        exp_alerts: []
+      - eval_time: 4m
+        alertname: LancemasterTableDamaged
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", catalog: "lake", table: "lake/items", reason: "TABLE_DAMAGED", condition: "attention"}
+            exp_annotations:
+              summary: "Table lake/items is damaged."
+              description: "Files are missing or corrupt, so its queries may fail. It needs a repair."
+              runbook_url: "docs/runbooks/alerts.md#lancemastertabledamaged"
+      - eval_time: 11m
+        alertname: LancemasterTableDamaged
+        exp_alerts: []
+  - name: "LancemasterCatalogUnreadable: across a failover, until it is cured"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",reason="ACCESS_DENIED"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",reason="ACCESS_DENIED"}'
+        values: '_x3 1x10 stale'
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: LancemasterCatalogUnreadable
+        exp_alerts: []
+      - eval_time: 11m
+        alertname: LancemasterCatalogUnreadable
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", catalog: "lake", reason: "ACCESS_DENIED"}
+            exp_annotations:
+              summary: "Catalog lake cannot be listed (ACCESS_DENIED)."
+              description: "New tables are not found. Those that cannot be read are not maintained, and keep their last known alerts."
+              runbook_url: "docs/runbooks/alerts.md#lancemastercatalogunreadable"
+      - eval_time: 18m
+        alertname: LancemasterCatalogUnreadable
+        exp_alerts: []
+  - name: "LancemasterTablesUnreadable: across a failover, until it is cured; not for a whole catalog"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",table="lake/items",reason="ACCESS_DENIED",condition="attention"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="ACCESS_DENIED",condition="attention"}'
+        values: '_x3 1x30 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="sea",table="sea/items",reason="ACCESS_DENIED",condition="attention"}'
+        values: '1x60'
+      - series: 'lancemaster_upkeep_catalog_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="sea",reason="ACCESS_DENIED"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 29m
+        alertname: LancemasterTablesUnreadable
+        exp_alerts: []
+      - eval_time: 31m
+        alertname: LancemasterTablesUnreadable
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", catalog: "lake", table: "lake/items", reason: "ACCESS_DENIED", condition: "attention"}
+            exp_annotations:
+              summary: "Table lake/items cannot be accessed (ACCESS_DENIED)."
+              description: "It is not maintained meanwhile."
+              runbook_url: "docs/runbooks/alerts.md#lancemastertablesunreadable"
+      - eval_time: 38m
+        alertname: LancemasterTablesUnreadable
+        exp_alerts: []
+  - name: "LancemasterTablesNeedAttention: across a failover, until it is cured; not for a degraded table"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",table="lake/items",reason="DISK_FULL",condition="attention"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="DISK_FULL",condition="attention"}'
+        values: '_x3 1x30 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="OPEN_HANDLES",condition="degraded"}'
+        values: '1x60'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="RECALL_POOR",condition="attention"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 29m
+        alertname: LancemasterTablesNeedAttention
+        exp_alerts: []
+      - eval_time: 31m
+        alertname: LancemasterTablesNeedAttention
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", catalog: "lake", table: "lake/items", reason: "DISK_FULL", condition: "attention"}
+            exp_annotations:
+              summary: "Table lake/items needs attention (DISK_FULL)."
+              description: "It cannot be maintained as its rule says until somebody changes something."
+              runbook_url: "docs/runbooks/alerts.md#lancemastertablesneedattention"
+      - eval_time: 38m
+        alertname: LancemasterTablesNeedAttention
+        exp_alerts: []
+  - name: "LancemasterRecallLow: across a failover, until it is cured; not if a rebuild helps within the hour"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m1:8030",catalog="lake",table="lake/items",reason="RECALL_LOW",condition="attention"}'
+        values: '1x1 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="lake",table="lake/items",reason="RECALL_LOW",condition="attention"}'
+        values: '_x3 1x120 stale'
+      - series: 'lancemaster_upkeep_table_trouble{job="lancemaster",cluster="c",instance="m2:8030",catalog="sea",table="sea/items",reason="RECALL_LOW",condition="attention"}'
+        values: '1x60 stale'
+    alert_rule_test:
+      - eval_time: 119m
+        alertname: LancemasterRecallLow
+        exp_alerts: []
+      - eval_time: 121m
+        alertname: LancemasterRecallLow
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", catalog: "lake", table: "lake/items", reason: "RECALL_LOW", condition: "attention"}
+            exp_annotations:
+              summary: "Searches on lake/items miss results (RECALL_LOW)."
+              description: "An index is below its target, has clearly lost recall, or gives wrong rows."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterrecalllow"
+      - eval_time: 128m
+        alertname: LancemasterRecallLow
+        exp_alerts: []
+  - name: "LancemasterIndexesLag: across a failover, until it is cured"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_upkeep_table_overdue_seconds{job="lancemaster",cluster="c",instance="m1:8030",table="lake/items"}'
+        values: '1800x1 stale'
+      - series: 'lancemaster_upkeep_table_overdue_seconds{job="lancemaster",cluster="c",instance="m2:8030",table="lake/items"}'
+        values: '_x3 1800x10 stale'
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: LancemasterIndexesLag
+        exp_alerts: []
+      - eval_time: 11m
+        alertname: LancemasterIndexesLag
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", table: "lake/items"}
+            exp_annotations:
+              summary: "An index of lake/items lags for longer than its rule allows."
+              description: "It is 30m 0s over. Queries scan the unindexed rows meanwhile."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterindexeslag"
+      - eval_time: 18m
+        alertname: LancemasterIndexesLag
+        exp_alerts: []
+  - name: "LancemasterBackendDown: 1 is stopped, and 2 dies"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="1"}'
+        values: '1x5 stale'
+      - series: 'lancemaster_backend_info{job="lancemaster",cluster="c",instance="m1:8030",backend_id="1",address="w1:9060"}'
+        values: '1x5 stale'
+      - series: 'lancemaster_backend_up{job="lancemaster",cluster="c",instance="m1:8030",backend_id="2"}'
+        values: '1x5 0x60'
+      - series: 'lancemaster_backend_info{job="lancemaster",cluster="c",instance="m1:8030",backend_id="2",address="w2:9060"}'
+        values: '1x65'
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: LancemasterBackendDown
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: LancemasterBackendDown
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", backend_id: "2", address: "w2:9060"}
+            exp_annotations:
+              summary: "Worker w2:9060 does not answer heartbeats."
+              description: "It was not stopped on purpose, and gets no jobs. Its id is 2."
+              runbook_url: "docs/runbooks/alerts.md#lancemasterbackenddown"
+  - name: "LancemasterNoBackendUp: none is left, across a failover"
+    interval: 1m
+    input_series:
+      - series: 'lancemaster_backends_online{job="lancemaster",cluster="c",instance="m1:8030"}'
+        values: '2x5 0x4 stale'
+      - series: 'lancemaster_backends_online{job="lancemaster",cluster="c",instance="m2:8030"}'
+        values: '_x12 0x5 1x5'
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: LancemasterNoBackendUp
+        exp_alerts: []
+      - eval_time: 9m
+        alertname: LancemasterNoBackendUp
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "No worker is online."
+              description: "Jobs are admitted and none can be sent."
+              runbook_url: "docs/runbooks/alerts.md#lancemasternobackendup"
+      - eval_time: 11m
+        alertname: LancemasterNoBackendUp
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "No worker is online."
+              description: "Jobs are admitted and none can be sent."
+              runbook_url: "docs/runbooks/alerts.md#lancemasternobackendup"
+      - eval_time: 12m
+        alertname: LancemasterNoBackendUp
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c"}
+            exp_annotations:
+              summary: "No worker is online."
+              description: "Jobs are admitted and none can be sent."
+              runbook_url: "docs/runbooks/alerts.md#lancemasternobackendup"
+      - eval_time: 19m
+        alertname: LancemasterNoBackendUp
+        exp_alerts: []

@@ -22,6 +22,8 @@ type S3 struct {
 	Flags, Variables []string
 
 	keyFile string
+	address string
+	args    []string
 }
 
 // The key of the server. It guards nothing.
@@ -59,19 +61,26 @@ func launchS3(t testing.TB, flags ...string) *S3 {
 		t.Fatal(err)
 	}
 	address := FreeAddresses(t, 1)[0]
+	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, Folder: filepath.Join(root, "bucket"), keyFile: keyFile, address: address}
+	s.args = slices.Concat([]string{"--port", address, "posix"}, flags, []string{root})
+	s.Restart(t)
+	return s
+}
+
+// Restart starts the server, which is not running, with the objects that it had.
+func (s *S3) Restart(t testing.TB) {
+	t.Helper()
 	env := []string{"ROOT_ACCESS_KEY=" + s3KeyID, "ROOT_SECRET_KEY=" + s3Key}
-	s := &S3{Bucket: "s3://bucket", Endpoint: "http://" + address, Folder: filepath.Join(root, "bucket"), keyFile: keyFile}
-	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), slices.Concat([]string{"--port", address, "posix"}, flags, []string{root})...)
+	s.Process = Launch(t, "s3", env, Path(t, "tools/versitygw"), s.args...)
 	t.Cleanup(s.Kill) // its orderly stop waits for idle connections
 	Eventually(t, patience, func() string {
-		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
+		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", s.address)
 		if err != nil {
 			return err.Error()
 		}
 		_ = c.Close()
 		return ""
 	})
-	return s
 }
 
 // Options are the flags with which a catalog opens the bucket.
