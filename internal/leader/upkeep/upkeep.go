@@ -75,7 +75,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{cfg: cfg, metrics: newMetrics()}
 	if cfg.Registerer != nil {
-		if err := cfg.Registerer.Register(collector{s}); err != nil {
+		if err := errors.Join(cfg.Registerer.Register(collector{s}), cfg.Registerer.Register(demandCollector{s})); err != nil {
 			return nil, err
 		}
 	}
