@@ -22,7 +22,7 @@ func (c *Catalog) UnknownOptions() (unknown []UnknownOption) {
 	if c.Root != "" && !inStore && uri.Scheme(c.Root) != uri.SchemeFile || (storage.Location{Provider: providers[0]}).Canonical(c.literals()).On(storage.OpenDAL) {
 		return nil
 	}
-	for _, o := range c.Options {
+	for _, o := range c.StorageOptions() {
 		if o.Key != OptionDynamoDB && !slices.ContainsFunc(providers, func(p *storage.Provider) bool { return p.Knows(o.Key) }) {
 			unknown = append(unknown, UnknownOption{o.Key, nearestOption(safetext.Lower(o.Key), providers)})
 		}

@@ -73,7 +73,7 @@ func (p *preparation) take(catalog *catalog.Catalog) map[string]string {
 }
 
 func needsSecrets(catalog *catalog.Catalog) bool {
-	for _, o := range catalog.Options {
+	for _, o := range catalog.StorageOptions() {
 		if o.Ref != "" {
 			return true
 		}
@@ -83,7 +83,7 @@ func needsSecrets(catalog *catalog.Catalog) bool {
 
 func literals(catalog *catalog.Catalog) map[string]string {
 	options := make(map[string]string, len(catalog.Options))
-	for _, o := range catalog.Options {
+	for _, o := range catalog.StorageOptions() {
 		options[o.Key] = o.Value
 	}
 	return options
@@ -139,7 +139,7 @@ func (r *run) resolve(catalog *catalog.Catalog) (map[string]string, error) {
 // StorageOptions returns a catalog's storage options with every reference resolved.
 func StorageOptions(ctx context.Context, resolver Resolver, catalog *catalog.Catalog) (map[string]string, error) {
 	options := literals(catalog)
-	for _, o := range catalog.Options {
+	for _, o := range catalog.StorageOptions() {
 		if o.Ref == "" {
 			continue
 		}
