@@ -42,6 +42,7 @@ type Error struct {
 	Reason  string
 	Err     error // the cause, when there is one
 	Down    bool  // the store did not answer, or said that it cannot serve now
+	REST    bool  // it is about a REST catalog, and not about the store
 	// Next says what to do about a store's refusal; it may be empty.
 	Next string
 	// denied says that the store refused the credentials, or what they asked for.
@@ -80,6 +81,12 @@ func NextOf(err error) string {
 		return cmp.Or(e.Next, NextOf(e.Err))
 	}
 	return ""
+}
+
+// FromREST reports whether an error is that of a REST catalog.
+func FromREST(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.REST
 }
 
 // StoreDown reports whether an error passes once the store is back.

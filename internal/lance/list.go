@@ -23,6 +23,9 @@ type Table struct {
 	Link    bool   // its folder is a symbolic link
 	// EmptyDatabase says that the folder is named like a table, but has only foreign subfolders without tables.
 	EmptyDatabase bool
+
+	Managed bool     // a REST catalog manages its versions, so it is set aside, but can be read by its name
+	Names   []string // all that a REST catalog has for it, as CATALOG/NAME
 }
 
 // Why tables are set aside.

@@ -1,0 +1,84 @@
+package rest
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// Next steps.
+const (
+	checkServer  = "see the log of the REST catalog"
+	checkAddress = "check the REST catalog's URL (the option " + catalog.OptionREST + "), which ends before /v1"
+	checkKey     = "check the key and its permissions; it is given as --option " + catalog.OptionRESTHeader + "NAME=env:VARIABLE or =file:PATH"
+)
+
+// The protocol's error codes that a reader meets.
+const (
+	codeUnsupported       = 0
+	codeNamespaceNotFound = 1
+	codeTableNotFound     = 4
+)
+
+var (
+	errNotFound    = errors.New("it does not exist")
+	errUnsupported = errors.New("it is not supported")
+)
+
+func busy(status int) bool {
+	return status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
+}
+
+func (c *Client) failure(what, next string) *lance.Error {
+	return &lance.Error{Code: lance.Unreadable, REST: true, Reason: "the REST catalog at " + c.address + " " + what, Next: next}
+}
+
+func (c *Client) malformed(r request) error {
+	return c.failure("does not answer like a Lance namespace for "+r.String(), checkAddress)
+}
+
+func (c *Client) unreachable(cause error) error {
+	if untrusted, is := errors.AsType[*tls.CertificateVerificationError](cause); is {
+		return c.failure("is not trusted: "+untrusted.Err.Error(), "add its CA to the masters' trust store, or name it in their SSL_CERT_FILE")
+	}
+	what := "closed the connection, or speaks another protocol" // net/http would quote what it has received
+	if network, is := errors.AsType[*net.OpError](cause); is {
+		what = "cannot be reached: " + network.Err.Error()
+	} else if errors.Is(cause, context.DeadlineExceeded) {
+		what = "did not answer in time"
+	}
+	err := c.failure(what, "check that the REST catalog runs at that URL, and that the masters can reach it")
+	err.Down = true
+	return err
+}
+
+// refused explains a status. Only the protocol's code proves that something is missing: any proxy can answer 404.
+func (c *Client) refused(r request, status int, body []byte) error {
+	problem := struct {
+		Code int `json:"code"`
+	}{Code: -1}
+	_ = json.Unmarshal(body, &problem) // the status has to do then
+	answer := fmt.Sprintf("%d %s for %s", status, http.StatusText(status), r)
+	err := c.failure("answers "+answer, checkServer)
+	switch {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		return c.failure("denies access: "+answer, checkKey)
+	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
+		return c.failure("answers "+answer+", and redirects are not followed", checkAddress)
+	case status == http.StatusNotFound && (problem.Code == codeNamespaceNotFound || problem.Code == codeTableNotFound):
+		err.Err = errNotFound
+	case status == http.StatusNotFound:
+		err.Next = checkAddress
+	case status == http.StatusNotAcceptable && problem.Code == codeUnsupported:
+		err.Err = errUnsupported
+	}
+	err.Down = busy(status)
+	return err
+}
