@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/leader/admission"
 )
 
 const lookAtCatalogs = "look at the catalogs before asking again: lancemaster catalog list"
@@ -69,7 +70,7 @@ type catalogBody struct {
 
 // CatalogBody is what a caller says of a catalog.
 type CatalogBody struct {
-	Root      string            `json:"root,omitzero" doc:"the folder or address that its tables are below"`
+	Root      string            `json:"root,omitzero" doc:"the folder or address that its tables are below, or the URL of a Lance REST namespace"`
 	Store     string            `json:"store,omitzero" doc:"catalogs with the same store identity share their locks; missing: derived from the endpoint"`
 	Options   []catalog.Option  `json:"options,omitzero" doc:"how the store is reached; secrets only as references"`
 	Refresher catalog.Refresher `json:"refresher,omitzero" doc:"what is notified of a changed table"`
@@ -85,17 +86,45 @@ func (s *Server) putCatalog(ctx context.Context, in *catalogBody) (out Catalog, 
 	var level int32
 	var all []*catalog.Catalog
 	s.cfg.State.Read(func(l *job.Live) { level, all = l.Cluster().Level, l.Catalogs() })
+	if refusal := cat.NormalizeREST(all, level); refusal != nil {
+		return out, refusal
+	}
 	if refusal := cat.NormalizeDynamoDB(level); refusal != nil {
 		return out, refusal
 	}
-	cat.NormalizeStore(all)
 	slices.SortFunc(cat.Options, func(x, y catalog.Option) int { return strings.Compare(x.Key, y.Key) })
+	if cat.REST() != "" && cat.Root == "" {
+		if err := s.findRoot(ctx, &cat, level); err != nil {
+			return out, err
+		}
+	}
+	cat.NormalizeStore(all)
 	answer, err := s.cfg.Journal.Propose(ctx, job.PutCatalog{Header: s.header(ctx), Expected: in.Revision, Catalog: cat})
 	if err != nil {
 		return out, err
 	}
 	s.cfg.State.Read(func(l *job.Live) { out = viewCatalog(l, answer.Catalog) })
 	return out, nil
+}
+
+// findRoot gives a REST catalog the root of its tables. A malformed catalog is refused before anything is sent.
+func (s *Server) findRoot(ctx context.Context, cat *catalog.Catalog, level int32) error {
+	normal, refusal := cat.Normalized(level)
+	if refusal == nil {
+		refusal = catalog.Check(normal)
+	}
+	if refusal != nil {
+		return refusal
+	}
+	root, err := s.cfg.FindRoot(ctx, normal)
+	if err != nil {
+		return admission.DatasetRefusal(err)
+	}
+	cat.Root = root
+	if refusal := cat.NormalizeDynamoDB(level); refusal != nil { // only now the kind of store is known
+		return refusal
+	}
+	return nil
 }
 
 func (s *Server) removeCatalog(ctx context.Context, in *catalogName) (Catalog, error) {

@@ -68,9 +68,11 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 	own := []*catalog.Catalog{&cat.Catalog} // the tables of a catalog inside it have a name here, too
 	folder := in.Name + uri.UnescapePath(strings.TrimPrefix(below, cat.Root)) + "/"
 	for _, f := range found {
-		f.Target = job.TargetAs(own, f.Locator, f.Alias)
+		if uri.Within(f.Locator, cat.Root) { // a REST catalog also has names that lead elsewhere
+			f.Target = job.TargetAs(own, f.Locator, f.Alias)
+		}
 		name, inside := strings.CutPrefix(f.FullName(own), folder)
-		if inside && (f.Aside == "" || f.Duplicate) && (in.Deep || !strings.Contains(name, "/")) && name > in.PageToken {
+		if inside && f.Named() && (in.Deep || !strings.Contains(name, "/")) && name > in.PageToken {
 			out.Tables = append(out.Tables, name)
 		}
 		if f.Aside != "" && in.PageToken == "" && len(out.Skipped) < in.Limit {
@@ -90,7 +92,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 
 // visible leaves out the tables that a limited caller may not see, and those that are set aside: the reason may name another.
 func visible(found []tables.Found, sees func(job.Target) bool) []tables.Found {
-	return slices.DeleteFunc(found, func(f tables.Found) bool { return !sees(f.Target) || f.Aside != "" })
+	return slices.DeleteFunc(found, func(f tables.Found) bool { return !sees(f.Target) || f.Aside != "" && !f.Managed })
 }
 
 // namespacesBelow returns what collects the namespaces at and below a folder, for many at once.

@@ -19,6 +19,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/admission"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -241,6 +243,8 @@ func (s *Server) listJobs(ctx context.Context, in *filter) (Jobs, error) {
 		if found, unknown := s.finder(ctx)(ctx, in.Table, ""); unknown == nil && found.Locator != q.Locator {
 			q.Locator = found.Locator
 			page, err = s.cfg.State.List(q)
+		} else if len(page.Jobs) == 0 && lance.FromREST(unknown) {
+			err = admission.DatasetRefusal(unknown)
 		}
 	}
 	if given, _ := uri.Normalize(in.Table); err == nil && len(page.Jobs) == 0 && uri.IsAddress(in.Table) && given != q.Locator {

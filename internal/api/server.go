@@ -78,6 +78,7 @@ type Config struct {
 	Find         tables.Finder
 	List         func(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
 	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked
+	FindRoot     func(context.Context, *catalog.Catalog) (root string, err error)   // of a REST catalog
 	Upkeep       *upkeep.Service
 	Webhook      func() webhook.Fault
 	Heartbeats   func(id job.BackendID) (backends.Status, bool)

@@ -48,9 +48,14 @@ func (a *cli) catalogCreateCmd() *cobra.Command {
 		Long: `Create a catalog. ROOT is the folder or the address that its tables are below: with the root s3://lake/db, the
 table s3://lake/db/items.lance is called NAME/items.
 
+ROOT may also be the URL of a Lance REST namespace, which then names the tables. Give its key as --option
+rest.header.NAME=env:VARIABLE. The URL is stored as the option rest.uri, and the folder that holds all its tables as
+the root. If the namespace is empty or cannot be asked now, give those two yourself.
+
 ` + catalogHelp,
 		Example: `  lancemaster catalog create local /srv/tables
-  lancemaster catalog create lake s3://lake/db --option region=eu --option aws_secret_access_key=file:/etc/lake.key`,
+  lancemaster catalog create lake s3://lake/db --option region=eu --option aws_secret_access_key=file:/etc/lake.key
+  lancemaster catalog create shop https://catalog.example.com --option rest.header.x-api-key=env:CATALOG_KEY`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
 		k.Name = args[0]
 		if len(args) > 1 {

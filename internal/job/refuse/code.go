@@ -52,6 +52,7 @@ const (
 	CodeTimeout           Code = 39
 	CodeRefreshFailed     Code = 40 // force release: the refresher failed
 	CodeReaderTooOld      Code = 41 // admission: the table's application could not use the result
+	CodeManagedVersions   Code = 42 // admission: a REST catalog manages the table's versions
 )
 
 var codeNames = map[Code]string{
@@ -69,7 +70,7 @@ var codeNames = map[Code]string{
 	CodeLocalDataset: "LOCAL_DATASET", CodeTooEarly: "TOO_EARLY", CodeNotLeader: "NOT_LEADER",
 	CodeUnavailable: "UNAVAILABLE", CodeOutcomeUnknown: "OUTCOME_UNKNOWN", CodeInternal: "INTERNAL",
 	CodeUnauthenticated: "UNAUTHENTICATED", CodePermission: "PERMISSION", CodeTimeout: "TIMEOUT",
-	CodeRefreshFailed: "REFRESH_FAILED", CodeReaderTooOld: "READER_TOO_OLD",
+	CodeRefreshFailed: "REFRESH_FAILED", CodeReaderTooOld: "READER_TOO_OLD", CodeManagedVersions: "MANAGED_VERSIONS",
 }
 
 // String returns the code's name.

@@ -38,6 +38,7 @@ type Tables interface {
 	Open(context.Context, job.Target) (*lance.Dataset, error)
 	History(context.Context, job.Target) (lance.History, error)
 	FindCopy(ctx context.Context, table job.Target, backup string) (string, error)
+	CheckUnmanaged(context.Context, job.Target) error
 }
 
 // Clones knows which tables use files of others, as package spare does.

@@ -18,6 +18,11 @@ func (s *Service) findTable(ctx context.Context, p *plan) error {
 	if err := s.locate(ctx, p); err != nil {
 		return err
 	}
+	if !p.sub.Mutation.Def().ReadOnly {
+		if err := s.tables.CheckUnmanaged(ctx, p.target); err != nil {
+			return DatasetRefusal(err)
+		}
+	}
 	for _, n := range []struct {
 		what, given string
 		to          *string
@@ -95,6 +100,9 @@ func (p *plan) described() bool {
 
 // unreadable is [DatasetRefusal] with the next step that this kind of job has.
 func (p *plan) unreadable(err error) error {
+	if lance.FromREST(err) { // to describe the table would not help
+		return DatasetRefusal(err)
+	}
 	err = DatasetRefusal(err)
 	if r, refused := refuse.As(err); refused && r.Code == refuse.CodeDatasetUnreadable {
 		switch {

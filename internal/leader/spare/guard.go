@@ -38,6 +38,9 @@ func New(state State, reader *tables.Reader, now func() time.Time) *Guard {
 
 // Spare returns the versions that a cleanup must keep if it is sent now. The error says why it must not run.
 func (g *Guard) Spare(ctx context.Context, rec *job.Record) (job.Spared, error) {
+	if err := g.tables.CheckUnmanaged(ctx, rec.Target); err != nil {
+		return job.Spared{}, err
+	}
 	fresh := freshness{asked: time.Now()}
 	if rec.Creator == job.ActorSystem {
 		fresh.slack = time.Duration(rec.Spec.OlderThan) / 2

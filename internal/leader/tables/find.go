@@ -1,10 +1,12 @@
 package tables
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
@@ -21,10 +23,14 @@ type Found struct {
 	Aside string // why rules leave it alone; empty: they do not
 	// Duplicate says that a listing came by it through a link, and that it has another locator. It is set aside under this one.
 	Duplicate bool
+	Managed   bool // see [lance.Table]
 
 	Doubt string   // see [lance.Table]
-	links []string // its names by other links
+	links []string // its names by other links, and in a REST catalog
 }
+
+// Named reports whether commands find the table by its name.
+func (f Found) Named() bool { return f.Aside == "" || f.Duplicate || f.Managed }
 
 // Under sets a table aside if it may go by several names, and some rules would take away a protection that it has by one.
 func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
@@ -63,20 +69,20 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		if t, err = r.resolve(ctx, all, locator, strings.HasSuffix(table, lance.Suffix)); err != nil {
 			return Found{}, err
 		}
-		if t.Aside != "" {
+		if t.Aside != "" && !t.Managed {
 			return Found{}, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside}
 		}
 	}
 	home, links := r.homes(ctx, all, t.Locator)(lance.Table{Locator: t.Locator})
 	if home != t.Locator || !named {
-		if t, err = r.look(ctx, all, home, r.whole.Describe); err != nil {
+		if t, err = r.describe(ctx, all, home); err != nil {
 			return Found{}, err
 		}
 		if home != locator && catalog.Above(all, home) != nil {
 			in = "" // it is about the address as it was given
 		}
 	}
-	found := Found{Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, links: links}
+	found := Found{Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, Managed: t.Managed, links: slices.Concat(links, t.Names)}
 	r.state.Read(func(l *job.Live) { found.Target, refusal = job.FindTable(l, t.Locator, in) })
 	if refusal != nil {
 		return Found{}, refusal
@@ -90,13 +96,29 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 // resolve finds the table of a name. A suffix on it is optional, unless a table has that as a part of its name.
 func (r *Reader) resolve(ctx context.Context, all []*catalog.Catalog, locator string, suffixed bool) (lance.Table, error) {
 	if suffixed {
-		if t, err := r.look(ctx, all, locator+lance.Suffix, r.whole.Resolve); err == nil && !t.Missing {
+		if t, err := r.resolveExactly(ctx, all, locator+lance.Suffix); err == nil && !t.Missing {
 			return t, nil
 		} else if lance.StoreDown(err) {
 			return t, err
 		}
 	}
+	return r.resolveExactly(ctx, all, locator)
+}
+
+func (r *Reader) resolveExactly(ctx context.Context, all []*catalog.Catalog, locator string) (lance.Table, error) {
+	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
+		return r.resolveREST(ctx, all, c, locator)
+	}
 	return r.look(ctx, all, locator, r.whole.Resolve)
+}
+
+// describe says what the table at a locator is called, and whether it is set aside.
+func (r *Reader) describe(ctx context.Context, all []*catalog.Catalog, locator string) (lance.Table, error) {
+	if c := catalog.Above(all, locator); c != nil && c.REST() != "" {
+		names, err := r.registered(ctx, c, locator, recent(time.Now()))
+		return merge(locator, names), err
+	}
+	return r.look(ctx, all, locator, r.whole.Describe)
 }
 
 // look asks the store about a locator, if that is below a catalog's root.
@@ -124,7 +146,14 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort
 	if c != nil && c.Root != "" && uri.Within(below.Locator, c.Root) {
 		root = c.Root
 	}
-	listed, err := r.whole.List(ctx, root, below.Locator, options, effort)
+	var listed []lance.Table
+	var skipped []Found
+	if c != nil && c.REST() != "" {
+		listed, skipped, err = r.listREST(ctx, c, below.Locator, effort)
+	} else {
+		listed, err = r.whole.List(ctx, root, below.Locator, options, effort)
+		err = cmp.Or(checkRoot(c), err)
+	}
 	all := r.catalogs()
 	homeOf := r.homes(ctx, all, below.Locator)
 	// Catalogs of an earlier release may spell one store in two ways.
@@ -135,17 +164,21 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort
 	found := make([]Found, 0, len(listed))
 	for _, t := range listed {
 		home, links := homeOf(t)
-		f := Found{Target: job.TargetAs(all, t.Locator, t.Alias), Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, links: links}
+		f := Found{Target: job.TargetAs(all, t.Locator, t.Alias), Alias: t.Alias, Aside: t.Aside, Doubt: t.Doubt, Managed: t.Managed, links: slices.Concat(links, t.Names)}
 		if respelled {
 			home = catalog.Respell(all, home)
 		}
 		switch {
 		case c != nil && t.Locator == c.Root:
 			f.Catalog, f.Aside = c.Name, "it is the root of its catalog, and so has no name; make the folder around it the root"
-		case home != t.Locator && (t.Aside == "" || t.Link):
-			f.Aside, f.Duplicate = fmt.Sprintf("it is another name of %s, which rules go by", catalog.TableName(all, home)), t.Aside == ""
+		case home != t.Locator && !t.Managed && (t.Aside == "" || t.Link):
+			f.Aside, f.Duplicate = anotherName(catalog.TableName(all, home)), t.Aside == ""
 		}
 		found = append(found, f)
 	}
-	return found, err
+	return append(found, skipped...), err
+}
+
+func anotherName(of string) string {
+	return fmt.Sprintf("it is another name of %s, which rules go by", of)
 }

@@ -92,7 +92,11 @@ func (r *Reader) Clones(ctx context.Context, c *catalog.Catalog) lance.Survey {
 	if err != nil {
 		return lance.Survey{Doubt: err}
 	}
-	return r.whole.Clones(ctx, c.Root, options)
+	found := r.whole.Clones(ctx, c.Root, options)
+	if c.REST() != "" {
+		r.addOutlyingClones(ctx, c, options, &found)
+	}
+	return found
 }
 
 // Pinned returns the versions that branches and clones need; see [lance.Reader.Pinned].

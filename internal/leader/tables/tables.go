@@ -17,6 +17,8 @@ import (
 // secretTime bounds the resolving of a catalog's references.
 const secretTime = 5 * time.Second
 
+const giveSecret = "give each master the file or the variable that the reference names"
+
 // State is what is read of the replicated state.
 type State interface {
 	Read(func(*job.Live))
@@ -33,11 +35,12 @@ type Reader struct {
 	whole     lance.Reader
 	histories histories
 	links     links
+	rest      restCaches
 }
 
 // New returns a Reader.
 func New(state State, resolver dispatch.Resolver) *Reader {
-	return &Reader{state: state, resolver: resolver, whole: lance.Reader{Whole: true}}
+	return &Reader{state: state, resolver: resolver, whole: lance.Reader{Whole: true}, rest: restCaches{of: map[*catalog.Catalog]*restCache{}}}
 }
 
 // Open reads the latest version of the table at a target's locator. Its errors are those of package lance. If a catalog
@@ -126,10 +129,13 @@ func (r *Reader) Try(ctx context.Context, catalog *catalog.Catalog) (remark stri
 	defer cancel()
 	options, err := dispatch.StorageOptions(within, r.resolver, catalog)
 	if err != nil {
-		return "", &lance.Error{Code: lance.Unreadable, Reason: err.Error(), Next: "give each master the file or the variable that the reference names"}
+		return "", &lance.Error{Code: lance.Unreadable, Reason: err.Error(), Next: giveSecret}
 	}
 	if catalog.Root == "" {
 		return "", nil
+	}
+	if err := r.tryREST(ctx, catalog); err != nil {
+		return "", err
 	}
 	return r.datasets.Try(ctx, catalog.Root, options)
 }

@@ -78,7 +78,7 @@ func (s *Service) takeCensus(ctx context.Context) (c census, _ error) {
 			c.failures = append(c.failures, "not all tables of the catalog "+catalog.Name+" could be found: "+err.Error())
 		}
 		for _, f := range all {
-			if f.Aside == "" && f.Catalog == catalog.Name {
+			if (f.Aside == "" || f.Managed) && f.Catalog == catalog.Name {
 				c.tables = append(c.tables, namedTable{f.FullName(p.catalogs), f})
 			}
 		}

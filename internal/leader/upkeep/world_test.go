@@ -459,6 +459,8 @@ func (w *world) show(name string) report.TableHealth {
 	return v
 }
 
+func (*world) CheckUnmanaged(context.Context, job.Target) error { return nil }
+
 func (*world) FindCopy(_ context.Context, _ job.Target, backup string) (string, error) {
 	return backup, nil
 }
