@@ -44,7 +44,7 @@ func answered(status int, code, bucket string) error {
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented, code == "RequestTimeout":
 		e.Down, e.Next = true, "try again when the store is back"
 	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden:
-		e.denied, e.Next = true, nextCredentials
+		e.Denied, e.Next = true, nextCredentials
 	default:
 		e.Next = nextOptions
 	}

@@ -127,7 +127,7 @@ func (d dated) stored() time.Time { return d.modified.Truncate(time.Second) }
 func (b *bucket) written(ctx context.Context, name string) (time.Time, error) {
 	key := b.versions() + name
 	at, err := b.objectStore.written(ctx, key)
-	if e, ok := errors.AsType[*Error](err); !ok || !e.denied {
+	if e, ok := errors.AsType[*Error](err); !ok || !e.Denied {
 		return at, err
 	}
 	page, err := b.list(ctx, query{prefix: key, most: 1})

@@ -45,8 +45,8 @@ type Error struct {
 	REST    bool  // it is about a REST catalog, and not about the store
 	// Next says what to do about a store's refusal; it may be empty.
 	Next string
-	// denied says that the store refused the credentials, or what they asked for.
-	denied bool
+	// Denied says that the store refused the credentials, or what they asked for.
+	Denied bool
 }
 
 func (e *Error) Error() string {
@@ -98,5 +98,5 @@ func StoreDown(err error) bool {
 // AccessDenied reports whether a store or a file system has refused the caller.
 func AccessDenied(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return errors.Is(err, fs.ErrPermission) || ok && (e.denied || AccessDenied(e.Err))
+	return errors.Is(err, fs.ErrPermission) || ok && (e.Denied || AccessDenied(e.Err))
 }

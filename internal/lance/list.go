@@ -104,7 +104,7 @@ func (r *Reader) List(ctx context.Context, root, below string, options map[strin
 
 func denied(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && e.denied
+	return ok && e.Denied
 }
 
 func descendant(top folder, root, locator string) folder {

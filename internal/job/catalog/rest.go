@@ -37,11 +37,14 @@ func (c *Catalog) REST() string {
 
 // StorageOptions returns the options that are meant for the store. Those of a REST namespace stay with the masters.
 func (c *Catalog) StorageOptions() []Option {
-	if !slices.ContainsFunc(c.Options, Option.forREST) {
+	if !c.HasRESTOptions() {
 		return c.Options
 	}
 	return slices.DeleteFunc(slices.Clone(c.Options), Option.forREST)
 }
+
+// HasRESTOptions reports whether any option is meant for a REST namespace.
+func (c *Catalog) HasRESTOptions() bool { return slices.ContainsFunc(c.Options, Option.forREST) }
 
 func (o Option) forREST() bool { return strings.HasPrefix(safetext.Lower(o.Key), restPrefix) }
 
@@ -56,8 +59,7 @@ func IsHTTP(locator string) bool {
 func (c *Catalog) NormalizeREST(all []*Catalog, level int32) *refuse.Refusal {
 	root, _ := uri.Parse(c.Root) // the transition refuses a malformed one
 	stored := slices.ContainsFunc(all, func(old *Catalog) bool { return old.Name == c.Name && old.Root == root })
-	hasOptions := slices.ContainsFunc(c.Options, Option.forREST)
-	if !hasOptions && (stored || !IsHTTP(root)) {
+	if !c.HasRESTOptions() && (stored || !IsHTTP(root)) {
 		return nil
 	}
 	if level < levelREST {

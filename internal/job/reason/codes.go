@@ -66,6 +66,8 @@ var (
 		"move them out of the table's folder")
 	FileOwner = define("FILE_OWNER", "the table belongs to another user",
 		"run the worker as that user")
+	ManagedVersions = define("MANAGED_VERSIONS", "a REST catalog manages the table's versions",
+		"maintain the table through that catalog")
 	PreviewFailed = define("PREVIEW_FAILED", "the change failed its test in a clone",
 		"lancemaster verify TABLE --read-data")
 	NotUndoable = define("NOT_UNDOABLE", "the job can no longer be taken back safely",

@@ -69,7 +69,8 @@ func (c *Client) refused(r request, status int, body []byte) error {
 	err := c.failure("answers "+answer, checkServer)
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return c.failure("denies access: "+answer, checkKey)
+		err = c.failure("denies access: "+answer, checkKey)
+		err.Denied = true
 	case status >= http.StatusMultipleChoices && status < http.StatusBadRequest:
 		return c.failure("answers "+answer+", and redirects are not followed", checkAddress)
 	case status == http.StatusNotFound && (problem.Code == codeNamespaceNotFound || problem.Code == codeTableNotFound):

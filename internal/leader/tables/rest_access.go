@@ -54,7 +54,7 @@ func (r *Reader) tryREST(ctx context.Context, c *catalog.Catalog) error {
 	return r.withClient(ctx, c, func(client *rest.Client) error { return client.Try(ctx) })
 }
 
-// checkRoot fails for a URL that an earlier release has stored as a root. Nobody has said that it is a namespace, so it is
+// checkRoot fails for a URL that is stored as a root. Nobody has said that it is a namespace, so it is
 // not contacted.
 func checkRoot(c *catalog.Catalog) error {
 	if c == nil || !catalog.IsHTTP(c.Root) {

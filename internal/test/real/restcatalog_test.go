@@ -53,7 +53,9 @@ func TestRESTCatalog(t *testing.T) {
 	setKey(catalogKey)
 	header := "--option=rest.header.x-api-key=file:" + keyFile
 	up := tb.up()
-	tb.says("denies access: 401", "catalog", "create", "lake", plain.URL)
+	tb.says("catalog update keyless --option", "catalog", "create", "keyless", plain.URL)
+	tb.says("denies access: 401", "catalog", "update", "keyless", "--option=rest.uri="+plain.URL)
+	tb.says("keyless", "catalog", "remove", "keyless")
 	tb.says(tb.address+"/plain", "catalog", "create", "lake", plain.URL, header)
 	tb.checkRESTMaintenance()
 	tb.checkManagedVersions("--option=rest.uri="+gateway(t, ports[2]).URL, header)
