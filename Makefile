@@ -59,6 +59,14 @@ $(BIN)/tools/cyclonedx-gomod $(BIN)/tools/govulncheck: .ci/releasetools/go.mod .
 $(BIN)/tools/versitygw: .ci/s3server/go.mod .ci/s3server/go.sum
 	$(TOOL)
 
+# These are taken from conda-forge, since they take long to build.
+KUBE := $(BIN)/kubernetes
+$(KUBE)/done: .ci/kubernetes-tools.txt .make/conda_install.py
+	python3 -m venv --clear '$(BIN)/rattler'
+	'$(BIN)/rattler/bin/pip' install --quiet --disable-pip-version-check py-rattler==0.30.0
+	'$(BIN)/rattler/bin/python3' .make/conda_install.py '$<' '$(@D)'
+	touch '$@'
+
 ##@ Build and run
 
 .PHONY: build
@@ -93,6 +101,10 @@ docs-generate: build ## Regenerate the reference of commands and configuration k
 	$(GO) test ./internal/cli ./internal/cli/stubcli -run TestTheReferenceIsCurrent -count=1 -rewrite
 	$(GO) test ./internal/config -run TestTheFilesMadeFromTheKeysAreCurrent -count=1 -rewrite
 	$(GO) test ./internal/job -run TestSettingsPage -count=1 -rewrite
+
+.PHONY: manifests
+manifests: $(KUBE)/done ## Regenerate deploy/kubernetes from the Helm chart (conda-forge)
+	@PATH='$(KUBE)/bin':"$$PATH" bash .make/manifests.sh write $(VERSION)
 
 .PHONY: version
 version: ## Print the version of this source tree
@@ -527,6 +539,12 @@ systemd-test: build ## The systemd units (systemd)
 .PHONY: alerts-test
 alerts-test: ## The Prometheus alerts and the Grafana dashboard (promtool)
 	@bash internal/test/deploy/alerts.sh
+
+.PHONY: kubernetes-test
+kubernetes-test: build pylance $(KUBE)/done ## The Helm chart and the manifests on a real API server; ONLY=regexp (conda-forge, full git history)
+	@PATH='$(KUBE)/bin':"$$PATH" bash .make/manifests.sh check $(VERSION)
+	PATH='$(BIN):$(KUBE)/bin':"$$PATH" LANCEMASTER_RELEASES='$(foreach release,$(RELEASES),$(COMMIT_$(release)))' \
+		$(GO) -C internal/test/k8stest test -tags programs -count=1 -timeout 15m -run '$(ONLY)' ./chart/
 
 ##@ CI
 

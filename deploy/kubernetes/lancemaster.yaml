@@ -1,68 +1,121 @@
-# Three masters on Kubernetes. Apply with
-#
-#   kubectl create namespace lancemaster
-#   kubectl -n lancemaster create secret generic lancemaster-tls --from-file=certificates/
-#   kubectl -n lancemaster apply -f deploy/kubernetes/lancemaster.yaml
-#
-# Masters list and read your tables, and workers write them, so both need the credentials of the store. Give a role
-# to the namespace's service account, or put variables such as AWS_ACCESS_KEY_ID into a Secret that both read at start:
-#
-#   kubectl -n lancemaster create secret generic lancemaster-store --from-env-file=store.env
-#
-# Each pod is one member: its name is its node id, and its address is its name in the headless service,
-# which stays when the pod moves. The volume belongs to the member for ever; if it is lost, the new one is
-# refused until `lancemaster cluster replace`.
-#
-# The folder certificates/ has ca.crt, and NODE.crt and NODE.key of each member; see docs/deploy.md. A
-# member is dialled by two names: the other members use the short one, backends, which may be in other
-# namespaces, the one with the namespace. Its certificate has both:
-#
-#   lancemaster tls cert --ca pki --out certificates --role master --name lancemaster-0 --node lancemaster-0 \
-#     --host lancemaster-0.lancemaster,lancemaster-0.lancemaster.lancemaster.svc
-#
-# In another namespace, say jobs, the second is lancemaster-0.lancemaster.jobs.svc.
-#
-# People call the API with a certificate of their own, and make tokens for others:
-#
-#   lancemaster tls cert --ca pki --out ada --role admin --name ada
-#   kubectl -n lancemaster port-forward lancemaster-0 8030
-#   lancemaster cluster status --tls-ca ada/ca.crt --tls-cert ada/ada.crt --tls-key ada/ada.key \
-#     --tls-server-name lancemaster-0.lancemaster
-#
-# The Secret has the keys of all members, and each pod sees all of it: a StatefulSet cannot choose a Secret by
-# the pod's name, and a subPath would not follow a renewed certificate. That gives a pod no more than it
-# has, since each member may do all that a member may. Whoever wants a key to be in one pod only lets a CSI
-# driver issue it there.
+# Three masters with TLS.
+# docs/reference/kubernetes.md has the Secrets to create first, and what to do before an upgrade.
+# Generated from deploy/helm/lancemaster by make manifests. Edit the chart, or a copy of this file.
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: lancemaster
+  labels:
+    app.kubernetes.io/name: lancemaster
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: lancemaster}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lancemaster}
+      ports:
+        - {port: raft}
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lanceworker}
+      ports:
+        - {port: report}
+        - {port: http}
+    - from: # backends
+        - namespaceSelector:
+            matchLabels:
+              lancemaster.example.com/backends: "true"
+      ports:
+        - {port: report}
+    - from: # clients
+        - namespaceSelector:
+            matchLabels:
+              lancemaster.example.com/clients: "true"
+        - podSelector:
+            matchLabels:
+              lancemaster.example.com/clients: "true"
+      ports:
+        - {port: http}
+    - from: # monitoring
+        - namespaceSelector:
+            matchLabels:
+              lancemaster.example.com/monitoring: "true"
+      ports:
+        - {port: http}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: lancemaster
+  labels:
+    app.kubernetes.io/name: lancemaster
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: lancemaster}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: lancemaster
+  labels:
+    app.kubernetes.io/name: lancemaster
+automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: lancemaster
-  labels: {app.kubernetes.io/name: lancemaster}
+  labels:
+    app.kubernetes.io/name: lancemaster
 data:
   lancemaster.yaml: |
-    data_dir: /var/lib/lancemaster/data
-    report: {listen: "0.0.0.0:9020", tls: server}
-    http: {listen: "0.0.0.0:8030", tls: server}
-    # Without certificates neither port opens to other pods; trusted_network would let them, for a cluster whose
-    # every pod may be a master.
-    raft: {listen: "0.0.0.0:9010", tls: mutual}
-    # Workers show a certificate, and want one.
-    backend: {tls: mutual}
+    backend:
+      tls: mutual
     cluster:
       members:
         lancemaster-0: lancemaster-0.lancemaster:9010
         lancemaster-1: lancemaster-1.lancemaster:9010
         lancemaster-2: lancemaster-2.lancemaster:9010
-    tls: {ca_file: /etc/lancemaster/tls/ca.crt}
-    log: {format: json}
+    data_dir: /var/lib/lancemaster/data
+    http:
+      listen: 0.0.0.0:8030
+      tls: server
+    log:
+      format: json
+    raft:
+      listen: 0.0.0.0:9010
+      tls: mutual
+    report:
+      listen: 0.0.0.0:9020
+      tls: server
+    tls:
+      ca_file: /etc/lancemaster/tls/ca.crt
 ---
-# The members' names. They are needed before a pod is ready: the cluster forms by them.
+# The address for applications. Any ready master will do, since followers forward to the leader.
+apiVersion: v1
+kind: Service
+metadata:
+  name: lancemaster-api
+  labels:
+    app.kubernetes.io/name: lancemaster
+spec:
+  type: ClusterIP
+  selector: {app.kubernetes.io/name: lancemaster}
+  ports:
+    - {name: https, port: 8030, targetPort: http}
+---
+# The members' DNS names. The cluster forms by them, so they must resolve before a pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: lancemaster
-  labels: {app.kubernetes.io/name: lancemaster}
+  labels:
+    app.kubernetes.io/component: members
+    app.kubernetes.io/name: lancemaster
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -72,21 +125,12 @@ spec:
     - {name: report, port: 9020, targetPort: report}
     - {name: http, port: 8030, targetPort: http}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: lancemaster
-  labels: {app.kubernetes.io/name: lancemaster}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: lancemaster}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: lancemaster
-  labels: {app.kubernetes.io/name: lancemaster}
+  labels:
+    app.kubernetes.io/name: lancemaster
 spec:
   serviceName: lancemaster
   replicas: 3
@@ -97,37 +141,55 @@ spec:
     matchLabels: {app.kubernetes.io/name: lancemaster}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: lancemaster}
+      labels:
+        app.kubernetes.io/name: lancemaster
+      annotations:
+        checksum/config: 09b5cf58252bf2d0b61230ca81dbe2484aa550b72101d7c96b5b5b6a55a97952
     spec:
+      serviceAccountName: "lancemaster"
+      # No pod calls Kubernetes. Workload identity mounts a token of its own.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # shutdown_timeout is 10s.
-      terminationGracePeriodSeconds: 30
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: lancemaster}
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: lancemaster
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: lancemaster}
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: lancemaster
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      # Longer than shutdown_timeout, which is 10s by default.
+      terminationGracePeriodSeconds: 30
       containers:
         - name: lancemaster
-          image: lancemaster:local
-          args: [serve, --config, /etc/lancemaster/lancemaster.yaml]
+          image: "lancemaster:local"
           envFrom:
-            - secretRef: {name: lancemaster-store, optional: true}
+            - secretRef: {name: "lancemaster-store", optional: true}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 128Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args: [serve, --config, /etc/lancemaster/lancemaster.yaml]
           env:
             - name: LANCEMASTER_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -161,13 +223,6 @@ spec:
             httpGet: {path: "/readyz?standbyok", port: http, scheme: HTTPS}
             periodSeconds: 3
             timeoutSeconds: 3
-          resources:
-            requests: {cpu: 100m, memory: 128Mi}
-            limits: {memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/lancemaster}
             - {name: config, mountPath: /etc/lancemaster/lancemaster.yaml, subPath: lancemaster.yaml, readOnly: true}
@@ -177,7 +232,7 @@ spec:
           configMap: {name: lancemaster}
         - name: tls
           # fsGroup makes it 0440: root's, and readable for this pod's group.
-          secret: {secretName: lancemaster-tls, defaultMode: 0400}
+          secret: {secretName: "lancemaster-tls", defaultMode: 0400}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -185,40 +240,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
----
-# Raft among the members, reports from the backends, scrapes from the monitoring
-# (deploy/prometheus/prometheus-kubernetes.yml). Label the namespaces
-# that may: lancemaster.example.com/backends and lancemaster.example.com/monitoring.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: lancemaster
-  labels: {app.kubernetes.io/name: lancemaster}
-spec:
-  podSelector:
-    matchLabels: {app.kubernetes.io/name: lancemaster}
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels: {app.kubernetes.io/name: lancemaster}
-      ports:
-        - {port: raft}
-    - from: # worker.yaml
-        - podSelector:
-            matchLabels: {app.kubernetes.io/name: lanceworker}
-      ports:
-        - {port: report}
-        - {port: http}
-    - from:
-        - namespaceSelector:
-            matchLabels: {lancemaster.example.com/backends: "true"}
-          podSelector: {}
-      ports:
-        - {port: report}
-    - from:
-        - namespaceSelector:
-            matchLabels: {lancemaster.example.com/monitoring: "true"}
-          podSelector: {}
-      ports:
-        - {port: http}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -90,7 +89,7 @@ func decode(t *testing.T, file string, doc []byte) (string, any) {
 		return "", nil
 	}
 	object := map[string]any{
-		"v1/ConfigMap": &corev1.ConfigMap{}, "v1/Service": &corev1.Service{},
+		"v1/ConfigMap": &corev1.ConfigMap{}, "v1/Service": &corev1.Service{}, "v1/ServiceAccount": &corev1.ServiceAccount{},
 		"batch/v1/CronJob": &batchv1.CronJob{}, "v1/PersistentVolumeClaim": &corev1.PersistentVolumeClaim{},
 		"apps/v1/StatefulSet": &appsv1.StatefulSet{}, "policy/v1/PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
 		"networking.k8s.io/v1/NetworkPolicy": &networkingv1.NetworkPolicy{}, "autoscaling/v2/HorizontalPodAutoscaler": &autoscalingv2.HorizontalPodAutoscaler{},
@@ -206,54 +205,29 @@ func TestTheConfigurationIsAFileOfItsOwn(t *testing.T) {
 	}
 }
 
-// The recipe for certificates in the manifest names each host that a member is dialled by.
-func TestTheCertificatesRecipeCoversWhatIsDialled(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(manifests, "lancemaster.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, hosts, found := strings.Cut(string(text), "--host ")
-	if !found {
-		t.Fatal("no recipe")
-	}
-	hosts, _, _ = strings.Cut(hosts, "\n")
-	var advertised string
-	for _, e := range the[*appsv1.StatefulSet](t, objects(t), "StatefulSet").Spec.Template.Spec.Containers[0].Env {
-		if e.Name == "LANCEMASTER_REPORT_ADVERTISE" {
-			advertised, _, _ = strings.Cut(e.Value, ":")
-		}
-	}
-	// The recipe is for the namespace that the first lines of the file make.
-	advertised = strings.NewReplacer("$(LANCEMASTER_NODE_ID)", "lancemaster-0", "$(NAMESPACE)", "lancemaster").Replace(advertised)
-	for _, want := range []string{"lancemaster-0.lancemaster", advertised} {
-		if !slices.Contains(strings.Split(hosts, ","), want) {
-			t.Errorf("the recipe is for %s, without %s", hosts, want)
-		}
-	}
-}
-
-// The autoscaler gets its metric by the rule in the comment above it, and no apply undoes its work.
+// The autoscaler gets its metric by the adapter's rule, and no apply undoes its work.
 func TestAutoscaling(t *testing.T) {
 	all := objects(t)
 	if n := named[*appsv1.StatefulSet](t, all, "StatefulSet lanceworker").Spec.Replicas; n != nil {
 		t.Errorf("each apply resets the workers to %d", *n)
 	}
-	text, err := os.ReadFile(filepath.Join(manifests, "worker.yaml"))
+	text, err := os.ReadFile("../../../deploy/helm/prometheus-adapter.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	comment := regexp.MustCompile(`(?m)^#   externalRules:\n(#   .*\n)+`).Find(text)
 	var adapter struct {
-		ExternalRules []struct {
-			SeriesQuery, MetricsQuery string
-			Name                      struct{ As string }
-			Resources                 struct{ Namespaced *bool }
+		Rules struct {
+			External []struct {
+				SeriesQuery, MetricsQuery string
+				Name                      struct{ As string }
+				Resources                 struct{ Namespaced *bool }
+			}
 		}
 	}
-	if err := yaml.UnmarshalStrict(regexp.MustCompile(`(?m)^#`).ReplaceAll(comment, nil), &adapter); err != nil || len(adapter.ExternalRules) != 1 {
+	if err := yaml.UnmarshalStrict(text, &adapter); err != nil || len(adapter.Rules.External) != 1 {
 		t.Fatalf("the adapter's rules are %+v: %v", adapter, err)
 	}
-	rule := adapter.ExternalRules[0]
+	rule := adapter.Rules.External[0]
 	if rule.Resources.Namespaced == nil || *rule.Resources.Namespaced {
 		t.Error("the adapter would look for a namespace label, which the series do not have")
 	}

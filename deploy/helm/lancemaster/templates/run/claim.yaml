@@ -1,0 +1,8 @@
+{{- if .Values.run.enabled -}}
+# The journal. Without it, each run would forget what was measured, and no first cleanup would ever be due.
+apiVersion: v1
+kind: PersistentVolumeClaim
+{{ include "lancemaster.metadata" (dict "root" $ "name" "lancemaster-run" "annotations" (dict "helm.sh/resource-policy" "keep")) }}
+spec:
+  {{- include "lancemaster.claim" .Values.run.storage | nindent 2 }}
+{{- end }}

@@ -1,0 +1,68 @@
+{{- if .Values.worker.enabled -}}
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "lancemaster.metadata" (dict "root" $ "name" "lanceworker") }}
+spec:
+  serviceName: lanceworker
+  {{- if .Values.worker.autoscaling.enabled }}
+  # No replicas: each apply would reset what the autoscaler has chosen.
+  {{- else }}
+  replicas: {{ .Values.worker.replicas }}
+  {{- end }}
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app.kubernetes.io/name: lanceworker}
+  template:
+    metadata:
+      {{- include "lancemaster.podMetadata" (dict "name" "lanceworker" "part" .Values.worker) | nindent 6 }}
+    spec:
+      {{- include "lancemaster.podSpec" (dict "root" $ "part" .Values.worker) | nindent 6 }}
+      # Longer than --grace, in which a stopping worker finishes its jobs.
+      terminationGracePeriodSeconds: {{ add .Values.worker.graceSeconds 60 }}
+      containers:
+        - name: lanceworker
+          {{- include "lancemaster.container" .Values.worker | nindent 10 }}
+          {{- $masters := list }}
+          {{- range until (int .Values.master.replicas) }}
+          {{- $masters = append $masters (printf "lancemaster-%d.lancemaster:8030" .) }}
+          {{- end }}
+          args:
+            - worker
+            - --master={{ join "," $masters }}
+            - --advertise=$(POD).lanceworker.$(NAMESPACE).svc
+            - --grace={{ int .Values.worker.graceSeconds }}s
+            - --token-file=/etc/lanceworker/token
+            - --tls-cert=/etc/lanceworker/worker.crt
+            - --tls-key=/etc/lanceworker/worker.key
+            - --tls-ca=/etc/lanceworker/ca.crt
+            - --log-format=json
+            {{- with .Values.worker.args }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            {{- with .Values.worker.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: jobs, containerPort: 9060}
+            - {name: heartbeats, containerPort: 9050}
+          volumeMounts:
+            - {name: work, mountPath: /tmp}
+            - {name: secrets, mountPath: /etc/lanceworker, readOnly: true}
+            {{- with .Values.worker.volumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        # Temporary files can be as large as an index.
+        - name: work
+          emptyDir: {sizeLimit: {{ .Values.worker.tmpSize }}}
+        - name: secrets
+          secret: {secretName: {{ quote .Values.worker.secret }}, defaultMode: 0400}
+        {{- with .Values.worker.volumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+{{- end }}
