@@ -1,0 +1,76 @@
+//go:build programs
+
+package chart
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+)
+
+func TestEveryOptionInstallsUnderRestricted(t *testing.T) {
+	s := controlPlane(t)
+	s.run("helm", "install", "test", chartDir, "-n=jobs", "--create-namespace", everything)
+	for name, role := range map[string]string{"lancemaster-4": "reader", "lanceworker-0": "writer"} {
+		pod := get[corev1.Pod](s, "jobs", "pod/"+name)
+		account := get[corev1.ServiceAccount](s, "jobs", "serviceaccount/"+pod.Spec.ServiceAccountName)
+		if account.Annotations["example.com/role"] != role || pod.Labels["azure.workload.identity/use"] != "true" || pod.Spec.NodeSelector["pool"] != "lance" {
+			t.Errorf("%s has the account %v, the labels %v and the nodes %v", name, account.Annotations, pod.Labels, pod.Spec.NodeSelector)
+		}
+	}
+	s.run("kubectl", "-n=jobs", "create", "job", "first", "--from=cronjob/lancemaster-run")
+	s.until("first-", "kubectl", "-n=jobs", "get", "pods")
+
+	get[corev1.ServiceAccount](s, "jobs", "serviceaccount/default")
+	s.refused("violates PodSecurity", "kubectl", "-n=jobs", "run", "unrestricted", "--image=lancemaster:local")
+
+	shrink := []string{"upgrade", "test", chartDir, "-n=jobs", everything, "--set=master.replicas=1"}
+	s.refused("the cluster has 5 members", "helm", shrink...)
+	s.run("helm", append(shrink, "--set=master.config.cluster.members.lancemaster-0=lancemaster-0.lancemaster:9010")...)
+
+	s.run("helm", "uninstall", "test", "-n=jobs")
+	if get[corev1.PersistentVolumeClaim](s, "jobs", "pvc/lancemaster-run").DeletionTimestamp != nil {
+		t.Error("the CronJob's journal is deleted with the release")
+	}
+}
+
+func TestReleasedManifestsUpgradeAndMoveToHelm(t *testing.T) {
+	commits := strings.Fields(os.Getenv("LANCEMASTER_RELEASES"))
+	if len(commits) == 0 {
+		t.Fatal("LANCEMASTER_RELEASES names no commits; run: make kubernetes-test")
+	}
+	s := controlPlane(t)
+	git := shell{t: t, dir: repository} // with the caller's safe.directory
+	for _, commit := range commits {
+		namespace := "from-" + commit
+		s.run("kubectl", "create", "namespace", namespace)
+		files := strings.Fields(git.run("git", "ls-tree", "--name-only", commit, "deploy/kubernetes/"))
+		for _, file := range files {
+			s.run("kubectl", "-n", namespace, "apply", "-f", write(t, t.TempDir()+"/released.yaml", git.run("git", "show", commit+":"+file)))
+		}
+		objects := []string{"-n", namespace, "get", "statefulsets,services,configmaps,networkpolicies,pdb,hpa,cronjobs", "-o=name"}
+		released := strings.Fields(s.run("kubectl", objects...))
+		before := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
+
+		var applied string
+		for _, file := range files {
+			applied += s.run("kubectl", "-n", namespace, "apply", "--warnings-as-errors", "-o=name", "-f", repository+"/"+file)
+		}
+		for _, name := range released {
+			if !strings.Contains(applied, name+"\n") {
+				t.Errorf("%s of %s is left behind", name, commit)
+			}
+		}
+
+		s.run("helm", "install", "test", chartDir, "-n", namespace, "--take-ownership", "--server-side=false",
+			"--set=worker.autoscaling.enabled=true,master.image=lancemaster:new")
+		s.run("helm", "upgrade", "test", chartDir, "-n", namespace, "--reset-then-reuse-values", "--set=worker.image=lanceworker:new,master.config.log.level=debug")
+		after := get[appsv1.StatefulSet](s, namespace, "statefulset/lancemaster")
+		if after.UID != before.UID || after.Spec.Template.Spec.Containers[0].Image != "lancemaster:new" {
+			t.Errorf("the masters of %s were not upgraded in place", commit)
+		}
+	}
+}
