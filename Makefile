@@ -88,6 +88,10 @@ demo: ## Build three indexes on 200,000 rows and compare query times
 	@$(MAKE) --no-print-directory -j2 build pylance
 	@bash deploy/demo/demo.sh
 
+.PHONY: demo-cluster
+demo-cluster: build ## Start three masters and the stub, end a job NOT_COMMITTED, and kill the leader (curl)
+	@bash deploy/demo/cluster.sh
+
 .PHONY: demo-outcomes
 demo-outcomes: build ## Show each outcome of a job, with a simulated backend
 	@bash deploy/demo/outcomes.sh
@@ -546,6 +550,10 @@ kubernetes-test: build pylance $(KUBE)/done ## The Helm chart and the manifests 
 	PATH='$(BIN):$(KUBE)/bin':"$$PATH" LANCEMASTER_RELEASES='$(foreach release,$(RELEASES),$(COMMIT_$(release)))' \
 		$(GO) -C internal/test/k8stest test -tags programs -count=1 -timeout 15m -run '$(ONLY)' ./chart/
 
+.PHONY: alerts
+alerts: build pylance $(BIN)/tools/versitygw ## Damage, outages and failovers of a real cluster, under a real Prometheus (prometheus)
+	LANCEMASTER_BIN='$(BIN)' LANCEMASTER_PROMETHEUS=prometheus $(GO) test -tags real -count=1 -v -timeout 25m -run '^TestAlerts$$' ./internal/test/real/
+
 ##@ CI
 
 .PHONY: ci
@@ -563,6 +571,10 @@ nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 1
 .PHONY: suite
 suite: ## Run one of them; SUITE=name
 	@bash .ci/nightly "^$${SUITE:?name one of .ci/suites, as in SUITE=race}$$"
+
+.PHONY: release-check
+release-check: ## Run the gate and every suite that has not passed on this code; STATUS=1 only prints the verdicts (root on Debian 12)
+	@bash .ci/release-check $(if $(STATUS),--status)
 
 .PHONY: suite-times
 suite-times: ## Copy the times of the last runs into docs/contributing/testing.md

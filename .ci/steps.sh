@@ -34,20 +34,20 @@ end_left() {
   done
 }
 
-# record NAME VERDICT SECONDS replaces the step's line in the results, and adds one to the summary of a hosted job.
+# record NAME VERDICT SECONDS COMMIT replaces the step's line in the results, and adds one to the summary of a hosted job.
 record() {
-  local others commit
+  local others
   others=$(awk -v name="$1" '$1 != name' "$results")
-  commit=$(git describe --always --dirty 2>/dev/null || echo unknown)
-  printf '%s%s\t%s\t%d\t%s\t%s\n' "${others:+$others$'\n'}" "$@" "$(date -u +%FT%TZ)" "$commit" >"$results"
-  printf -- '- %s: **%s** in %d s\n' "$@" >>"${GITHUB_STEP_SUMMARY:-/dev/null}"
+  printf '%s%s\t%s\t%d\t%s\t%s\n' "${others:+$others$'\n'}" "${@:1:3}" "$(date -u +%FT%TZ)" "$4" >"$results"
+  printf -- '- %s: **%s** in %d s\n' "${@:1:3}" >>"${GITHUB_STEP_SUMMARY:-/dev/null}"
   report+=$(printf '%5d s  %-10s  %s' "$3" "$2" "$1")$'\n'
 }
 
 # step NAME MINUTES COMMAND runs a line of shell.
 step() {
   local name=$1 minutes=$2 command=$3
-  local log=bin/logs/$name.log start=$SECONDS code=0 verdict=passed pid
+  local log=bin/logs/$name.log start=$SECONDS code=0 verdict=passed pid commit
+  commit=$(git describe --always --dirty 2>/dev/null || echo unknown)
   printf '\n==> %s: %s\n' "$name" "$command"
   : >"$log"
   # Not through a pipe, which a process that is left behind would keep open.
@@ -66,7 +66,7 @@ step() {
   else
     passed=$((passed + 1))
   fi
-  record "$name" "$verdict" $((SECONDS - start))
+  record "$name" "$verdict" $((SECONDS - start)) "$commit"
 }
 
 finish() {
