@@ -78,7 +78,7 @@ worker:
       scaleDown: {stabilizationWindowSeconds: 600}
   # Has ca.crt, worker.crt, worker.key and token.
   secret: lanceworker
-  # How long a stopping worker may go on with its jobs. After that they start over on another one.
+  # How long a stopping worker may go on with its jobs. After that another one resumes them.
   graceSeconds: 3600
   # More flags of lancemaster worker, such as [--slots=2].
   args: []

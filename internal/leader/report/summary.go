@@ -74,7 +74,8 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	}
 	if t.Polled.IsZero() && t.Failed.Code != reason.TableDamaged {
 		s.Unread++
-		s.Incomplete = true
+		// A table with an error of its own may have it for good, and must not hide the totals of all others.
+		s.Incomplete = s.Incomplete || t.Failed.Code == "" || t.Failed.Code == reason.StoreUnreachable
 	}
 	if slices.Contains(t.Remembered, reason.RecallLow) || slices.Contains(t.Remembered, reason.IndexWrong) {
 		s.LowRecall++

@@ -270,12 +270,13 @@ func (r *run) list(folder job.Target, l *listing) {
 // succeeds, the folder's tables need not wait out their own backoffs.
 func (r *run) noteListing(folder job.Target, l *listing, found int, err error) {
 	now := r.cfg.Now()
+	l.failure = reason.Reason{}
 	if err != nil {
 		l.failure = report.ReasonOf(err)
-		if found == 0 && !r.cfg.OnDemand {
-			l.at = times.Earlier(l.at, now.Add(soonestPoll<<min(l.outages, 5)))
-			l.outages++
-		}
+	}
+	if err != nil && found == 0 && !r.cfg.OnDemand {
+		l.at = times.Earlier(l.at, now.Add(soonestPoll<<min(l.outages, 5)))
+		l.outages++
 		return
 	}
 	if l.outages > 0 {
@@ -285,8 +286,7 @@ func (r *run) noteListing(folder job.Target, l *listing, found int, err error) {
 			}
 		}
 	}
-	l.failure = reason.Reason{}
-	l.succeeded = true
+	l.succeeded = l.succeeded || err == nil
 	l.outages = 0
 }
 

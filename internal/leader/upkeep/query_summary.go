@@ -96,7 +96,7 @@ func (r *run) addUnknown(s *report.Summary, scope rule.Scope, now time.Time) {
 		if !l.repeats || !scope.Meets(folder.Catalog+"/**") {
 			continue
 		}
-		s.Incomplete = s.Incomplete || !l.succeeded
+		s.Incomplete = s.Incomplete || !l.succeeded && (l.failure.Code == "" || l.outages > 0)
 		why := l.failure
 		if scope != "" { // the error may name a table outside of the scope
 			why.Detail = ""
