@@ -17,7 +17,7 @@ func troubleWarnings(troubles []report.Trouble) (list []members.Warning) {
 		if len(list) == statusRows || t.Condition != report.Attention || slices.ContainsFunc(troubles, ofCatalog) {
 			continue
 		}
-		message := t.Table + ": " + t.Message
+		message := t.Table + ": " + t.Text()
 		if t.Table == "" {
 			message = t.Subject() + " cannot be listed: " + t.Text()
 		}

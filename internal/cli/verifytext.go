@@ -34,7 +34,8 @@ func (v *verification) findingsText(out *page, withNext bool) {
 		case t.State == stateHealthy && (len(v.result.Tables) == 1 || out.wide || hasNews(t.Report)):
 			fmt.Fprintf(out, "%s: no damage found\n", t.Table)
 		case t.State == stateSkipped:
-			fmt.Fprintf(out, "%s: skipped: %s\n\n", t.Table, t.Message)
+			fmt.Fprintf(out, "%s: skipped: %s\n", t.Table, t.Message)
+			fmt.Fprintln(out)
 			continue
 		default:
 			continue

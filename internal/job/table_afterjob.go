@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -25,7 +26,7 @@ func (c *Change) noteEnd(v View) {
 	r = clone(r)
 	r.Spec.Queries = old.Spec.Queries // the ended job has dropped them
 	c.editTable(v, r.Target.TableKey(), func(stored *TableRecord) {
-		if stored.Status == nil && r.Creator != ActorSystem && !r.informsRules() {
+		if stored.Status == nil && r.Creator != ActorSystem && !r.informsRules(v.Cluster().Level) {
 			return
 		}
 		status := stored.Status.After(r, v.Settings().UpkeepInterval)
@@ -44,7 +45,10 @@ func (c *Change) noteEnd(v View) {
 	})
 }
 
-func (r *Record) informsRules() bool {
+func (r *Record) informsRules(level int32) bool {
+	if r.Result != nil && r.Result.Outcome == OutcomeDamaged && level >= reason.Level {
+		return true
+	}
 	return r.Result != nil && (r.WentWell() && len(r.Result.Measurements) > 0 || r.Result.Integrity != nil || r.hasUndone())
 }
 

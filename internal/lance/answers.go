@@ -23,6 +23,7 @@ func misconfigured(reason string) error {
 // meanings explain the codes of stores that do not speak for themselves.
 var meanings = map[string]string{
 	"InvalidAccessKeyId":           "it does not know the access key",
+	"XAdminUserNotFound":           "it does not know the access key",
 	"SignatureDoesNotMatch":        "the secret does not belong to the access key",
 	"AuthenticationFailed":         "the key or token is wrong, or has expired",
 	"AuthorizationHeaderMalformed": "the region is probably wrong",
@@ -37,13 +38,13 @@ func answered(status int, code, bucket string) error {
 	case slices.Contains([]string{"NoSuchKey", "NotFound", "BlobNotFound"}, code):
 		return fs.ErrNotExist
 	case code == "NoSuchBucket", code == "ContainerNotFound":
-		return &Error{Code: DatasetMissing, Reason: "there is no bucket " + quote(bucket)}
+		return &Error{Code: DatasetMissing, Reason: "there is no bucket " + quote(bucket), NoBucket: true}
 	case status == http.StatusTooManyRequests, throttles(code):
 		e.Reason = "the store is throttling requests: it answered " + quote(cmp.Or(code, strconv.Itoa(status)))
 		e.Down, e.Next = true, "try again later; if it lasts, send the store fewer requests, or have its limit raised"
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented, code == "RequestTimeout":
 		e.Down, e.Next = true, "try again when the store is back"
-	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden:
+	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden, code == "XAdminUserNotFound":
 		e.Denied, e.Next = true, nextCredentials
 	default:
 		e.Next = nextOptions

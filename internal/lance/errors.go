@@ -47,6 +47,9 @@ type Error struct {
 	Next string
 	// Denied says that the store refused the credentials, or what they asked for.
 	Denied bool
+	// NoBucket says that not just the dataset is missing.
+	NoBucket bool
+	timedOut bool
 }
 
 func (e *Error) Error() string {
@@ -99,4 +102,16 @@ func StoreDown(err error) bool {
 func AccessDenied(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return errors.Is(err, fs.ErrPermission) || ok && (e.Denied || AccessDenied(e.Err))
+}
+
+// TimedOut reports whether a reading was given up. Unlike with [StoreDown], the cause may be the size of the table.
+func TimedOut(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.timedOut || TimedOut(e.Err))
+}
+
+// Deleted reports whether a table or folder is missing from a store that is there. A missing bucket is more likely an outage.
+func Deleted(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == DatasetMissing && !e.NoBucket && (CodeOf(e.Err) == "" || Deleted(e.Err))
 }

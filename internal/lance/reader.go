@@ -90,7 +90,7 @@ func inTime[T any](ctx context.Context, limit time.Duration, locator string, rea
 	}
 	answer, err := read(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil && CodeOf(err) == "" {
-		err = &Error{Code: Unreadable, Reason: "not read within " + limit.String()}
+		err = &Error{Code: Unreadable, Reason: "not read within " + limit.String(), timedOut: true}
 	}
 	if e, ok := errors.AsType[*Error](err); ok && e.Dataset == "" && e.Code != NotLocal {
 		e.Dataset = locator

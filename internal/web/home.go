@@ -47,6 +47,17 @@ type share struct {
 	X, Width float64
 }
 
+// Unlisted counts the tables that need attention and that no list shows, such as damaged ones without a rule.
+func (d home) Unlisted() int {
+	tables := map[string]bool{}
+	for _, w := range d.Troubles {
+		if w.Table != "" && w.Remembered && w.Condition == report.Attention {
+			tables[w.Table] = true
+		}
+	}
+	return len(tables)
+}
+
 func (d home) refresh() int {
 	if d.Summary.Tables > fewTables { // each refresh has the leader go through all of them
 		return seldom

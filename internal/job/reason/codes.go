@@ -6,12 +6,14 @@ var (
 		"lancemaster repair TABLE")
 	LockedOut = define("APPLICATION_LOCKED_OUT", "the application's Lance can no longer open or write the table",
 		"upgrade the application, or run: lancemaster repair TABLE")
-	StoreUnreachable = define("STORE_UNREACHABLE", "the store does not answer, or throttles requests",
-		"check the store and the catalog's endpoint")
+	StoreUnreachable = define("STORE_UNREACHABLE", "the store or the REST catalog does not answer, or throttles requests",
+		"check that it runs, and the catalog's options")
 	AccessDenied = define("ACCESS_DENIED", "the store denies access",
 		"check the catalog's credentials and their permissions")
 	Unreadable = define("UNREADABLE", "the master cannot read this location",
-		"check the catalog's root and options with: lancemaster doctor")
+		"check that it exists, and the catalog's root and options")
+	TablesVanished = define("TABLES_VANISHED", "a rule's folder has lost all of its tables",
+		"mount or restore the folder, or remove its rule")
 	StoreUnsafe = define("STORE_UNSAFE", "the store does not guard against concurrent commits",
 		"use a store with conditional writes, or the catalog option ddbTableName")
 	DiskFull = define("DISK_FULL", "the disk has too little free space",

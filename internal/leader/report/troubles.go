@@ -13,17 +13,17 @@ import (
 
 // Trouble is one reason for which a table or a catalog is not healthy. Alerts, the webhook and warnings are made of these.
 type Trouble struct {
-	Catalog   string    `json:"catalog,omitzero"`
-	Table     string    `json:"table,omitzero" doc:"missing: the catalog cannot be listed"`
-	Condition Condition `json:"condition" enum:"attention,behind,degraded"`
+	Catalog    string    `json:"catalog,omitzero"`
+	Table      string    `json:"table,omitzero" doc:"missing: the catalog cannot be listed"`
+	Condition  Condition `json:"condition" enum:"attention,behind,degraded"`
+	Remembered bool      `json:"remembered,omitzero" doc:"it is known from the journal: the leader has not read the table, or it has no rule"`
 	reason.Reason
 
 	degree float64 // orders the tables that have the same code
-	listed bool
 }
 
 // Listed reports whether the list of the tables under a rule shows the trouble, too.
-func (t Trouble) Listed() bool { return t.listed }
+func (t Trouble) Listed() bool { return t.Table != "" && !t.Remembered }
 
 // Subject names the table or the catalog.
 func (t Trouble) Subject() string { return cmp.Or(t.Table, "catalog "+t.Catalog) }
@@ -34,7 +34,7 @@ func ReasonOf(err error) reason.Reason {
 	switch {
 	case lance.CodeOf(err) == lance.ManifestDamaged:
 		code = reason.TableDamaged
-	case lance.StoreDown(err):
+	case lance.StoreDown(err), lance.TimedOut(err):
 		code = reason.StoreUnreachable
 	case lance.AccessDenied(err):
 		code = reason.AccessDenied
@@ -53,7 +53,7 @@ func (ts *troubles) add(c Condition, why reason.Reason, degree float64) {
 		return
 	}
 	t := Trouble{Table: ts.table.Name, Condition: c, Reason: why.For(ts.table.Name), degree: degree}
-	t.listed = !ts.table.Polled.IsZero() || why == ts.table.Failed
+	t.Remembered = ts.table.Polled.IsZero() && why != ts.table.Failed
 	if !strings.Contains(t.Table, "://") {
 		t.Catalog, _, _ = strings.Cut(t.Table, "/")
 	}

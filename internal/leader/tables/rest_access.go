@@ -61,8 +61,8 @@ func checkRoot(c *catalog.Catalog) error {
 		return nil
 	}
 	return &lance.Error{
-		Code: lance.NotLocal, Reason: "the root " + c.Root + " is in no store that masters read",
-		Next: fmt.Sprintf("if it is a Lance REST namespace, run: lancemaster catalog update %s --option %s", c.Name, safetext.Quoted(catalog.OptionREST+"="+c.Root)),
+		Code: lance.NotLocal, Reason: "the root " + c.Root + " is in no store that masters read, and no REST namespace was listed there",
+		Next: fmt.Sprintf("if it is a Lance REST namespace, this lists it or says why not: lancemaster catalog update %s --option %s", c.Name, safetext.Quoted(catalog.OptionREST+"="+c.Root)),
 	}
 }
 

@@ -40,20 +40,6 @@ type discovery struct {
 	sweepAt time.Time
 }
 
-// listing is a folder in which tables are looked for.
-type listing struct {
-	at       time.Time
-	repeats  bool // it is the folder of a rule; others are listed once, after a change
-	busy     bool
-	complete bool  // the last time
-	requests int64 // that the last time took
-	skipped  []report.Skipped
-	failure  reason.Reason // of the last time
-
-	succeeded bool // at least once
-	outages   int  // times in a row that it failed without finding anything
-}
-
 // discover follows changed rules and catalogs, and starts the listings that are due.
 func (r *run) discover(now time.Time) (next time.Time) {
 	var p places
@@ -152,6 +138,9 @@ func (r *run) adopt(p places, now time.Time) {
 	}
 	if slices.Equal(p.rules, was.rules) && slices.Equal(p.catalogs, was.catalogs) {
 		return
+	}
+	if len(was.catalogs) > 0 && !slices.Equal(p.catalogs, was.catalogs) {
+		r.reloader.send()
 	}
 	standing := p.folders(p.rules)
 	for _, l := range r.listings {
@@ -264,30 +253,6 @@ func (r *run) list(folder job.Target, l *listing) {
 		}
 	}
 	r.discoverer.send()
-}
-
-// noteListing keeps how a listing has ended. One that an outage has cut short is cheap, so it is repeated soon. Once it
-// succeeds, the folder's tables need not wait out their own backoffs.
-func (r *run) noteListing(folder job.Target, l *listing, found int, err error) {
-	now := r.cfg.Now()
-	l.failure = reason.Reason{}
-	if err != nil {
-		l.failure = report.ReasonOf(err)
-	}
-	if err != nil && found == 0 && !r.cfg.OnDemand {
-		l.at = times.Earlier(l.at, now.Add(soonestPoll<<min(l.outages, 5)))
-		l.outages++
-		return
-	}
-	if l.outages > 0 {
-		for _, t := range r.tablesIn(folder.Locator, r.places) {
-			if t.unreachable {
-				r.pollBy(t, now)
-			}
-		}
-	}
-	l.succeeded = l.succeeded || err == nil
-	l.outages = 0
 }
 
 // add takes in the tables that are new or renamed, and drops those that are set aside. Those that were stale or maintained lately are read first, which keeps their lag

@@ -82,7 +82,7 @@ func (v *visit) reconcile() (*planner.Plan, error) {
 	if lance.CodeOf(err) == lance.ManifestDamaged {
 		return v.reconcileUnopened(err)
 	}
-	if lance.CodeOf(err) == lance.DatasetMissing && v.places.level >= 2 {
+	if lance.Deleted(err) && v.places.level >= 2 {
 		_ = v.run.noteGone(v.target.TableKey(), v.input.Record) // else the sweep does
 	}
 	if err != nil {

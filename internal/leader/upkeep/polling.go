@@ -198,7 +198,7 @@ func (t *table) retryPause() time.Duration {
 }
 
 func (r *run) pollFailed(t *table, v *visit, err error, now time.Time) {
-	if lance.CodeOf(err) != lance.DatasetMissing {
+	if !lance.Deleted(err) {
 		r.noteFailure(t, err)
 	} else {
 		if !t.absent {

@@ -49,7 +49,7 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 	columns := r.coverages()
 	pending := map[string]bool{}
 	for folder, l := range r.listings {
-		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || !l.complete
+		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete || l.failure.Code != "" && !l.empty
 		skipped = append(skipped, l.skipped...)
 		if l.failure.Code != "" {
 			skipped = append(skipped, report.Skipped{Table: catalog.TableName(r.places.catalogs, folder.Locator), Locator: folder.Locator, Reason: "not all tables could be found: " + l.failure.Detail})

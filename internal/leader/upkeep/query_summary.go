@@ -97,7 +97,7 @@ func (r *run) addUnknown(s *report.Summary, scope rule.Scope, now time.Time) {
 			continue
 		}
 		s.Incomplete = s.Incomplete || !l.succeeded && (l.failure.Code == "" || l.outages > 0)
-		why := l.failure
+		why := l.trouble(folder.Locator)
 		if scope != "" { // the error may name a table outside of the scope
 			why.Detail = ""
 		}
@@ -118,7 +118,15 @@ func whyHalted(halted string) reason.Reason {
 }
 
 // Troubles lists the worst tables and catalogs for each reason.
-func (s *Service) Troubles() []report.Trouble { return s.Summary().Troubles }
+func (s *Service) Troubles() []report.Trouble { return s.TroublesIn("") }
+
+// TroublesIn is Troubles for a caller who may see only some tables.
+func (s *Service) TroublesIn(scope rule.Scope) []report.Trouble {
+	if r := s.current(); r != nil {
+		return r.sum(scope).Troubles
+	}
+	return nil
+}
 
 // LowRecall lists the indexes whose recall is too low or that give wrong rows, the worst first.
 func (s *Service) LowRecall() (low []report.IndexRecall) {

@@ -2,9 +2,10 @@ package upkeep
 
 import (
 	"cmp"
-	"context"
 	"iter"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -12,7 +13,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
-	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -27,7 +27,7 @@ const rememberPage = 100
 type remembered struct {
 	store      string
 	seen       job.LastSeen
-	damage     string // that a verification has found
+	damage     string // that a job has found
 	symptom    string
 	staleSince time.Time
 	gone       bool // see job.PlannerStatus.GoneAt
@@ -63,20 +63,20 @@ func (r *run) remember(key job.TableKey, status *job.PlannerStatus) {
 		}
 		return
 	}
-	if job.TargetIn(r.places.catalogs, key.Locator).Store != key.Store { // its catalog points at another store now
+	target := job.TargetIn(r.places.catalogs, key.Locator)
+	if target.Store != key.Store { // its catalog points at another store now
 		return
 	}
 	put(&r.remembered, key.Locator, &remembered{
 		store: key.Store, seen: status.Seen, damage: damageOf(status), symptom: status.Integrity.Symptom,
 		staleSince: report.StaleSince(status, status.Seen.AppManaged), gone: status.GoneAt != 0,
+		missing: status.GoneAt > max(status.Integrity.Last.At, status.Integrity.Doubt.Since),
 	})
-}
-
-func damageOf(status *job.PlannerStatus) string {
-	if status == nil || status.Integrity.Last.Damage == nil {
-		return ""
+	for folder := key.Locator; folder != ""; folder = folder[:max(strings.LastIndexByte(folder, '/'), 0)] {
+		if l := r.listings[job.Target{Catalog: target.Catalog, Locator: folder}]; l != nil {
+			l.hadTables = true
+		}
 	}
-	return status.Integrity.Last.Damage.Text
 }
 
 // statusChanged keeps the entries current, and adds one for a table that was found damaged.
@@ -88,21 +88,18 @@ func (r *run) statusChanged(c job.TableChange) {
 	}
 }
 
-// keepRemembered loads the entries, and then notices when the tables among them that nobody polls are deleted.
+// keepRemembered loads the entries, again when a catalog may point at another store, and drops those that are not needed.
 func (r *run) keepRemembered() {
 	ticker := time.NewTicker(idle)
 	defer ticker.Stop()
-	for r.ctx.Err() == nil {
-		if err := r.loadRemembered(); err != nil && r.ctx.Err() == nil {
-			r.cfg.Logger.Warn("the statuses of tables could not be loaded; it is tried again", "error", err.Error())
-		}
-		for m, v := range r.damagedWithoutRule() {
-			_, err := paid(v, func(ctx context.Context) (*lance.Dataset, error) { return r.cfg.Tables.Examine(ctx, v.target) })
-			r.mu.Lock()
-			m.missing = lance.CodeOf(err) == lance.DatasetMissing || m.missing && lance.CodeOf(err) == lance.Unreadable
-			r.mu.Unlock()
-		}
+	for loaded := false; r.ctx.Err() == nil; {
+		loaded = loaded || r.loadRemembered()
+		r.loading.Store(!loaded)
+		r.dropRemembered()
+		r.lookForDamaged()
 		select {
+		case <-r.reloader:
+			loaded = false
 		case <-ticker.C:
 		case <-r.ctx.Done():
 		}
@@ -110,50 +107,38 @@ func (r *run) keepRemembered() {
 }
 
 // loadRemembered reads each page under the lock, so that no page overwrites a later change.
-func (r *run) loadRemembered() (err error) {
-	var after job.TableKey
-	for err == nil && r.loading.Load() {
-		var page []*job.TableRecord
+func (r *run) loadRemembered() bool {
+	for after := (job.TableKey{}); r.ctx.Err() == nil; {
 		r.mu.Lock()
-		page, err = r.cfg.State.TableRecordsAfter(after, rememberPage)
+		page, err := r.cfg.State.TableRecordsAfter(after, rememberPage)
 		for _, stored := range page {
 			after = job.TableKey{Store: stored.Store, Locator: stored.Locator}
 			r.remember(after, stored.Status)
 		}
 		r.mu.Unlock()
-		err = cmp.Or(err, r.ctx.Err())
-		r.loading.Store(err != nil || len(page) == rememberPage)
-	}
-	return err
-}
-
-// damagedWithoutRule returns a visit for some of these tables. It also drops the entries that are no longer needed.
-func (r *run) damagedWithoutRule() (visits map[*remembered]*visit) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for locator, m := range r.remembered {
-		target, rule := r.identify(locator, m)
-		switch {
-		case m.damage == "" && !r.awaits(locator, m, rule):
-			delete(r.remembered, locator)
-		case m.damage != "" && rule == nil && r.reaches(target, m) && len(visits) < mostUnwatched:
-			v := r.newVisit(r.ctx, r.places, target, nil)
-			v.run = r
-			put(&visits, m, v)
+		if err != nil && r.ctx.Err() == nil {
+			r.cfg.Logger.Warn("the statuses of tables could not be loaded; it is tried again", "error", err.Error())
+		}
+		if err != nil || len(page) < rememberPage {
+			return err == nil
 		}
 	}
-	return visits
+	return false
+}
+
+func (r *run) dropRemembered() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.remembered, func(locator string, m *remembered) bool {
+		_, rule := r.identify(locator, m)
+		return m.damage == "" && !r.awaits(locator, m, rule)
+	})
 }
 
 func (r *run) identify(locator string, m *remembered) (job.Target, *rule.Rule) {
 	target := job.TargetIn(r.places.catalogs, locator)
 	target.Name = m.seen.Name
 	return target, job.RuleOf(r.places.rules, r.places.catalogs, target)
-}
-
-// reaches reports whether a job could still name the table, and so repair it.
-func (r *run) reaches(target job.Target, m *remembered) bool {
-	return target.Store == m.store && (target.Catalog != "" || r.places.settings.AnyAddress)
 }
 
 // awaits reports whether a table under a rule may still be found, or has been found and not yet read.
@@ -187,7 +172,8 @@ func (r *run) unread() iter.Seq[*report.Table] {
 				t.Outlook.Blocked = cmp.Or(m.damage, m.symptom)
 				t.Outlook.StaleSince = m.staleSince
 				t.Remembered = m.seen.Troubles
-			case t.Rule == nil && m.damage != "" && !m.missing && r.reaches(target, m):
+			case r.damagedAndUnpolled(target, m) && !m.missing:
+				t.Rule = nil
 				t.Outlook.Blocked = m.damage
 			default:
 				continue
@@ -197,16 +183,4 @@ func (r *run) unread() iter.Seq[*report.Table] {
 			}
 		}
 	}
-}
-
-// stillDamaged reports whether the status of a table under no rule has to stay, since it keeps an alert firing.
-func (r *run) stillDamaged(key job.TableKey) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	m := r.remembered[key.Locator]
-	if m == nil || m.store != key.Store || m.damage == "" || m.missing {
-		return false
-	}
-	target, rule := r.identify(key.Locator, m)
-	return rule == nil && r.reaches(target, m)
 }

@@ -114,3 +114,42 @@ func TestTheSeriesOfTroublesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
+	play(t, func(w *world) {
+		v := verifying(w)
+		w.fill(2)
+		w.registry = map[string]lance.Table{"s3://lake/t.lance": {Aside: "its versions are managed"}}
+		w.keep(rule.Rule{Tables: "lake/*"})
+		w.wait(time.Minute)
+		v.damage = []integrity.Finding{corruptData}
+		v.automatic = true
+		w.ask(job.Submission{Mutation: mutation.Compact})
+		w.expectTroubles(time.Minute, "lake/t TABLE_DAMAGED")
+		w.ask(job.Submission{Mutation: mutation.Repair, Integrity: integrity.Options{ReadShare: 1}})
+		w.expectTroubles(time.Minute)
+	})
+}
+
+func TestAMissingStoreIsNoDeletionAndAFutureFolderNoOutage(t *testing.T) {
+	play(t, func(w *world) {
+		w.wait(time.Second)
+		w.down = func(string) error { return &lance.Error{Code: lance.DatasetMissing} }
+		w.keep(rule.Rule{Tables: "lake/soon/*", Indexes: misfit})
+		w.expectTroubles(time.Hour)
+		w.down = nil
+		w.write("soon/t", 1000)
+		w.expectTroubles(time.Hour, "lake/soon/t COLUMN")
+
+		w.down = func(string) error { return &lance.Error{Code: lance.DatasetMissing, NoBucket: true} }
+		w.expectTroubles(day, "catalog lake UNREADABLE", "lake/soon/t COLUMN", "lake/soon/t UNREADABLE")
+		w.restart()
+		w.expectTroubles(time.Hour, "catalog lake UNREADABLE", "lake/soon/t COLUMN")
+
+		w.down = nil
+		clear(w.tables) // an empty mount point
+		w.expectTroubles(day, "catalog lake TABLES_VANISHED")
+		w.restart()
+		w.expectTroubles(time.Hour, "catalog lake TABLES_VANISHED")
+	})
+}

@@ -30,7 +30,7 @@ type run struct {
 	census   memo[census]
 	loading  atomic.Bool // the remembered tables
 
-	discoverer, scheduler signal
+	discoverer, scheduler, reloader signal
 
 	mu         sync.Mutex // comes before the state's lock
 	places     places
@@ -44,7 +44,7 @@ type run struct {
 
 func newRun(ctx context.Context, s *Service) *run {
 	r := &run{
-		Service: s, budget: rate.NewLimiter(1, atOnce), asked: newAsked(), discoverer: newSignal(), scheduler: newSignal(),
+		Service: s, budget: rate.NewLimiter(1, atOnce), asked: newAsked(), discoverer: newSignal(), scheduler: newSignal(), reloader: newSignal(),
 		tables: map[string]*table{}, catalogs: map[string]*catalogQueue{},
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)

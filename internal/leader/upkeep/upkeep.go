@@ -27,6 +27,7 @@ type State interface {
 
 // Tables reads tables, as package tables does.
 type Tables interface {
+	Find(ctx context.Context, table, in string) (tables.Found, error)
 	Examine(ctx context.Context, table job.Target) (*lance.Dataset, error)
 	Written(ctx context.Context, table job.Target, version int64, scheme lance.NamingScheme) (time.Time, error)
 	SegmentBytes(ctx context.Context, table job.Target, uuid string) (int64, error)
