@@ -71,11 +71,15 @@ func (r *Reader) cached(ctx context.Context, c *catalog.Catalog, fresh func(*res
 			r.fill(context.WithoutCancel(ctx), c, l, before)
 			r.rest.mu.Lock()
 			defer r.rest.mu.Unlock()
-			*cache = restCache{newest: l}
-			close(l.done)
+			cache.finish(l)
 		}(cache.running, newest)
 	}
 	return newest, cache.running
+}
+
+func (c *restCache) finish(l *restListing) {
+	*c = restCache{newest: l}
+	close(l.done)
 }
 
 // await returns a listing that is fresh enough. One that begins after the call must be.
