@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -176,8 +177,11 @@ func TestJobs(t *testing.T) {
 	last.AdmittedDatasetVersion = 4
 	workertest.WantStatus(t, w, last, shared.TStatusCode_OK)
 	await.Until(t, workertest.Bound, "the job at work", func() bool {
-		jobs := w.Status().Jobs
-		return len(jobs) == 0 || jobs[0].Stage != "waiting"
+		begun := func(at *backend.TLanceIndexJobProgress) bool {
+			return at.InvocationID == "last" && at.Stage != "waiting"
+		}
+		ended := func(r *report.TLanceIndexJobReport) bool { return r.InvocationID == "last" }
+		return slices.ContainsFunc(w.Status().Jobs, begun) || slices.ContainsFunc(m.Results(), ended)
 	})
 	workertest.Stop(t, w)
 	wantResult(t, m, "last", shared.TLanceIndexResultCode_NATIVE_OK, "built Idx (BTREE) in ", false)
