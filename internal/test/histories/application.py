@@ -113,7 +113,8 @@ class Application:
         if "text" in columns:
             answers["text"] = fetch(table.search(WORDS[0], query_type="fts", fts_columns="text"), 1000)
         if "vector" in columns:
-            answers["vector"] = fetch(table.search([0.0] * DIMENSION, vector_column_name="vector"), NEIGHBOURS)
+            for name, limit in (("vector", NEIGHBOURS), ("every vector", 2 * len(answers["scan"]) + 1)):
+                answers[name] = fetch(table.search([0.0] * DIMENSION, vector_column_name="vector"), limit)
         return answers
 
 

@@ -52,6 +52,8 @@ def answers(table: Table) -> None:
         hits = as_rows(found["vector"])
         nearest = sorted(rows, key=lambda row: (row.distance, row not in hits))
         compare("wrong hits of a vector search", found["vector"], nearest[:NEIGHBOURS])
+        # Otherwise a fault in a far row would be blamed on the later step that removes nearer ones.
+        compare("wrong hits of a vector search", found["every vector"], rows)
 
 
 def tags(table: Table) -> None:
