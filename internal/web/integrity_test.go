@@ -39,7 +39,7 @@ func TestButtonsVerifyRepairAndUndoATableThatDoesNotOpen(t *testing.T) {
 	b.see("/jobs", 200, `class="state bad">damaged`)
 	b.see("/tables/lake/items", 200, `class="red">a manifest is empty`, `href="/jobs/1">see the repair`)
 
-	b.see("/jobs/1", 200, "I accept this plan: the changes of 1 unreadable commit are lost", "--from COPY")
+	b.see("/jobs/1", 200, "<dd>DAMAGED", "I accept this plan: the changes of 1 unreadable commit are lost", "--from COPY")
 	b.lacks("/do/undo", "no row is lost")
 	repair := b.form("/do/repair", "job")
 	b.send("/do/repair", repair, 400, "tick the box")
@@ -64,4 +64,14 @@ func TestButtonsVerifyRepairAndUndoATableThatDoesNotOpen(t *testing.T) {
 	b.send("/do/undo", undo, 400, "tick the box")
 	undo.Set("confirmed", "on")
 	b.send("/do/undo", undo, 200, "<h1>Job 3: undo", "the REPAIR of job 2")
+}
+
+func TestADamagedTableOffersOnlyAVerification(t *testing.T) {
+	root := t.TempDir()
+	if err := os.CopyFS(root+"/items.lance/_versions", os.DirFS("../../testdata/lance/indexed.lance/_versions")); err != nil {
+		t.Fatal(err)
+	}
+	b := openAt(t, job.RoleAdmin, root)
+	b.see("/tables/lake/items", 200, "missing", "<h2>Indexes", "/do/verify")
+	b.lacks("/do/create", "/do/optimize", "/do/check")
 }

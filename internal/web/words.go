@@ -58,6 +58,7 @@ func (s *site) words() template.FuncMap {
 		"protectCommand": text.ProtectCommand,
 
 		"verb":      verb,
+		"state":     text.State,
 		"badge":     badgeOf,
 		"task":      task,
 		"change":    text.Change,
