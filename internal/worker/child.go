@@ -196,11 +196,11 @@ func (c *child) killOrphans() {
 func (c *child) death() error {
 	need := ""
 	if c.need > c.limit {
-		need = fmt.Sprintf("; it needs about %d MB", c.need>>20)
+		need = fmt.Sprintf("; it needs about %d MiB", c.need>>20)
 	}
 	switch {
 	case c.starved.Load():
-		return fmt.Errorf("the job needed more memory than its limit of %d MB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
+		return fmt.Errorf("the job needed more memory than its limit of %d MiB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
 	case !c.state.Exited():
 		return fmt.Errorf("the job's process was killed (%s); most often the machine has too little memory then%s", c.state, need)
 	}

@@ -25,7 +25,7 @@ func TestMemoryIsLimited(t *testing.T) {
 	for range c.events {
 	}
 	<-c.gone
-	if err := c.death(); !strings.Contains(err.Error(), "more memory than its limit of 20 MB") {
+	if err := c.death(); !strings.Contains(err.Error(), "more memory than its limit of 20 MiB") {
 		t.Error(err)
 	}
 	if err := folder.remove(); err != nil {
@@ -40,7 +40,7 @@ func TestWhatABuildNeedsIsSaid(t *testing.T) {
 	c.events <- event{Event: "memory", Need: 900 << 20}
 	close(c.events)
 	(&task{dispatch: &backend.TLanceIndexJobDispatch{}, life: t.Context()}).follow(c)
-	for limit, want := range map[int64]string{512: "its limit of 512 MB; it needs about 900 MB: raise --job-memory", 1000: "its limit of 1000 MB: raise --job-memory"} {
+	for limit, want := range map[int64]string{512: "its limit of 512 MiB; it needs about 900 MiB: raise --job-memory", 1000: "its limit of 1000 MiB: raise --job-memory"} {
 		c.limit = limit << 20
 		if err := c.death(); !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -46,7 +46,7 @@ func TestMemoryIsLimitedWithoutACgroup(t *testing.T) {
 		life, cancel := context.WithTimeout(t.Context(), workertest.Bound)
 		r := w.perform(&task{dispatch: &backend.TLanceIndexJobDispatch{MutationType: kind}, life: life})
 		cancel()
-		if !strings.Contains(r.GetSanitizedMessage(), "more memory than its limit of 80 MB") || r.GetMemoryBytes() != 80<<20 {
+		if !strings.Contains(r.GetSanitizedMessage(), "more memory than its limit of 80 MiB") || r.GetMemoryBytes() != 80<<20 {
 			t.Errorf("%s reported %q with %d bytes", kind, r.GetSanitizedMessage(), r.GetMemoryBytes())
 		}
 	}

@@ -72,7 +72,7 @@ func (n *needs) unmet(w *job.WorkerInfo, nullable, alone bool) string {
 	case w == nil:
 		return n.unmetPlain(nullable, alone)
 	case atMost(w, n.memory):
-		return fmt.Sprintf("has too little memory: the job needs more than %d MB", n.memory>>20)
+		return fmt.Sprintf("has too little memory: the job needs more than %d MiB", n.memory>>20)
 	case n.local && !w.LocalFiles:
 		return unseen
 	case n.writes && !mayWrite(w):

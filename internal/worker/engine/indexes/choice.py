@@ -169,7 +169,7 @@ class Chooser:
         room = min(self.memory(wanted), cached)
         need = math.ceil(max(budget.LIBRARIES + room, 2 * budget.current().memory) / budget.MB)
         why = (
-            f"no index that can be built in {budget.current().memory // budget.MB} MB reaches a recall of "
+            f"no index that can be built in {budget.current().memory // budget.MB} MiB reaches a recall of "
             f"{self.bar.target:g}{' under filters' * self.bar.binds_filters}, so none was built"
         )
         cure = f"raise --job-memory to {need}"

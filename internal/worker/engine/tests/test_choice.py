@@ -90,7 +90,7 @@ def test_nothing_is_built_if_nothing_that_fits_reaches_the_target(crowded, monke
     if not promising:
         monkeypatch.setattr(choice.Chooser, "promising", lambda *_: False)
     with pytest.raises(
-        LackOfMemory, match=r"in 400 MB .* with 0.90; raise --job-memory to \d+, or ask for --recall 0.88"
+        LackOfMemory, match=r"in 400 MiB .* with 0.90; raise --job-memory to \d+, or ask for --recall 0.88"
     ):
         next(crowded(0.9).recipes())
 
