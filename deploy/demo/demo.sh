@@ -44,7 +44,7 @@ wrapped run index check local/items vec_idx
 run job list
 
 say "What was gained"
-wrapped run status
+wrapped run status -o wide
 stop up
 
 say "A stub in place of the worker refuses every job, and the table stays as it was"

@@ -30,6 +30,7 @@ type Status struct {
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
 	MoreFailed int         `json:"more_failed,omitzero"`
+	Losses     []Job       `json:"lossy_repairs,omitzero" doc:"repairs that lost rows or commits, and were not undone; the 10 newest in the job list"`
 	Running    []Job       `json:"running" doc:"the 10 oldest"`
 	RunningAll int         `json:"running_jobs"`
 	Waiting    int         `json:"waiting_jobs"`
@@ -46,6 +47,16 @@ type FailedJob struct {
 
 // Fine reports whether nothing needs a person.
 func (s Status) Fine() bool { return len(s.Warnings)+len(s.Attention)+len(s.Gaps)+len(s.Failed) == 0 }
+
+// WithoutWorkers takes out what follows only from the lack of a worker, for a journal that is read between two runs.
+func (s *Status) WithoutWorkers() {
+	if s.Summary.Halted == report.NoWorker {
+		s.Summary.Halted = ""
+	}
+	s.Warnings = slices.DeleteFunc(s.Warnings, func(w members.Warning) bool {
+		return slices.Contains([]members.WarningCode{WarnNoBackend, WarnBackend, WarnPending, WarnUnconfirmed}, w.Code) || w.Code == WarnUpkeep && s.Summary.Halted == ""
+	})
+}
 
 // Worst returns the tables of the status that have a condition.
 func (s Status) Worst(c report.Condition) []report.TableHealth {
@@ -99,12 +110,15 @@ func (s *Server) addWork(out *Status, sees func(job.Target) bool) {
 	}
 }
 
-// addFailed looks through the newest jobs that have ended.
+// addFailed looks through the newest jobs that have ended, for failures and losses.
 func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
 	page, err := s.cfg.State.List(job.Query{
 		States: []job.State{job.StateCommitted, job.StateNotCommitted, job.StateUnknown}, Limit: job.MaxPageLimit, Visible: sees,
 	})
 	since := times.MillisOf(s.cfg.Now().Add(-FailedWithin))
+	for _, r := range lossyRepairs(page.Jobs) {
+		out.Losses = append(out.Losses, s.view(r))
+	}
 	out.Failed = []FailedJob{}
 	for _, f := range unresolvedFailures(page.Jobs) {
 		switch {
@@ -116,6 +130,21 @@ func (s *Server) addFailed(out *Status, sees func(job.Target) bool) error {
 		}
 	}
 	return err
+}
+
+// lossyRepairs returns those among ended jobs, the newest first, that no later one has undone.
+func lossyRepairs(ended []*job.Record) (repairs []*job.Record) {
+	undone := map[job.ID]bool{}
+	for _, r := range ended {
+		switch {
+		case undone[r.ID]:
+		case r.Spec.Mutation == mutation.Undo && r.WentWell():
+			undone[r.Spec.Undoes.Job] = true
+		case r.Report().HasLost() && len(repairs) < statusRows:
+			repairs = append(repairs, r)
+		}
+	}
+	return repairs
 }
 
 // unresolvedFailures returns the failures among ended jobs, the newest first, after which the same task has not gone well.

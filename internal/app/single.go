@@ -37,6 +37,8 @@ type SingleOptions struct {
 	OnDemand bool
 	// OfTables says that DataDir is the journal of Tables, though it is not in that folder.
 	OfTables bool
+	// Stays keeps the journal from taking Tables for its folder merely because that one is gone.
+	Stays bool
 	// Muted turns the webhook off for good, in a copy of a journal.
 	Muted bool
 	// Private lets no other process call it.

@@ -28,7 +28,7 @@ func (s *Single) served(o SingleOptions) (string, error) {
 	data, _ := filepath.Abs(o.DataDir)
 	old, onDisk := uri.LocalPath(root)
 	switch {
-	case filepath.Dir(data) == o.Tables, o.OfTables, onDisk && !exists(old):
+	case filepath.Dir(data) == o.Tables, o.OfTables, onDisk && !exists(old) && !o.Stays:
 		return o.Tables, nil
 	case uri.Within(asked, root):
 		return root, nil

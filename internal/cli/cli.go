@@ -70,9 +70,7 @@ func (a *cli) run(ctx context.Context, args []string) int {
 const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and right, by itself. It builds each index to the recall
 that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
 
-"up" does that for a folder of tables until you stop it. "run" does what is due and exits, for cron or CI. "verify" and
-"repair" find and repair damaged tables, and "reclaim" frees disk space. For more machines, "serve" runs a master and
-"worker" a worker. The other commands call a master, and any master will do.
+Commands that take a folder need no master. The others call one, such as that of "up". Each command has a --help.
 
 Output is a table that fits the terminal; -o wide has more columns and cuts nothing; -o json is for
 programs. An error goes to stderr as "lancemaster: CODE: message", and below it "next: what to do".
@@ -80,40 +78,14 @@ programs. An error goes to stderr as "lancemaster: CODE: message", and below it 
 Exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also use
 3 not committed, 4 unknown, 5 timed out, 6 damage or wrong rows; their help says so.`
 
-// tasks group the commands in the help. One that is in none is listed last.
-var tasks = []struct {
-	title    string
-	commands []string
-}{
-	{"Get started", []string{"up", "run", "status", "scan", "reclaim"}},
-	{"Build indexes and maintain tables", []string{"index", "table"}},
-	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply"}},
-	{"Find and repair damage", []string{"verify", "repair", "undo"}},
-	{"Follow jobs and find problems", []string{"job", "doctor", "health"}},
-	{"Run a cluster", []string{"serve", "worker", "catalog", "cluster", "settings", "config", "snapshot", "backend"}},
-	{"Control access", []string{"tls", "token"}},
-}
-
-func groupByTask(root *cobra.Command) {
-	for _, task := range tasks {
-		root.AddGroup(&cobra.Group{ID: task.title, Title: task.title + ":"})
-		for _, cmd := range root.Commands() {
-			if slices.Contains(task.commands, cmd.Name()) {
-				cmd.GroupID = task.title
-			}
-		}
-	}
-}
-
 func (a *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lancemaster",
 		Short: "Keep searches on Lance and LanceDB tables fast and right, automatically",
 		Long:  rootLong,
-		Example: `  lancemaster up ~/tables
-  lancemaster index create local/items vector --wait
-  lancemaster keep 'local/**' --index vector
-  lancemaster status`,
+		Example: `  lancemaster run ~/tables --index vector
+  lancemaster status ~/tables
+  lancemaster up ~/tables`,
 		Version:                    versionText(),
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -142,28 +114,12 @@ func (a *cli) root() *cobra.Command {
 		return unknownCommand(cmd, args[0])
 	}
 	root.AddCommand(a.commands()...)
-	groupByTask(root)
+	root.SetHelpFunc(a.help)
 	root.SetHelpCommand(a.helpCmd())
 	root.InitDefaultHelpCmd()
 	a.line.Attach(root, a.program())
 	anySpelling(root)
 	return root
-}
-
-// helpCmd is cobra's own, but for a topic that does not exist being an error.
-func (a *cli) helpCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:   "help [COMMAND]...",
-		Short: "Show the help of a command",
-		Long:  "Show the help of a command, as --help does.\n\n" + exitPlain,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			found, rest, err := cmd.Root().Find(args)
-			if err != nil || len(rest) > 0 {
-				return unknownCommand(found, args[len(args)-max(len(rest), 1)])
-			}
-			return found.Help()
-		},
-	}
 }
 
 // explained completes a command's help.
@@ -257,6 +213,9 @@ func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
 		return usagef("the variable %s is not known; did you mean %s? Rename or unset it", name, meant).of(cmd)
 	}
 	a.warnOfIgnoredVariables(cmd)
+	if err := a.expandPathFlags(cmd); err != nil {
+		return err
+	}
 	return a.line.Check(cmd, args)
 }
 

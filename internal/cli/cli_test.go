@@ -51,7 +51,7 @@ func TestHelp(t *testing.T) {
 		if status != exitOK || errs != "" {
 			t.Fatalf("%s --help exits with %d: %s", name, status, errs)
 		}
-		want := []string{cmd.Long, "Usage:", "Exit status: 0 ", "1 ", "2 wrong usage"}
+		want := append(strings.Split(cmd.Long, "\n\n"), "Usage:", "Exit status: 0 ", "1 ", "2 wrong usage")
 		if cmd.Name() != "help" {
 			want = append(want, "Examples:", "lancemaster "+name)
 		}

@@ -261,7 +261,7 @@ func (d *deadSpace) text(out *page) {
 	fmt.Fprintln(out, "\n"+heading)
 	shown := few(out, d.Tables)
 	for _, t := range shown {
-		out.item("%s: %s of %s: %s", t.Table, text.Bytes(t.Dead()), text.Bytes(t.Stored), t.holders(t.Dead()))
+		out.item("%s", t.line())
 	}
 	if more := len(d.Tables) - len(shown) + d.Unexamined; more > 0 {
 		out.item("and %s more", text.Counted(more, "table"))
@@ -275,13 +275,18 @@ func (d *deadSpace) text(out *page) {
 	}
 }
 
-// holders says what keeps the dead bytes, the largest first. It leaves out what is under 2 % of a total.
-func (t deadTable) holders(total int64) string {
-	type holder struct {
-		bytes int64
-		what  string
-	}
-	all := []holder{
+func (t deadTable) line() string {
+	return fmt.Sprintf("%s: %s of %s: %s", t.Table, text.Bytes(t.Dead()), text.Bytes(t.Stored), t.holders(t.Dead()))
+}
+
+type deadPart struct {
+	bytes int64
+	what  string
+}
+
+// byHolder divides the dead bytes by what keeps them, the largest part first.
+func (t deadTable) byHolder() []deadPart {
+	all := []deadPart{
 		{t.Tags, "for tags"},
 		{t.Branches, "for branches"},
 		{t.Clones, "for clones"},
@@ -293,9 +298,14 @@ func (t deadTable) holders(total int64) string {
 		{t.RecentOrphans, "in uncommitted files of a write that may be in flight"},
 		{t.DeletedRows, "in deleted rows"},
 	}
-	slices.SortStableFunc(all, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortStableFunc(all, func(a, b deadPart) int { return cmp.Compare(b.bytes, a.bytes) })
+	return all
+}
+
+// holders says what keeps the dead bytes. It leaves out what is under 2 % of a total.
+func (t deadTable) holders(total int64) string {
 	var list []string
-	for _, h := range all {
+	for _, h := range t.byHolder() {
 		if h.bytes > 0 && 50*h.bytes >= total {
 			list = append(list, text.Bytes(h.bytes)+" "+h.what)
 		}

@@ -51,7 +51,7 @@ func (a *cli) devCmd() *cobra.Command {
 }
 
 func (a *cli) dev(ctx context.Context, o up, at devAddresses) error {
-	log, _, err := a.logger(o)
+	log, _, err := a.logger(o, false)
 	if err != nil {
 		return err
 	}

@@ -106,5 +106,5 @@ func (a *cli) say(message, next string) {
 
 // note writes a line on stderr.
 func (a *cli) note(format string, args ...any) {
-	fmt.Fprintln(a.Err, clean(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(a.Err, wrapped(clean(fmt.Sprintf(format, args...)), widthOf(a.Err)))
 }

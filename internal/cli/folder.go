@@ -15,9 +15,7 @@ type folder string
 
 // folderArg reads DIR or URI. A folder on a disk must exist.
 func (a *cli) folderArg(arg string) (folder, error) {
-	if rest, home := strings.CutPrefix(arg, "~/"); home { // cron and systemd do not always expand it
-		arg = filepath.Join(a.getenv("HOME", "~"), rest)
-	}
+	arg = a.expandHome(arg)
 	if arg == "" { // a script's unset variable
 		return "", usagef("the folder is empty; name the one with your tables")
 	}

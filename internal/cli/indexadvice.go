@@ -117,21 +117,9 @@ func (r *runner) nextRuns() (commands, inFile []string) {
 	return commands, inFile
 }
 
-// indexAdviceText names the columns that should get another index, and the way to it.
-func (r *runner) indexAdviceText(out *page) {
-	advisedColumnsText(out, r.result.IndexAdvice, r.result.Prose)
-	commands, inFile := r.nextRuns()
-	for _, command := range few(out, commands) {
-		out.item("next: %s", command)
-	}
-	for _, change := range few(out, inFile) {
-		out.item("next: change %s", change)
-	}
-}
-
 // planAdviceText gives no whole command. A preview stores no rule, so that would lack the protections in its flags.
 func planAdviceText(out *page, p report.Plan) {
-	advisedColumnsText(out, p.IndexAdvice, nil)
+	advisedColumnsText(out, p.IndexAdvice)
 	var rules []string
 	for _, c := range advised(p.IndexAdvice) {
 		if !slices.Contains(rules, c.Rule) {
@@ -145,22 +133,25 @@ func planAdviceText(out *page, p report.Plan) {
 	}
 }
 
-func advisedColumnsText(out *page, a report.IndexAdvice, prose []proseColumn) {
-	if len(a.Unindexed)+len(prose) == 0 {
-		return
-	}
-	fmt.Fprintln(out, "\nWould gain from an index")
-	for _, c := range advised(a) {
-		tables := c.Tables[0]
-		if c.Count > 1 {
-			tables += " and " + text.Counted(c.Count-1, "other table")
+func advisedColumnsText(out *page, a report.IndexAdvice) {
+	for i, line := range advisedColumns(a, nil) {
+		if i == 0 {
+			fmt.Fprintln(out, "\nWould gain from an index")
 		}
-		out.item("%s: column %s has %s vectors and no index, so each search reads them all", tables, c.Column, text.Grouped(c.Vectors))
+		out.item("%s", line)
 	}
-	for _, p := range few(out, prose) {
-		out.item("%s: column %s holds long texts, and its index finds only whole values; to search for words, it needs a full-text index", p.Table, p.Column)
+}
+
+// advisedColumns has a line for each column that should get another index.
+func advisedColumns(a report.IndexAdvice, prose []proseColumn) (lines []string) {
+	for _, c := range advised(a) {
+		lines = append(lines, fmt.Sprintf("%s: column %s has %s vectors and no index", andOthers(c.Tables[0], c.Count), c.Column, text.Grouped(c.Vectors)))
 	}
-	if more := len(a.Unindexed) - len(advised(a)) + len(prose) - len(few(out, prose)); more > 0 {
-		out.item("and %d more; see them with -o json", more)
+	for _, p := range prose[:min(len(prose), mostAdvised)] {
+		lines = append(lines, fmt.Sprintf("%s: column %s needs a full-text index to find words", p.Table, p.Column))
 	}
+	if more := len(a.Unindexed) + len(prose) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more, which -o json shows", more))
+	}
+	return lines
 }

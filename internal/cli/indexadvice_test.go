@@ -77,7 +77,7 @@ func TestAdviceForManyTablesIsShort(t *testing.T) {
 	}
 	advice.GroupUnindexed()
 	out := &page{}
-	advisedColumnsText(out, advice, nil)
+	advisedColumnsText(out, advice)
 	said := out.text.String()
 	if strings.Count(said, "\n") > mostAdvised+3 || !strings.Contains(said, "local/t499 and 499 other tables: column vector has 10,124,750 vectors") {
 		t.Errorf("it says:%s", said)

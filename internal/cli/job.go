@@ -43,8 +43,9 @@ committed stay.`,
 }
 
 func (a *cli) jobListCmd() *cobra.Command {
+	s := a.lookBack()
 	cmd := a.leaf(&cobra.Command{
-		Use:   "list",
+		Use:   "list [DIR|URI]",
 		Short: "List jobs, with how long each took and what happened",
 		Long: `List jobs: those that need an operator first, then the unfinished ones, then the newest. TOOK is the time that workers
 spent on a job. NOTHING_TO_DO is a NOT_COMMITTED job that found no work, and DONE a COMMITTED check, which changes
@@ -52,20 +53,24 @@ nothing. DAMAGED is a COMMITTED verify that found damage. -o wide adds why each 
 the protocol.
 
 A job is listed when it meets all the conditions given. --state failed lists the jobs that ended without success and
-were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, or how long ago, like 24h.`,
-		Example: `  lancemaster job list
+were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, or how long ago, like 24h.
+
+` + lookBackHelp,
+		Example: `  lancemaster job list ~/tables
   lancemaster job list --state failed --search items
   lancemaster job list --since 24h -o json`,
-	}, func(ctx context.Context, cmd *cobra.Command, _ []string) error {
-		query, err := a.jobQuery(cmd)
-		if err != nil {
-			return err
-		}
-		return show(a, func(c *client.Client) (api.Jobs, error) {
-			return a.line.ListJobs(query,
-				func(q url.Values) (api.Jobs, error) { return fullPage(ctx, c, q) },
-				func(q url.Values) (api.Jobs, error) { return listJobs(ctx, c, q) })
-		}, jobTable)
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		return s.read(ctx, args, func(ctx context.Context) error {
+			query, err := a.jobQuery(cmd)
+			if err != nil {
+				return err
+			}
+			return show(a, func(c *client.Client) (api.Jobs, error) {
+				return a.line.ListJobs(query,
+					func(q url.Values) (api.Jobs, error) { return fullPage(ctx, c, q) },
+					func(q url.Values) (api.Jobs, error) { return listJobs(ctx, c, q) })
+			}, jobTable)
+		})
 	})
 	f := cmd.Flags()
 	f.StringSlice("state", nil, "pending, running, committed, not_committed, unknown or failed; or several")
@@ -80,7 +85,7 @@ were not cancelled. --since and --until take a time like 2026-03-01T12:00:00Z, o
 	f.String("until", "", "only those submitted before this time")
 	f.Int("limit", 100, "jobs at most, 1 to 1000")
 	a.complete(cmd, "state", "PENDING", "RUNNING", "COMMITTED", "NOT_COMMITTED", "UNKNOWN", "failed")
-	return a.staleRead(cmd)
+	return a.staleRead(s.addDataFlag(cmd))
 }
 
 // jobQuery turns the flags given into the parameters of the API, which have their names.
@@ -90,7 +95,7 @@ func (a *cli) jobQuery(cmd *cobra.Command) (url.Values, error) {
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		given := f.Value.String()
 		switch {
-		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale" || compat.IsOldFlag(f):
+		case err != nil || !f.Changed && f.Name != "limit" || f.Name == "stale" || f.Name == "data" || compat.IsOldFlag(f):
 			return
 		case given == "" || given == "[]": // as by a script's variable that is not set
 			err = usagef("--%s is empty; give it a value or leave it out", f.Name)

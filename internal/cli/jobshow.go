@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,15 +13,18 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
 func (a *cli) jobShowCmd() *cobra.Command {
-	return a.staleRead(a.leaf(&cobra.Command{
-		Use:        "show JOB",
+	s := a.lookBack()
+	return a.staleRead(s.addDataFlag(a.leaf(&cobra.Command{
+		Use:        "show JOB [DIR|URI]",
 		SuggestFor: []string{"get", "describe", "inspect", "status"},
 		Short:      "Show a job: what happened, how long it took, and why it was ordered",
-		Long:       "Show a job: what happened, how long it took, and why it was ordered. -o wide adds the details of the protocol.",
+		Long:       "Show a job: what happened, how long it took, and why it was ordered. -o wide adds the details of the protocol.\n\n" + lookBackHelp,
 		Example: `  lancemaster job show 7
   lancemaster job show 7 -o json`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -27,8 +32,30 @@ func (a *cli) jobShowCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return show(a, func(c *client.Client) (api.Job, error) { return c.Job(ctx, id) }, jobCard)
-	}))
+		return s.read(ctx, args[1:], func(ctx context.Context) error {
+			return show(a, func(c *client.Client) (api.Job, error) { return s.job(ctx, c, id) }, s.jobCard)
+		})
+	})))
+}
+
+func (s *folderSession) job(ctx context.Context, c *client.Client, id job.ID) (api.Job, error) {
+	j, err := c.Job(ctx, id)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeNotFound && s.findsByFolder() {
+		p.Next = "a later job of its kind may have replaced it in the list: lancemaster job list " + safetext.Quoted(s.folder.String()) + s.sameMaster()
+	}
+	return j, err
+}
+
+// jobCard shows a job with commands that find the same journal.
+func (s *folderSession) jobCard(out *page, j api.Job) {
+	jobCard(out, j)
+	card := s.byPath(notice{message: out.text.String()}, text.TableName(j.Target), j.Target.Locator).message
+	if s.findsByFolder() {
+		card = strings.ReplaceAll(card, fmt.Sprintf("lancemaster undo %d\n", j.ID), s.undoCommand(j.ID)+"\n")
+	}
+	out.text.Reset()
+	out.text.WriteString(card)
+	s.masterHint(out)
 }
 
 func jobCard(out *page, j api.Job) {

@@ -97,11 +97,11 @@ func (a *cli) done(value any, format string, args ...any) error {
 	return a.print(value, func(out *page) { out.printf(format+"\n", args...) })
 }
 
-// finish trims the lines, and colours states.
+// finish trims and wraps the lines, and colours states.
 func (a *cli) finish(p *page) {
 	lines := strings.Split(p.text.String(), "\n")
 	for i, line := range lines {
-		lines[i] = strings.TrimRight(line, " ")
+		lines[i] = wrapped(strings.TrimRight(line, " "), p.width)
 	}
 	text := strings.Join(lines, "\n")
 	if a.colours() {
@@ -139,6 +139,7 @@ type table struct {
 	rows    [][]string
 	columns int
 	hasLast bool
+	wraps   bool // long rows are not cut
 }
 
 func newTable(out *page, names ...string) *table {
@@ -181,6 +182,10 @@ const leastText = 40
 // end writes the table. Where a terminal leaves its long texts too little room, each gets a line below its row.
 func (t *table) end() {
 	lines := aligned(t.rows, t.columns+1)
+	if t.wraps {
+		t.out.text.WriteString(strings.Join(lines, "\n") + "\n")
+		return
+	}
 	cut := slices.ContainsFunc(lines, func(line string) bool { return shortened(line, t.out.width) != line })
 	below := cut && t.hasLast && t.out.width-strings.LastIndex(lines[0], t.rows[0][t.columns]) < leastText
 	if below {

@@ -151,6 +151,7 @@ func planText(out *page, p planResult, follows, follow string) {
 	if len(shown) > 0 {
 		fmt.Fprintln(out)
 		t := newTable(out, "TABLE", "WORK")
+		t.wraps = true
 		for _, w := range shown {
 			text := w.Text
 			if w.Waits != "" {

@@ -28,8 +28,8 @@ func ruleFileHelp() string {
       lag: 30m
     - tables: lake/items
       indexes:
-        - {column: vector, recall: 0.97, filters: [tenant], max_size: 2GiB, set: {metric: cosine}}
-        - {column: title, type: inverted, name: titles}
+        - {column: vector, recall: 0.97, filters: [tenant], max_size: 2GiB, metric: cosine}
+        - {column: title, type: inverted, name: titles, set: {stem: false}}
         - category
 `
 	for _, f := range rule.Fields() {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -37,6 +38,12 @@ func (a *cli) readRules(path string) ([]rule.Rule, error) {
 	return rules, nil
 }
 
+// fileRule is a rule that may give all of its vector indexes a goal, as flags do.
+type fileRule struct {
+	rule.Rule
+	rule.IndexGoal
+}
+
 // rulesOf reads all documents of a file.
 func rulesOf(data []byte) (rules []rule.Rule, err error) {
 	file, err := yamlfile.Read(data)
@@ -45,14 +52,21 @@ func rulesOf(data []byte) (rules []rule.Rule, err error) {
 	}
 	for _, node := range file.Documents {
 		top := node.Content[0]
-		var document api.Rules
+		var document struct {
+			Rules []fileRule `json:"rules"`
+		}
 		if err := lenient.Decode(top, &document); err != nil {
 			return nil, file.Explain(err)
 		}
 		if document.Rules == nil && top.ShortTag() != "!!null" { // else only comments, or a separator at the end
 			return nil, &yamlfile.Error{Line: top.Line, Message: `each document of a file of rules has to begin with "rules:" and a list`}
 		}
-		rules = append(rules, document.Rules...)
+		for _, r := range document.Rules {
+			if refusal := r.SetDefaults(&r.Rule); refusal != nil {
+				return nil, fmt.Errorf("%s; %s", refusal.Message, refusal.Next)
+			}
+			rules = append(rules, r.Rule)
+		}
 	}
 	return rules, api.RespellRules(rules)
 }

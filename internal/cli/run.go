@@ -29,22 +29,20 @@ func (a *cli) runCmd() *cobra.Command {
 	var ruleFlagNames []string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "run DIR|URI",
-		Short: "Do what the tables in a folder need now, say what was gained, and exit",
-		Long: `Do what the tables in a folder need now, say what was gained, and exit: for cron, Airflow and CI. It builds the indexes
-that you ask for, indexes new rows, compacts, and removes versions older than 7 days, from a day after its first run on.
-It names the vector columns that would gain from an index, with the command that builds it.
+		Short: "Do what the tables in a folder need now, and exit",
+		Long: `Do what the tables in a folder need now, and exit. It builds the indexes that you ask for, indexes new rows, compacts,
+and removes versions older than 7 days, from a day after its first run on.
 
-The flags are those of lancemaster keep. They make or change the rule for all tables in the folder, or for --tables.
-Rules stay in the journal, so a later run without flags follows them. Here --never adds to what a rule forbids, and
---never '' ends that. The catalog is called local.
+The flags make or change a rule, which later runs follow. --never adds to what it forbids, and --never '' ends that.
+If a master serves the folder, that one does the work. A second run waits for the first.
 
-If a master serves the folder, that one does the work: lancemaster up, or the one at --addr. Otherwise a master and a
-worker run inside this command. A second run waits for the first.
+Each job gets a line with its number, by which lancemaster undo takes back a build or a repair. Advice comes once, and
+-o wide adds the details. To look back, use: lancemaster status DIR
 
 Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs attention, 5 timed out.`,
 		Example: `  lancemaster run ~/tables --index vector
   lancemaster run ~/tables --dry-run
-  lancemaster run s3://lake/db --rules rules.yaml --timeout 50m`,
+  lancemaster run s3://lake/db --rules rules.yaml --timeout 50m --quiet`,
 	}, func(ctx context.Context, cmd *cobra.Command, args []string) (err error) {
 		o.flagged = slices.ContainsFunc(ruleFlagNames, cmd.Flags().Changed)
 		if err := s.checkFlags(); err != nil {
@@ -77,6 +75,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs at
 	f.StringArrayVar(&o.forget, "forget", nil, "remove the rule for these tables, and do nothing else")
 	f.StringVarP(&o.file, "rules", "f", "", "a file of rules, as for lancemaster apply")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
+	f.BoolVarP(&s.quiet, "quiet", "q", false, "print only what needs a person, and each warning once")
 	s.addFlags(cmd, "the time limit; the next run goes on where this one stopped")
 	f.DurationVar(&s.limit, "time-limit", runLimit, "the same as --timeout")
 	_ = f.MarkHidden("time-limit") // it is there
@@ -96,11 +95,12 @@ type runner struct {
 	allTables string      // the pattern of the folder
 	first     bool        // no rule was about the folder before
 	result    runResult
+	shown     noticeLog
 }
 
 func (r *runner) work(ctx context.Context) error {
 	r.result.Master = r.address
-	if r.own == nil {
+	if r.own == nil && !r.quiet {
 		r.note("the master at %s serves these tables, and does the work", r.result.Master)
 	}
 	if len(r.forget) > 0 {

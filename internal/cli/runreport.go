@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -82,7 +80,7 @@ func (r *runner) catchUp(ctx context.Context) error {
 		case !b.Work || b.Halted == "":
 			moving = r.now()
 		}
-		if bars.bars { // a log has a line for each job, which is enough
+		if bars.bars && !r.quiet { // a log has a line for each job, which is enough
 			bars.update(b.OpenJobs...)
 		}
 		select {
@@ -108,36 +106,9 @@ func (r *runner) take(b api.Backlog) error {
 			res.known[j.ID], res.Jobs = true, append(res.Jobs, j)
 			res.tally.Add(&j.Record)
 			res.noteWarnings(j)
-			if blames(j) {
-				fmt.Fprintf(out, "%s: job %d, %s, failed: %s\n", text.TableName(j.Target), j.ID, strings.ToLower(j.Spec.Mutation.String()), text.Happened(j))
-			} else {
-				fmt.Fprintf(out, "%s: %s (%s)\n", text.TableName(j.Target), text.Happened(j), text.Duration(text.Took(j, out.now)))
-			}
-			caveatsText(out, j)
-			r.repairText(out, j)
+			r.jobText(out, j)
 		}
 	})
-}
-
-// repairText says what a repair has cost, since nobody was asked, or what one would cost that is left to a person.
-func (r *runner) repairText(out *page, j api.Job) {
-	found := j.Report()
-	if found.Repairable() && found.Plan.Lossy() {
-		repairs := slices.ContainsFunc(r.result.Rules, func(rule rule.Rule) bool { return rule.Repair })
-		if !repairs || !found.Plan.Automatic {
-			out.item("loss of a repair: %s", text.Loss(found.Plan.Loss))
-			out.item("backup: %s", text.BackupHint(found, j.Spec.Integrity))
-		}
-	}
-	if found == nil || !found.Repaired {
-		return
-	}
-	for _, line := range text.Integrity(found, j.Spec.Integrity) {
-		if slices.Contains([]string{"loss", "backup", "left over", "record"}, line.Name) {
-			out.item("%s: %s", line.Name, line.Value)
-		}
-	}
-	out.item("to take it back: %s", r.undoCommand(j.ID))
 }
 
 // blames reports whether a job makes the run fail. A compaction that lost against the application's own writes does not.
@@ -182,7 +153,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	r.adviseByPath(res.Attention)
 	res.Next, _ = r.nextRuns()
 	res.Gains, res.Seconds = res.tally.Gains(), r.now().Sub(r.began).Round(time.Millisecond).Seconds()
-	switch err := r.print(res, r.resultText); {
+	switch err := r.printResult(); {
 	case err != nil, cause != nil:
 		return cmp.Or(cause, err)
 	case res.Failed > 0, len(res.Attention) > 0:
@@ -193,13 +164,19 @@ func (r *runner) end(ctx context.Context, cause error) error {
 	return nil
 }
 
-// adviseByPath rewrites the advice to repair a table. Once the run's own master has stopped, only its path finds the table.
-func (r *runner) adviseByPath(tables []report.UnreadTable) {
-	if r.own == nil {
-		return
+func (r *runner) printResult() error {
+	r.shown = r.openNoticeLog()
+	err := r.print(&r.result, r.resultText)
+	if err == nil && r.result.Finished && r.output != "json" {
+		_ = r.shown.save() // the next run then repeats its notices
 	}
+	return err
+}
+
+// adviseByPath applies [folderSession.byPath] to the errors of tables.
+func (r *runner) adviseByPath(tables []report.UnreadTable) {
 	for i, t := range tables {
-		tables[i].Error = strings.ReplaceAll(t.Error, job.RepairCommand(t.Table), job.RepairCommand(folder(t.Locator).String())+r.sameMaster())
+		tables[i].Error = r.byPath(notice{message: t.Error}, t.Table, t.Locator).message
 	}
 }
 
@@ -217,128 +194,16 @@ func (r *runner) countUnruled(ctx context.Context) {
 	}
 }
 
-func (r *runner) resultText(out *page) {
-	res := &r.result
-	for _, j := range res.Open {
-		fmt.Fprintf(out, "%s: job %d is not finished: %s\n", text.TableName(j.Target), j.ID, text.Standing(j))
-		if res.Master == "" && j.Progress.Stage != "build_parts" {
-			out.item("this stage starts over; if the next run gets no further, raise --timeout")
-		}
-	}
-	if len(res.Jobs)+len(res.Open) > 0 {
-		fmt.Fprintln(out)
-	}
-	did := text.Counted(len(res.Jobs), "job")
-	switch {
-	case res.Failed > 0:
-		did += fmt.Sprintf(", of which %d failed", res.Failed)
-	case len(res.Jobs)+len(res.Later)+len(res.Attention) == 0 && res.Finished:
-		did = "nothing was due"
-	}
-	deferred := slices.DeleteFunc(slices.Clone(res.Later), func(w report.PlannedJob) bool { return w.Refused })
-	refused := slices.DeleteFunc(slices.Clone(res.Later), func(w report.PlannedJob) bool { return !w.Refused })
-	if len(deferred) > 0 && res.Finished {
-		did += ", some work deferred"
-	}
-	if len(res.Refused) > 0 {
-		did += ", some work refused"
-	}
-	if !res.Finished {
-		did += fmt.Sprintf(", %s not finished", text.Counted(res.Left, "table"))
-	}
-	fmt.Fprintf(out, "%s, %s, in %s.\n", text.Counted(res.Tables, "table"), did, text.Duration(r.now().Sub(r.began)))
-	if gains := text.Gains(res.Gains); len(gains) > 0 {
-		fmt.Fprintln(out, "\nGained")
-		gainsText(out, gains)
-	}
-	lossesText(out, res.Jobs)
-	metricsText(out, res.Jobs, res.Applications)
-	undoneText(out, "Deferred", deferred)
-	undoneText(out, "Refused", refused)
-	res.Space.text(out)
-	r.troubleText(out)
-	r.indexAdviceText(out)
-	if res.Advice != "" && slices.ContainsFunc(res.Jobs, changedTable) {
-		fmt.Fprintln(out)
-		for line := range strings.SplitSeq(res.Advice, "\n") {
-			fmt.Fprintln(out, line)
-		}
-	}
-}
-
-// lossesText repeats what the repairs have cost, since a summary of gains alone would hide it.
-func lossesText(out *page, jobs []api.Job) {
-	heading := "\nLost in repairs\n"
-	for _, j := range jobs {
-		if found := j.Report(); found != nil && found.Repaired && found.Plan != nil && found.Plan.Lossy() {
-			fmt.Fprint(out, heading)
-			heading = ""
-			out.item("%s: %s", text.TableName(j.Target), text.Loss(found.Plan.Loss))
-		}
-	}
-}
-
-// undoneText lists tasks that a run has not done, and why.
-func undoneText(out *page, heading string, tasks []report.PlannedJob) {
-	if len(tasks) == 0 {
-		return
-	}
-	fmt.Fprintln(out, "\n"+heading)
-	for _, w := range few(out, tasks) {
-		var when string
-		switch {
-		case w.Refused:
-		case w.Stuck || !w.At.Time().After(out.now):
-			when = ", not now"
-		default:
-			when = ", in " + out.age(w.At)
-		}
-		out.item("%s: %s%s: %s", w.Table, w.Text, when, cmp.Or(w.Waits, w.Reason))
-	}
-	if more := len(tasks) - len(few(out, tasks)); more > 0 {
-		out.item("and %d more; see them with -o wide", more)
-	}
-}
-
-func changedTable(j api.Job) bool {
-	idle := j.Result != nil && j.Result.Outcome == job.OutcomeNothingToDo
-	return j.State == job.StateCommitted && !j.Spec.Mutation.Def().ReadOnly && !idle
-}
-
 // advise tells of open handles in the first run, and after each build: an application gains nothing until it refreshes.
 func (r *runner) advise() {
 	res := &r.result
 	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
-	refreshed := !slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
-	if res.Tables > res.Applications.FreshTables() && (r.first || built) && !refreshed {
+	if res.hasOldHandles() && (r.first || built) {
 		res.Advice = text.OpenHandles
 	}
 }
 
-func (r *runner) troubleText(out *page) {
-	res := &r.result
-	if len(res.Attention) > 0 {
-		fmt.Fprintln(out, "\nNeeds attention")
-		for _, t := range res.Attention {
-			out.item("%s: %s", t.Table, t.Error)
-		}
-	}
-	if len(res.IndexWarnings)+len(res.Warnings)+len(res.Skipped)+res.Unruled > 0 {
-		fmt.Fprintln(out)
-	}
-	shown := res.IndexWarnings
-	if !out.wide {
-		shown = shown[:min(len(shown), worstShown)]
-	}
-	gapsText(out, shown, nil)
-	if more := len(res.IndexWarnings) - len(shown); more > 0 {
-		fmt.Fprintf(out, "%d more warnings about indexes; see them with -o wide\n", more)
-	}
-	gapsText(out, res.Warnings, res.Skipped)
-	if res.Unruled > 0 {
-		fmt.Fprintf(out, "Left alone, as no rule matches them: %s. To maintain all, add: --tables '**'\n", text.Counted(res.Unruled, "table"))
-	}
-	if r.own != nil && res.Failed+len(res.Attention) > 0 {
-		fmt.Fprintf(out, "\nOther commands and the pages need a master: lancemaster up %s\n", safetext.Quoted(folder(r.catalog.Root).String()))
-	}
+// hasOldHandles reports whether an application may keep a table open without refreshing it.
+func (res *runResult) hasOldHandles() bool {
+	return res.Tables > res.Applications.FreshTables() && slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
 }

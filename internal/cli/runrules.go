@@ -176,14 +176,31 @@ func (r *runner) applyEdits(ctx context.Context, standing []rule.Rule) error {
 	}
 	return r.tell(func(out *page) {
 		for _, rule := range few(out, r.result.Rules) {
-			fmt.Fprintf(out, "rule for %s: %s\n", rule.Tables, text.Rule(rule))
+			if !r.quiet {
+				fmt.Fprintf(out, "rule for %s: %s\n", rule.Tables, text.Rule(rule))
+			}
 		}
 		gapsText(out, droppedIndexes(edited.Plan, r.edits), nil)
 		lostText(out, edited.Plan.Lost)
 		unprotectedText(out, r.result.Unprotected)
 		selfCleaningText(out, edited.Plan.SelfCleaning)
 		workWarningsText(out, report.Plan{Work: edited.Plan.Work}) // the result of every run names the ignored filters
-		cleanupText(out, edited.Plan)
-		fmt.Fprintln(out)
+		r.cleanupText(out, edited.Plan)
 	})
+}
+
+// cleanupText sums up what the cleanups of a changed rule delete.
+func (r *runner) cleanupText(out *page, p report.Plan) {
+	if out.wide || slices.ContainsFunc(p.Cleanups, func(c report.PlannedCleanup) bool { return c.Error != "" }) {
+		cleanupText(out, p)
+		return
+	}
+	var sum lance.Expiry
+	for _, c := range p.Cleanups {
+		sum.Versions += c.Versions
+		sum.Bytes += c.Bytes
+	}
+	if sum.Bytes > 0 {
+		out.printf("warning: cleanup deletes %s (see --keep-versions)\n", text.Expiry(sum))
+	}
 }

@@ -341,7 +341,7 @@ func (s *scan) people(out *page) {
 	if s.found.Next == "" {
 		return
 	}
-	advisedColumnsText(out, s.found.IndexAdvice, nil)
+	advisedColumnsText(out, s.found.IndexAdvice)
 	if s.curable() {
 		out.printf("\nThe commands above need a master. To do the maintenance without one: %s\n", s.found.Next)
 	} else {

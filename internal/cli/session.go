@@ -31,6 +31,7 @@ const (
 	previewJournal                    // the same, but it follows the rules that there are
 	newJournal                        // it makes one if there is none
 	oldJournal                        // it is about an earlier job
+	readJournal                       // the same, and it starts no job
 )
 
 // folderSession is a command's time with the master of a folder: one that runs already, or else its own.
@@ -43,6 +44,7 @@ type folderSession struct {
 	resumes string // what to do after the session's own master was stopped early
 	rescues bool   // it goes on with a copy of the journal, if that has no room
 	copied  bool   // it does
+	quiet   bool   // it prints only what needs a person
 	folder  folder
 	bare    bool // the folder is a table, though it does not look so: it lacks the suffix in a store, or is empty or set aside
 
@@ -187,7 +189,7 @@ func (s *folderSession) sameMaster() (flags string) {
 		flags += " --addr " + safetext.Quoted(s.address)
 	}
 	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "data", "python", "job-memory"} {
-		if flag := s.cmd.Flag(name); flag.Changed {
+		if flag := s.cmd.Flag(name); flag != nil && flag.Changed {
 			flags += " --" + name + " " + safetext.Quoted(flag.Value.String())
 		}
 	}

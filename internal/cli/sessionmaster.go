@@ -62,6 +62,11 @@ func (s *folderSession) startOwn(ctx context.Context, root folder, data string, 
 			status: exitFailed, message: fmt.Sprintf("%s has no journal, and no master serves it", s.folder),
 			next: otherJournal,
 		}
+	case s.needs == readJournal && !s.hasJournal(data):
+		return &statusError{
+			status: exitFailed, message: fmt.Sprintf("%s has no journal, and no master serves it", s.folder),
+			next: "name its journal with --data, or see its tables with: lancemaster scan " + safetext.Quoted(s.folder.String()),
+		}
 	case s.needs <= previewJournal && (first || !isWritable(data) && !s.apart.isMoving()):
 		return s.startWithoutJournal(ctx, root)
 	case first && s.rescues && !hasRoom(data, journalRoom):
@@ -69,6 +74,11 @@ func (s *folderSession) startOwn(ctx context.Context, root folder, data string, 
 		return s.startWithoutJournal(ctx, root)
 	}
 	return s.awaitJournal(ctx, root, data)
+}
+
+func (s *folderSession) hasJournal(data string) bool {
+	_, err := fs.Stat(s.apart.files(data), datadir.IdentityFile)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // awaitJournal starts the session's own master once no other run has the journal.
@@ -84,7 +94,7 @@ func (s *folderSession) awaitJournal(ctx context.Context, root folder, data stri
 		if found, err := s.useUp(ctx, data); found || err != nil { // it may have been starting
 			return err
 		}
-		if !said {
+		if !said && !s.quiet {
 			s.note("another run has the journal in %s; waiting for it", data)
 		}
 	}
@@ -235,7 +245,7 @@ func (s *folderSession) makeScratch() (err error) {
 
 // startMaster starts the session's own. Its worker starts only once there is work.
 func (s *folderSession) startMaster(ctx context.Context, root folder, data string) error {
-	log, level, err := s.logger(s.local)
+	log, level, err := s.logger(s.local, true)
 	if err != nil {
 		return err
 	}
@@ -244,6 +254,7 @@ func (s *folderSession) startMaster(ctx context.Context, root folder, data strin
 	own, err := app.StartSingle(ctx, app.SingleOptions{
 		Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: log, LogLevel: level, OnDemand: true, Private: true,
 		OfTables: s.local.data == "" && root.onDisk() || filepath.Dir(s.local.data) == root.String(), Muted: s.copied,
+		Stays: s.needs == readJournal,
 	})
 	if err != nil {
 		return err

@@ -28,9 +28,9 @@ func (a *cli) undoCmd() *cobra.Command {
 files, so it works until a cleanup removes them. A rule does not redo what was undone. To undo a repair brings the
 damage back. What cannot be undone is refused with the reason.
 
-JOB is the number that repair prints, or one from lancemaster job list. At a terminal, undo shows the job and what it
-will do, and asks. Without a terminal it does not ask. --dry-run shows the same; whether the table still allows the
-undo is checked only when it runs.
+JOB is the number that run or repair prints, or one from lancemaster job list. At a terminal, undo shows the job and
+what it will do, and asks. Without a terminal it does not ask. --dry-run shows the same; whether the table still allows
+the undo is checked only when it runs.
 
 DIR or URI is where the job ran, as for lancemaster run or repair. Without it, the job is one of the master that other
 commands call, or if there is none, of the journal of the current folder.

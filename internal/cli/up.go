@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -45,7 +47,7 @@ type up struct {
 	onlyCleanup                 bool   // likewise
 	brief                       bool   // likewise
 	temp                        string // for temporary files; empty: TMPDIR
-	memory                      int64  // MB
+	memory                      int64  // MiB
 	slots, shortSlots           int
 }
 
@@ -112,10 +114,11 @@ func (a *cli) localFlags(cmd *cobra.Command, o *up) {
 	f := cmd.Flags()
 	f.StringVar(&o.data, "data", "", "folder of the journal and the state; default: DIR/.lancemaster")
 	f.StringVar(&o.python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
-	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: half of what there is, divided by the slots")
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: half of what there is, divided by the slots")
 	f.BoolVar(&o.withStdin, "stop-with-stdin", false, "stop when standard input ends, as with the program that has started this one")
 	slotFlags(cmd, &o.slots, &o.shortSlots)
-	a.logLevelFlag(cmd, &o.level, "warn")
+	a.logLevelFlag(cmd, &o.level, "")
+	f.Lookup("log-level").Usage += "; default: warnings and errors, as plain text"
 }
 
 // stopSignals tells when a master in this process is to stop.
@@ -131,11 +134,14 @@ func (a *cli) stopSignals(o up) (<-chan os.Signal, func()) {
 	return signals, end
 }
 
-// logger is that of a master and its worker, with its level.
-func (a *cli) logger(o up) (*slog.Logger, *slog.LevelVar, error) {
-	asked, err := logLevel(o.level)
+// logger is that of a master and its worker, with its level. Without --log-level it is a [plainLog].
+func (a *cli) logger(o up, reports bool) (*slog.Logger, *slog.LevelVar, error) {
+	asked, err := logLevel(cmp.Or(o.level, "warn"))
 	level := new(slog.LevelVar)
 	level.Set(asked)
+	if o.level == "" {
+		return slog.New(plainLog{level: level, note: a.note, mu: new(sync.Mutex), reports: reports && a.output != "wide"}), level, err
+	}
 	return config.NewLogger(a.Err, level, "text"), level, err
 }
 
@@ -151,7 +157,7 @@ func isFree(ctx context.Context, address string) error {
 }
 
 func (a *cli) up(ctx context.Context, o up, tables folder, apart *rootJournal) error {
-	log, level, err := a.logger(o)
+	log, level, err := a.logger(o, false)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,8 +58,16 @@ func TestDefaultOutputHasNoJargon(t *testing.T) {
 
 func TestEachCommandBelongsToATask(t *testing.T) {
 	for _, cmd := range Command().Commands() {
-		if name := cmd.Name(); cmd.GroupID == "" && !cmd.Hidden && name != "help" && name != "version" && name != "completion" {
+		grouped := slices.ContainsFunc(tasks, func(g helpGroup) bool { return slices.Contains(g.names, cmd.Name()) })
+		if name := cmd.Name(); !grouped && !cmd.Hidden && name != "help" && name != "version" && name != "completion" {
 			t.Errorf("%s is in no group of the help: add it to tasks", name)
 		}
+	}
+}
+
+func TestEachFlagOfRunHasAGroup(t *testing.T) {
+	_, help, _ := newSession(t).lancemaster(t, "run", "--help")
+	if !regexp.MustCompile(`\nOther Flags:\n  -h, --help.*\n\n`).MatchString(help) {
+		t.Errorf("add the other flags to ruleFlagGroups:\n%s", help)
 	}
 }

@@ -33,7 +33,7 @@ type workerOptions struct {
 	advertise, level, format string
 	engine                   string
 	port, heartbeatPort      uint16
-	memory                   int64 // MB
+	memory                   int64 // MiB
 }
 
 func (a *cli) workerCmd() *cobra.Command {
@@ -77,7 +77,7 @@ Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
 	a.complete(cmd, "engine", enginePylance, engineRay)
 	f.StringVar(&o.Folder, "folder", "", "where temporary files go, which can be as large as an index; default: TMPDIR, else /tmp")
 	slotFlags(cmd, &o.Slots, &o.ShortSlots)
-	f.Int64Var(&o.memory, "job-memory", 0, "MB of memory that a job may use; default: 80 % of what there is, divided by the slots")
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: 80 % of what there is, divided by the slots")
 	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use, with cgroup v2; default: all")
 	f.DurationVar(&o.Grace, "grace", 10*time.Second, "time that jobs have to finish once the worker is asked to stop")
 	f.BoolVar(&o.LocalFiles, "shares-files", false, "a path names the same file here as on the masters; default: whether the master is on this machine")
@@ -148,7 +148,7 @@ func slotFlags(cmd *cobra.Command, builds, short *int) {
 // jobMemory returns the bytes that --job-memory stands for.
 func jobMemory(mb int64) (int64, error) {
 	if mb < 0 || mb > math.MaxInt64>>20 {
-		return 0, usagef("--job-memory %d is out of range; give it in MB, as 4096", mb)
+		return 0, usagef("--job-memory %d is out of range; give it in MiB, as 4096", mb)
 	}
 	return mb << 20, nil
 }

@@ -137,7 +137,7 @@ class Process(Generic[T]):
         with lines:
             for line in lines:
                 self.said.append(line.rstrip())
-                serious = line.startswith("warning:") or " level=WARN " in line or " level=ERROR " in line
+                serious = line.startswith(("warning:", "error:")) or " level=WARN " in line or " level=ERROR " in line
                 log.log(logging.WARNING if serious else logging.INFO, "%s", line.rstrip())
 
     def answer(self) -> T | None:

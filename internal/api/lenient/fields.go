@@ -71,7 +71,8 @@ func fieldTypes(t reflect.Type) map[string]reflect.Type {
 }
 
 func (r *reader) fields(n *yaml.Node, t reflect.Type, name string) (any, error) {
-	if word, ok := indexWord(n); ok && t == reflect.TypeFor[rule.Index]() {
+	isIndex := t == reflect.TypeFor[rule.Index]()
+	if word, ok := indexWord(n); ok && isIndex {
 		var rule rule.Rule
 		if rule.AskFor([]string{word}); len(rule.Indexes) == 1 {
 			return rule.Indexes[0], nil
@@ -82,6 +83,9 @@ func (r *reader) fields(n *yaml.Node, t reflect.Type, name string) (any, error) 
 		return nil, err
 	}
 	types, out := fieldTypes(t), map[string]any{}
+	if isIndex {
+		types["metric"] = reflect.TypeFor[string]()
+	}
 	names := slices.Sorted(maps.Keys(types))
 	for _, p := range all {
 		field, known := value.Word(p.key.Value, names...)
@@ -97,6 +101,9 @@ func (r *reader) fields(n *yaml.Node, t reflect.Type, name string) (any, error) 
 		}
 		out[stored] = v
 	}
+	if isIndex {
+		return out, moveMetric(n, out)
+	}
 	return out, nil
 }
 
@@ -107,7 +114,7 @@ var examples = map[string]string{
 	"tables":       `rules: [{tables: "**"}], with one pattern for each rule`,
 	"indexes":      "indexes: [{column: vector}]",
 	"set":          "indexes: [{column: vector, set: {metric: cosine}}]",
-	"metric":       "indexes: [{column: vector, set: {metric: cosine}}]",
+	"metric":       "indexes: [{column: vector, metric: cosine}]",
 	"recall":       "indexes: [{column: vector, recall: 0.95}]",
 	"filters":      "indexes: [{column: vector, filters: [tenant]}]",
 	"filter":       "indexes: [{column: vector, filters: [tenant]}]",

@@ -1,6 +1,7 @@
 package lenient
 
 import (
+	"errors"
 	"maps"
 	"reflect"
 	"regexp"
@@ -19,6 +20,14 @@ import (
 // shares are the fields that may be given in percent.
 var shares = map[string]bool{"recall": true, "rows_share": true}
 
+// insteadOfZero has what people may mean by a zero that would be stored as the default. Programs, which write JSON, mean the default.
+var insteadOfZero = map[string]string{
+	"lag": "10s", "rows": "1", "rows_share": "rows: 1", "recall": "a target, as 0.9", "max_size": "a size, as 2GB",
+	"keep_versions": "a short time, as 1h", "verify": "never: [verify]", "verify_bytes": "never: [verify]",
+}
+
+var zero = regexp.MustCompile(`^0[^1-9]*$`)
+
 // field reads one field, and returns the name under which JSON has it.
 func (r *reader) field(p pair, name string, t reflect.Type) (stored string, v any, err error) {
 	n := p.value
@@ -26,6 +35,8 @@ func (r *reader) field(p pair, name string, t reflect.Type) (stored string, v an
 	case name == "set" && !null(n):
 		v, err = r.parameters(n)
 		return name, v, err
+	case single && insteadOfZero[name] != "" && zero.MatchString(n.Value) && p.key.Style != yaml.DoubleQuotedStyle:
+		err = errors.New("it cannot be 0; leave it out for the default, or write " + insteadOfZero[name])
 	case single && name == "rows":
 		var rule rule.Rule
 		if err = rule.SetRows(n.Value); rule.RowsShare != 0 {
@@ -54,6 +65,21 @@ func size(p pair) (int64, error) {
 		return value.Count(p.value.Value)
 	}
 	return value.Size(p.value.Value)
+}
+
+// moveMetric puts the field metric of an index among its parameters, where rules keep it.
+func moveMetric(n *yaml.Node, index map[string]any) error {
+	metric, given := index["metric"].(string)
+	delete(index, "metric")
+	if !given {
+		return nil
+	}
+	set, _ := index["set"].([]string)
+	if indextype.PairsToProperties(set)["metric"] != "" {
+		return fault(n, "metric stands twice, once in set; keep one")
+	}
+	index["set"] = append(set, "metric="+metric)
+	return nil
 }
 
 // indexWord returns COLUMN or COLUMN:TYPE for an index that is written as a word, or as COLUMN: TYPE.

@@ -19,8 +19,8 @@ type Gain struct {
 // shownIndexGains is how many indexes have a line of their own.
 const shownIndexGains = 5
 
-// Gains returns a line for each of the indexes that gain the most, and then the totals.
-func Gains(g report.Gains) (list []Gain) {
+// Measures returns a line for each of the indexes that save the most time, and then the recalls. They hold whoever built them.
+func Measures(g report.Gains) (list []Gain) {
 	shown, more := BestIndexes(g)
 	for _, x := range shown {
 		list = append(list, Gain{Figure: Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), Of: indexGain(x)})
@@ -30,7 +30,7 @@ func Gains(g report.Gains) (list []Gain) {
 	} else if more > 1 {
 		list = append(list, Gain{Figure: Grouped(int64(more)), Of: "more indexes, which save less time"})
 	}
-	return append(list, Totals(g)...)
+	return append(list, indexTotals(g)...)
 }
 
 // BestIndexes returns the few indexes that gain the most, and how many others there are.
@@ -62,7 +62,21 @@ func timed(fetchesRows bool) string {
 }
 
 // Totals returns the figures of all indexes and jobs together that are not zero.
-func Totals(g report.Gains) (list []Gain) {
+func Totals(g report.Gains) []Gain { return append(indexTotals(g), Work(g)...) }
+
+// RecallRange sums up the recalls of all indexes in a few words, or is empty.
+func RecallRange(g report.Gains) string {
+	if g.Measured == 0 {
+		return ""
+	}
+	text := job.FormatRecall(*g.Recall)
+	if g.Measured > 1 {
+		text = fmt.Sprintf("median %s, lowest %s", text, job.FormatRecall(*g.LowestRecall))
+	}
+	return text + underFilters(*cmp.Or(g.LowestRecall, g.Recall), g.LowestFilteredRecall)
+}
+
+func indexTotals(g report.Gains) (list []Gain) {
 	if g.Measured == 1 {
 		list = append(list, Gain{Figure: job.FormatRecall(*g.Recall), Of: "recall"})
 	} else if g.Measured > 1 {
@@ -77,6 +91,11 @@ func Totals(g report.Gains) (list []Gain) {
 	if g.IndexBytes > 0 && len(g.Indexes) > 1 {
 		list = append(list, Gain{Figure: Bytes(g.IndexBytes), Of: "added by indexes"})
 	}
+	return list
+}
+
+// Work returns what jobs have changed.
+func Work(g report.Gains) (list []Gain) {
 	count := func(n int64, one, many string) {
 		if n == 1 {
 			list = append(list, Gain{Figure: "1", Of: one})

@@ -92,7 +92,11 @@ func Happened(j api.Job) string {
 	case len(j.LateResults) > 0:
 		return "a result came too late to count: " + j.LateResults[len(j.LateResults)-1].Code.Meaning()
 	case r.Outcome == job.OutcomeDamaged && r.Integrity == nil: // its message begins with a long URI
-		return "unreadable file: " + oneLine(strings.ReplaceAll(r.Message, j.Target.Locator+"/", ""))
+		message := oneLine(strings.ReplaceAll(r.Message, j.Target.Locator+"/", ""))
+		if advice, bare := strings.CutSuffix(message, "lancemaster repair"); bare { // a worker does not know the table's name
+			message = advice + job.RepairCommand(TableName(j.Target))
+		}
+		return "unreadable file: " + message
 	}
 	return oneLine(r.Cause())
 }

@@ -130,6 +130,9 @@ func (r *Report) Damaged() bool {
 	return r.Has(Current, History)
 }
 
+// HasLost reports whether a repair was carried out at a loss.
+func (r *Report) HasLost() bool { return r != nil && r.Repaired && r.Plan != nil && r.Plan.Lossy() }
+
 // Repairable reports whether the plan has steps that were not carried out yet.
 func (r *Report) Repairable() bool {
 	return r != nil && !r.Repaired && r.Plan != nil && len(r.Plan.Steps) > 0

@@ -123,11 +123,11 @@ func (have Features) Check(reader LanceVersion, m mutation.Kind, types ...indext
 	if shown := slices.DeleteFunc(slices.Clone(n.Features), isTextFormat); len(shown) > 0 {
 		what += ", with " + shown.String() + ","
 	}
-	faults := strings.Join(n.Symptoms, ", ")
 	if n.since == Unreleased {
+		faults := strings.Join(n.Symptoms, ", ")
 		return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("%s has faults in every release of Lance: %s", what, faults), "use another type of index")
 	}
-	return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer (faults before that: %s)", reader, what, n.since, faults),
+	return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer", reader, what, n.since),
 		"upgrade the application; if you have, say so with --oldest-reader lance-"+n.since.Number())
 }
 

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,6 +59,27 @@ func (g IndexGoal) Set(x *Index) {
 			x.Set = append(x.Set, "metric="+*g.Metric)
 		}
 	}
+}
+
+// SetDefaults gives each vector index of a rule the parts of the goal that it does not set itself.
+func (g IndexGoal) SetDefaults(r *Rule) *refuse.Refusal {
+	own := r.Indexes
+	if refusal := g.apply(r, Schema{}); refusal != nil {
+		refusal.Next = "add the vector column, as in indexes: [vector]"
+		return refusal
+	}
+	for i, x := range own {
+		to := &r.Indexes[i]
+		to.Recall = cmp.Or(x.Recall, to.Recall)
+		to.MaxSize = cmp.Or(x.MaxSize, to.MaxSize)
+		if x.Filters != nil {
+			to.Filters = x.Filters
+		}
+		if x.Properties()["metric"] != "" {
+			to.Set = x.Set
+		}
+	}
+	return nil
 }
 
 // apply changes the indexes of a rule that are or may be for vectors. A rule that asks for none begins to ask for those of

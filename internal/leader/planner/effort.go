@@ -9,7 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-// The speed of a worker with two cores, rounded from docs/performance.md. Package estimate is more exact, but knows only
+// The speed of a worker with two cores, rounded from the benchmarks. Package estimate is more exact, but knows only
 // builds, and needs the schema, which the leader does not keep.
 const (
 	jobOverhead   = 100 * time.Millisecond

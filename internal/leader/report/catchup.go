@@ -76,7 +76,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 			return
 		}
 	case p.NotSubmitted:
-		m.Attention = append(m.Attention, Unread(t.Name, "", reason.Refused.With("its jobs could not be submitted; the master's log says why")))
+		m.Attention = append(m.Attention, Unread(t.Name, "", reason.Refused.With("its jobs could not be submitted; the master's log says why, which a run shows with -o wide")))
 		return
 	case poor != "": // nobody has asked for more, so the run does not fail
 		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.Name, poor, indextype.DefaultRecall))

@@ -53,8 +53,8 @@ func newRun(ctx context.Context, s *Service) *run {
 
 func (r *run) start() {
 	r.sweepAt = r.cfg.Now().Add(time.Hour)
+	r.adopt(r.placesNow(), r.cfg.Now())
 	if !r.cfg.OnDemand {
-		r.adopt(r.placesNow(), r.cfg.Now())
 		r.loading.Store(true)
 		r.running.Go(r.keepRemembered)
 	}

@@ -239,7 +239,8 @@ class Story:
         shortfalls = Layout.of(self.kept).shortfalls(Layout.of(self.cron), self.runs, self.library.optimizes)
         if shortfalls and self.library.flag and not self.flags:
             # The advice for open handles names the flag after any run, so it has to stand beside the task.
-            if not any(self.library.flag in line and "compact" in line for line in self.output.splitlines()):
+            notices = self.output.replace("\n  ", " ").splitlines()
+            if not any(self.library.flag in notice and "compact" in notice for notice in notices):
                 self.fault(f"does not name {self.library.flag}")
             return True
         if shortfalls:

@@ -139,7 +139,7 @@ lance.write_dataset(lance.dataset(uri).head(1), uri, mode="append")
 cut(files("items", "_versions", ".manifest")[0], 0)
 cut(files("items", "_transactions")[-1], 0)`)
 	tb.ends(1, "lancemaster repair "+tb.address, "run", db, "--repair", "--dry-run")
-	tb.ends(0, "Lost in repairs", "run", db, "--repair")
+	tb.ends(0, "lost in a repair: ", "run", db, "--repair")
 }
 
 func TestRepairOfATableThatACrashHasEmptied(t *testing.T) {

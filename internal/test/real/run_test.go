@@ -124,7 +124,7 @@ func TestTheFirstRunLeadsToTheIndexes(t *testing.T) {
 		t.Fatalf("the first run says %s", first)
 	}
 	second := programs.Run(t, nil, "bash", "-c", `"$0" `+next, program)
-	if l := tb.look("vec_idx"); !l.Used || !strings.Contains(second.Stdout, "body_idx (INVERTED)") || strings.Contains(second.Stdout, "Would gain") {
+	if l := tb.look("vec_idx"); !l.Used || !strings.Contains(second.Stdout, "body_idx (INVERTED)") || strings.Contains(second.Stdout, "next: lancemaster run") {
 		t.Errorf("the table is %+v after %s", l, second)
 	}
 	if said := first.Stderr + second.Stderr; said != "" {

@@ -63,8 +63,8 @@ func commands(t *testing.T, words ...string) (lines []string) {
 	for section := range strings.SplitSeq(usage, "\n\n") {
 		title, text, titled := strings.Cut(section, ":\n")
 		switch {
-		case title == "Flags":
-			flags = text
+		case strings.HasSuffix(title, "Flags") && title != "Global Flags":
+			flags += text + "\n"
 		case titled && !slices.Contains([]string{"Aliases", "Examples", "Global Flags"}, title): // a group of commands
 			subcommands += text + "\n"
 		}

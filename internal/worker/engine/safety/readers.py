@@ -163,7 +163,9 @@ def tolerated(request: Request, job: str, index_type: str, features: Features, p
     for finding in applying(request, job, index_type, features, parameters):
         if finding.tolerated(request):
             what = f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}"
-            found.setdefault(need(finding), f"{what}, but the application's own {call} has the same faults")
+            faults = ", ".join(finding.symptoms)
+            warning = f"{what}, but the application's own {call} has the same faults: {faults}"
+            found.setdefault(need(finding) + faults, warning)
     return list(found.values())
 
 
@@ -177,5 +179,4 @@ def applying(
 
 def need(finding: Finding) -> str:
     fixed = finding.fixed_in()
-    release = f"{compatibility.name(fixed)} or newer" if fixed else "a Lance that is not released yet"
-    return f"{release} (faults before that: {', '.join(finding.symptoms)})"
+    return f"{compatibility.name(fixed)} or newer" if fixed else "a Lance that is not released yet"
