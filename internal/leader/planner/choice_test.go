@@ -75,3 +75,34 @@ func TestWhenAnIndexIsChosenAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAChoiceThatARestoreBringsBackIsStillOurs(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	first := job.Sample{Built: true, Type: "IVF_FLAT", Rows: 5000}
+	second := job.Sample{Built: true, Type: "IVF_RQ", Rows: 20_000, Version: 5, At: times.MillisOf(now.Add(-time.Hour))}
+	for name, c := range map[string]struct {
+		kind indextype.Type
+		age  time.Duration
+		ours bool
+	}{
+		"our first index":            {indextype.IVFFlat, 2 * time.Hour, true},
+		"the application's old one":  {indextype.IVFPQ, 2 * time.Hour, false},
+		"its build on an old handle": {indextype.IVFFlat, time.Minute, false},
+	} {
+		quality := job.Quality{Goal: indextype.Goal{Choose: true}, ChosenRows: second.Rows, Baseline: &second, History: []job.Sample{first, second}}
+		plan := For(Input{
+			Rule: &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec"}}},
+			Manifest: &lance.Dataset{
+				Version: 6, Rows: 5000, Fragments: []lance.Fragment{{Rows: 5000}},
+				Fields:      []lance.Field{{ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:768"}},
+				Indexes:     []lance.Index{{Name: "vec_idx", Type: c.kind, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), DatasetVersion: 1, CreatedAt: now.Add(-c.age)}},
+				Definitions: map[string]lance.Definition{"vec_idx": {Type: c.kind, Set: []string{"metric=l2"}}},
+			},
+			Status:   &job.PlannerStatus{Indexes: []job.IndexStatus{{Name: "vec_idx", Column: "vec", Type: "IVF_RQ", Set: []string{"metric=l2"}, Quality: quality}}},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+		if q := plan.Status.Index("vec_idx").Quality; q.Goal.Choose != c.ours || c.ours && q.ChosenRows != first.Rows {
+			t.Errorf("%s: the quality is %+v", name, q)
+		}
+	}
+}

@@ -89,7 +89,7 @@ func (p *planner) observeTraining(st *job.IndexStatus, x health.IndexHealth) {
 }
 
 // observeQuality voids what was measured of an index that somebody else has replaced. If it is another kind of index now,
-// the goal goes, too.
+// the goal goes, too, unless a restore has brought back an earlier build of ours.
 func (p *planner) observeQuality(st *job.IndexStatus, redefined bool) {
 	newest := st.Quality.Newest()
 	if newest == nil || newest.Version == 0 {
@@ -98,15 +98,34 @@ func (p *planner) observeQuality(st *job.IndexStatus, redefined bool) {
 	foreign := redefined && !describes(newest, p.Manifest, st.Name) || slices.ContainsFunc(p.Manifest.Indexes, func(x lance.Index) bool {
 		return x.Name == st.Name && x.DatasetVersion >= newest.Version && otherKind(newest, x)
 	})
+	restored := p.restoredBuild(st)
 	if foreign || newest.At < p.overwritten() {
 		st.Quality = st.Quality.Voided()
 	}
-	if foreign {
+	if foreign && restored != nil && st.Quality.ChosenRows > 0 {
+		st.Quality.ChosenRows = max(restored.Rows, 1)
+		st.Quality.Set = strings.Join(st.Set, " ")
+	} else if foreign {
 		st.Quality.Goal = indextype.Goal{}
 	}
 	if newest.At < p.reconfigured() {
 		st.Quality.Repaired = false
 	}
+}
+
+// restoredBuild returns the sample of an earlier build, if the index is of its kind, and older than the one measured last.
+func (p *planner) restoredBuild(st *job.IndexStatus) *job.Sample {
+	last := st.Quality.Baseline
+	if x, _ := p.health(st.Name); last == nil || x.At.IsZero() || !x.At.Before(last.At.Time()) {
+		return nil
+	}
+	for _, s := range slices.Backward(st.Quality.History) {
+		s.Version = last.Version // a rebuild voids those of its predecessors
+		if s.Built && describes(&s, p.Manifest, st.Name) {
+			return &s
+		}
+	}
+	return nil
 }
 
 // legacyAddedRows takes over the count of a release that had one for all indexes of a table, where that is the same.
