@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -41,11 +42,11 @@ func (res *runResult) applicationAdvice() (list []notice) {
 	return list
 }
 
-// buildAdvice says what queries must know of the new vector indexes.
+// buildAdvice says what queries must know of the new vector indexes. A rebuild warns of what it changes.
 func (res *runResult) buildAdvice() (list []notice) {
 	tables := map[string][]string{} // by message
 	for _, j := range res.Jobs {
-		if !j.Spec.Mutation.Builds() || j.State != job.StateCommitted {
+		if j.Spec.Mutation != mutation.Create || j.State != job.StateCommitted {
 			continue
 		}
 		table := text.TableName(j.Target)
