@@ -68,10 +68,14 @@ func TestButtonsVerifyRepairAndUndoATableThatDoesNotOpen(t *testing.T) {
 
 func TestADamagedTableOffersOnlyAVerification(t *testing.T) {
 	root := t.TempDir()
-	if err := os.CopyFS(root+"/items.lance/_versions", os.DirFS("../../testdata/lance/indexed.lance/_versions")); err != nil {
+	if err := os.CopyFS(root+"/items.lance", os.DirFS("../../testdata/lance/indexed.lance")); err != nil {
 		t.Fatal(err)
 	}
 	b := openAt(t, job.RoleAdmin, root)
+	b.see("/tables/lake/items", 200, "/do/create", "/do/optimize", "/do/check")
+	b.send("/do/verify", b.form("/do/verify", "table"), 200, "<h1>Job 1: verify")
+	found := integrity.Report{Version: 4, Findings: []integrity.Finding{{File: "data/1.lance", Kind: "data", Problem: "missing", Scope: integrity.Current}}}
+	b.attempt(job.Complete{Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Message: "a data file is missing", Integrity: &found})
 	b.see("/tables/lake/items", 200, "missing", "<h2>Indexes", "/do/verify")
 	b.lacks("/do/create", "/do/optimize", "/do/check")
 }
