@@ -166,14 +166,14 @@ lint-workflows: $(BIN)/tools/actionlint ## actionlint
 ENGINE_TESTS = '$(LANCEMASTER_PYTHON)' -B -m pytest -q -p no:cacheprovider --numprocesses auto --maxprocesses 8 internal/worker/engine
 
 .PHONY: test
-test: ## Run the short unit tests, Go and Python
-	@$(MAKE) --no-print-directory --keep-going test-go test-python
+test: pytest ## Run the short unit tests, Go and Python
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-go test-python
 
 # The tests wait for elections and the disk much more than they work, so more run at once than there are processors.
-# Property tests draw the same cases each time here, and new ones in `make race` and `make nextlevel`.
+# Property tests draw the same cases each time here, and new ones in `make race` and `make nextlevel`. `make lint` runs vet.
 .PHONY: test-go
 test-go: pylance ## Only those of Go
-	RAPID_SEED=1 $(GO) test -short -p 4 -parallel 8 -timeout 10m ./...
+	RAPID_SEED=1 GOGC=400 $(GO) test -vet=off -short -p 4 -parallel 8 -timeout 10m ./...
 
 .PHONY: test-python
 test-python: pytest ## Only those of the engine

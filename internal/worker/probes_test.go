@@ -75,6 +75,9 @@ func (b *bucket) keys(prefix string) (keys []string) {
 }
 
 func TestStoresAreProbed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts many processes with pylance; make test-full runs it")
+	}
 	t.Parallel()
 	const rejected, scratch = shared.TLanceIndexResultCode_PRE_INVOCATION_RESOURCE_REJECTED, "table/_lancemaster_probe"
 	b := newBucket(t)

@@ -12,6 +12,9 @@ import (
 )
 
 func TestFaultsOfAStoreAreToldApart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts many processes with pylance; make test-full runs it")
+	}
 	t.Parallel()
 	b := newBucket(t)
 	w, m := start(t, io.Discard)

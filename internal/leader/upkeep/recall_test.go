@@ -83,6 +83,9 @@ func (w *world) builds() (specs []job.Spec) {
 }
 
 func TestADriftingTableKeepsItsTarget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it plays weeks of virtual time; make test-full runs it")
+	}
 	for name, c := range map[string]struct {
 		asked  *job.Submission
 		rule   rule.Rule
@@ -495,6 +498,9 @@ func TestACallersQueriesSteerNothing(t *testing.T) {
 }
 
 func TestAMeasurementEndsWithItsIndex(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it plays weeks of virtual time; make test-full runs it")
+	}
 	for _, kind := range []indextype.Type{indextype.IVFRQ, indextype.IVFPQ} {
 		for _, ruled := range []bool{false, true} {
 			play(t, func(w *world) {

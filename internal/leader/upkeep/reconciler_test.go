@@ -81,6 +81,9 @@ func TestEachIndexCountsItsOwnRows(t *testing.T) {
 
 // Whether the table grows or its rows are replaced, the count outlives the jobs and the leader.
 func TestATableThatIsLoadedMonthlyIsRetrained(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it plays weeks of virtual time; make test-full runs it")
+	}
 	for name, want := range map[string]int{"grows": 2, "rolls": 2} {
 		play(t, func(w *world) {
 			for range 5 {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import random
 
@@ -27,6 +28,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: it is slow, or its subject is Lance's own random training")
+    config.addinivalue_line("markers", "sampled: its cases are slow and alike, so most of them count as long")
     config.addinivalue_line("markers", "sandboxed: it decodes in a process of its own, as a worker does")
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # as in a worker; the processes of pytest-xdist inherit it
     if config.getoption("short"):
@@ -34,8 +36,17 @@ def pytest_configure(config: pytest.Config) -> None:
         os.environ.update(RAYON_NUM_THREADS="1", LANCE_CPU_THREADS="1", TOKIO_WORKER_THREADS="1")
 
 
+def sample(items) -> None:
+    """Mark all but every fifth case of a sampled test as long. Few matrices have a side of five."""
+    for _, cases in itertools.groupby(items, key=lambda item: item.function):
+        for number, case in enumerate(c for c in cases if not c.get_closest_marker("long")):
+            if number % 5 and case.get_closest_marker("sampled"):
+                case.add_marker("long")
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if config.getoption("short"):
+        sample(items)
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
         items[:] = [item for item in items if not item.get_closest_marker("long")]
 

@@ -75,6 +75,7 @@ def test_a_damaged_file_is_named(uri, mutation, folder, how):
 
 @pytest.mark.parametrize("how", HARM)
 @pytest.mark.parametrize(("column", "kind"), [("id", "BTREE"), ("text", "INVERTED"), ("vector", "IVF_FLAT")])
+@pytest.mark.sampled
 def test_a_damaged_index_does_not_hold_up_the_others_and_can_be_rebuilt(uri, column, kind, how):
     if PYLANCE < 15 and column != "vector":
         pytest.skip("this pylance passes over a scalar index that it cannot open")

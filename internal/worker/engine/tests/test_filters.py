@@ -99,6 +99,7 @@ def plant(tmp_path):
 
 
 @pytest.mark.parametrize(("kind", "name", "options"), GOOD)
+@pytest.mark.sampled
 def test_a_good_index_passes(tmp_path, kind, name, options):
     values = pa.concat_arrays([COLUMNS[name], pa.nulls(20, COLUMNS[name].type)])
     ds = indexed(tmp_path, values, kind, stable=len(name) % 2 == 0, **options)

@@ -74,6 +74,7 @@ def test_a_check_filters_on_the_indexed_columns(uri):
 
 
 @pytest.mark.parametrize(("cheap", "columns", "holds"), [(True, [], True), (False, [], False), (False, ["kind"], True)])
+@pytest.mark.sampled
 def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, monkeypatch, cheap, columns, holds):
     if not cheap:
         monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))

@@ -273,6 +273,7 @@ def test_recall_is_the_same_without_numpy(uri, monkeypatch):
 
 
 @pytest.mark.parametrize("metric", ["l2", "cosine"])
+@pytest.mark.sampled
 def test_duplicates_are_no_misses(tmp_path, metric):
     vectors = awkward() if metric == "l2" else np.repeat(embeddings(60), 50, axis=0)
     uri = table(tmp_path / "t", vectors)

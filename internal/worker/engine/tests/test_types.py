@@ -141,6 +141,7 @@ def check(uri, column):
 
 
 @pytest.mark.parametrize(("column", "kind", "named"), CASES)
+@pytest.mark.sampled
 def test_an_index_is_built_rebuilt_and_maintained(tmp_path, column, kind, named):
     uri = str(tmp_path)
     table = write(uri, COLUMNS[column], {"ARROW:extension:name": "geoarrow.wkb"} if column == "geometry" else None)
@@ -173,6 +174,7 @@ SEARCHES = {
 
 @pytest.mark.parametrize("text", SEARCHES)
 @pytest.mark.parametrize(("reader", "rows"), [(None, BUILT), (None, 30), ("7.0.0", BUILT)])
+@pytest.mark.sampled
 def test_the_tokenizer_fits_the_text(tmp_path, text, reader, rows):
     write(tmp_path, pa.array([text] * rows + ["Other words"] * (BUILT - rows)))
     built = build(str(tmp_path), "CREATE", "INVERTED", {}, **({"oldest_reader": reader} if reader else {}))

@@ -56,6 +56,7 @@ def assert_refused(ended: dict, why: str) -> None:
 
 @pytest.mark.parametrize("stable", [False, True])
 @pytest.mark.parametrize("mutation", ["CREATE", "REPLACE", "DROP"])
+@pytest.mark.sampled
 def test_the_old_index_is_back_and_finds_the_rows_of_today(tmp_path, mutation, stable):
     uri = str(tmp_path / "table")
     ds = plain(uri, enable_stable_row_ids=stable)
