@@ -49,13 +49,14 @@ type FailedJob struct {
 func (s Status) Fine() bool { return len(s.Warnings)+len(s.Attention)+len(s.Gaps)+len(s.Failed) == 0 }
 
 // WithoutWorkers takes out what follows only from the lack of a worker, for a journal that is read between two runs.
-func (s *Status) WithoutWorkers() {
+func (s Status) WithoutWorkers() Status {
 	if s.Summary.Halted == report.NoWorker {
 		s.Summary.Halted = ""
 	}
-	s.Warnings = slices.DeleteFunc(s.Warnings, func(w members.Warning) bool {
+	s.Warnings = slices.DeleteFunc(slices.Clone(s.Warnings), func(w members.Warning) bool {
 		return slices.Contains([]members.WarningCode{WarnNoBackend, WarnBackend, WarnPending, WarnUnconfirmed}, w.Code) || w.Code == WarnUpkeep && s.Summary.Halted == ""
 	})
+	return s
 }
 
 // Worst returns the tables of the status that have a condition.

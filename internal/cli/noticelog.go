@@ -67,7 +67,7 @@ func (l *noticeLog) save() error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer func() { _ = os.Remove(f.Name()) }() // it is gone once it is renamed
 	defer f.Close()
 	if _, err := f.WriteString(strings.Join(l.now, "\n")); err != nil {
 		return err

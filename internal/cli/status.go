@@ -45,8 +45,7 @@ func (s *folderSession) status(ctx context.Context, c *client.Client) (api.Statu
 			return status, err
 		}
 		if !status.Summary.Incomplete || s.now().After(giveUp) {
-			status.WithoutWorkers()
-			return status, nil
+			return status.WithoutWorkers(), nil
 		}
 		select {
 		case <-time.After(askEvery):
