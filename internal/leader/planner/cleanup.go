@@ -11,7 +11,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// cleanup removes old versions once a day, if there can be some. It is overdue when it has missed a turn.
+// cleanupTurns are the cleanups within a retention of up to a week. Expired files hold the space budget until the next one.
+const cleanupTurns = 7
+
+// cleanup removes old versions at least once a day, if there can be some. It is overdue when it has missed a turn.
 func (p *planner) cleanup() (list []Chore, overdue bool) {
 	keep := max(p.Rule.Keeps(), job.LeastRetention(p.Level, p.Settings))
 	last := p.last(mutation.Cleanup)
@@ -25,7 +28,8 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	if p.Manifest.Version <= 1 || p.OnlyVersion || cleanedUp {
 		return p.orphans(keep), false
 	}
-	every := min(24*time.Hour, time.Duration(keep))
+	turn := min(24*time.Hour, time.Duration(keep)/cleanupTurns)
+	every := max(turn, min(time.Hour, time.Duration(keep))) // each one lists all of the table's files
 	c := Chore{
 		Mutation: mutation.Cleanup, Text: "remove versions older than " + keep.InDays(), Reason: "the rule keeps versions for " + keep.InDays(),
 		OlderThan: keep,
@@ -33,7 +37,7 @@ func (p *planner) cleanup() (list []Chore, overdue bool) {
 	switch {
 	case released:
 		c.At = p.Rule.UpdatedAt
-	case !last.IsZero() && last.Add(every/2).Before(p.CatchUp): // or a daily run would miss every other turn
+	case !last.IsZero() && last.Add(turn/2).Before(p.CatchUp): // or a daily run would miss every other turn
 		c.At = times.MillisOf(times.Earlier(last.Add(every), p.CatchUp))
 	case !last.IsZero():
 		c.At = times.MillisOf(last.Add(every))

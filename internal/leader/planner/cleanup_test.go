@@ -1,0 +1,41 @@
+package planner
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+func TestCleanupsKeepPaceWithTheRetention(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	due := func(keep, since time.Duration, catchUp time.Time) bool {
+		plan := For(Input{
+			Rule:     &rule.Rule{Tables: "lake/t", KeepVersions: times.Duration(keep)},
+			Manifest: &lance.Dataset{Version: 9, Timestamp: now},
+			Record:   &job.TableRecord{Newest: []job.LatestJob{{Mutation: mutation.Cleanup, At: times.MillisOf(now.Add(-since))}}},
+			Evidence: Evidence{CatchUp: catchUp},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+		return slices.ContainsFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == mutation.Cleanup && c.Due(now) })
+	}
+	for _, c := range []struct{ keep, underUp, underRun time.Duration }{
+		{30 * day, day, day / 2},
+		{7 * day, day, day / 2},
+		{28 * time.Hour, 4 * time.Hour, 2 * time.Hour},
+		{140 * time.Minute, time.Hour, 10 * time.Minute},
+		{14 * time.Minute, 14 * time.Minute, time.Minute},
+	} {
+		for pause, catchUp := range map[time.Duration]time.Time{c.underUp: {}, c.underRun: now} {
+			if due(c.keep, pause-time.Second, catchUp) || !due(c.keep, pause+time.Second, catchUp) {
+				t.Errorf("with a retention of %v, the next cleanup is not due after %v", c.keep, pause)
+			}
+		}
+	}
+}
