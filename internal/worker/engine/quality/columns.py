@@ -28,8 +28,11 @@ def covered(ds: LanceDataset, index: IndexDescription) -> list[LanceFragment]:
 
 
 def part(fragments: Sequence[LanceFragment], rows: int) -> list[LanceFragment]:
-    """Pick fragments with about so many rows, evenly from the last to the first."""
-    step = max(1, sum(fragment.physical_rows for fragment in fragments) // rows)
+    """Pick fragments with about so many rows, evenly from the last to the first. Tiny ones alone are no fair part."""
+    sizes = [fragment.physical_rows for fragment in fragments]
+    step = max(1, min(sum(sizes) // rows, len(sizes)))
+    while step > 1 and 2 * sum(sizes[::-step]) < rows:
+        step -= 1
     return list(fragments[::-step])[::-1]
 
 

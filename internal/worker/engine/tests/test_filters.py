@@ -6,6 +6,7 @@ import decimal
 import random
 import shutil
 from pathlib import Path
+from unittest import mock
 
 import lance
 import pyarrow as pa
@@ -15,7 +16,7 @@ from lance.query import DocumentGranularity
 from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
-from engine.quality import filters
+from engine.quality import columns, filters
 from engine.tests.conftest import PYLANCE
 from engine.tests.test_engine import request, run
 
@@ -174,6 +175,12 @@ def test_a_large_table_is_compared_in_part(tmp_path, monkeypatch):
     ds = indexed(tmp_path, pa.array(range(1000)), "BTREE")
     (tmp_path / "data" / ds.get_fragments()[3].data_files()[0].path).unlink()
     assert "wrong" not in measure(tmp_path)
+
+
+@pytest.mark.parametrize("sizes", [[100] * 10, [1000, 3], [1000, 1, 1, 1], [1000, 2] * 3, [3], []])
+def test_a_part_is_more_than_the_last_small_append(sizes):
+    part = columns.part([mock.Mock(physical_rows=size) for size in sizes], 200)
+    assert min(100, sum(sizes)) <= sum(fragment.physical_rows for fragment in part) <= 200 + max(sizes, default=0)
 
 
 @pytest.mark.parametrize(("tokenizer", "warns"), [("simple", True), ("ngram", True), ("icu", False)])
