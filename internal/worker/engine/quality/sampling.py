@@ -16,6 +16,7 @@ from engine.quality.truth import Graded, Recall
 LEAST, LEAST_IF_EXACT = 100, 50
 LEAST_FILTERED, LEAST_FILTERED_IF_EXHAUSTIVE = 48, truth.LEAST_ASKED
 PRECISION = 0.01  # the largest error at which a plain recall is reported early
+OVERSTATED = 0.02  # the most by which a reported recall may exceed the true one
 CLEAR = 2  # errors between a recall and its target; one would not do, since each step is another chance to be misled
 
 
@@ -49,6 +50,13 @@ def for_filter(space: Space, target: float, plain: Recall, binding: bool) -> Sto
         return recall.value - recall.error >= target
 
     return Stop(LEAST_FILTERED_IF_EXHAUSTIVE if space.exhaustive else LEAST_FILTERED, certain)
+
+
+def cautious(recall: Recall, bar: float) -> float:
+    """Return the figure to report for a filter. Clearly below the bar, queries vary too much to trust their mean."""
+    if recall.value + recall.error >= bar:
+        return recall.value
+    return max(0, recall.value - max(0, recall.error - OVERSTATED))
 
 
 def graded(space: Space, lists: Sequence[Sequence[Query]], stop: Stop, most: float = math.inf) -> list[list[Graded]]:

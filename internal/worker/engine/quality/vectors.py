@@ -141,7 +141,8 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
         return found | {"wrong": wrong}
     found |= scores.error(lists, scores.correction(request, space, index))
     stop = sampling.for_filter(space, target, recall, binding=bool(request.get("filter_columns")))
-    found |= filtered(space, workload.filtered, recall, stop, reads(index))
+    answers = [sampling.graded(space, [case.queries], stop, reads(index))[0] for case in workload.filtered]
+    found |= filtered(workload.filtered, answers, recall, target)
     (long,) = sampling.graded(space, [workload.long], replace(stop, least=truth.LEAST_ASKED), reads(index))
     found["recall_at_100"] = round(truth.recall(long).value, 4)
     if factor := scores.other_scale(request, space, index, workload.plain):
@@ -164,15 +165,15 @@ def reads(index: IndexDescription) -> int:
     return max(READS, index.total_size_bytes or 0)
 
 
-def filtered(space: Space, cases: Sequence[Case], plain: Recall, stop: sampling.Stop, most: int) -> Measurement:
+def filtered(cases: Sequence[Case], answers: Sequence[list[Graded]], plain: Recall, target: float) -> Measurement:
+    bar = min(target, plain.value)
     results: list[FilteredRecall] = []
-    for case in cases:
-        (graded,) = sampling.graded(space, [case.queries], stop, most)
-        results.append(described(case, truth.recall(graded), scores.infinite(graded)))
+    for case, graded in zip(cases, answers, strict=True):
+        results.append(described(case, truth.recall(graded), bar, scores.infinite(graded)))
     if not results:
         return {}
     if plain.value < min(result["recall"] for result in results):
-        results.append(described(Case("nearly all rows", "", []), plain, infinite=False))
+        results.append(described(Case("nearly all rows", "", []), plain, bar, infinite=False))
     worst = worst_filter({"filters": results})
     return {"filters": results, "filtered_recall": worst["recall"], "filtered_recall_error": worst["recall_error"]}
 
@@ -181,9 +182,9 @@ def worst_filter(found: Measurement) -> FilteredRecall:
     return min(found["filters"], key=lambda result: result["recall"])
 
 
-def described(case: Case, recall: Recall, infinite: bool) -> FilteredRecall:
+def described(case: Case, recall: Recall, bar: float, infinite: bool) -> FilteredRecall:
     result: FilteredRecall = {"filter": case.name}
-    result |= {"recall": round(recall.value, 4), "recall_error": round(recall.error, 4)}
+    result |= {"recall": round(sampling.cautious(recall, bar), 4), "recall_error": round(recall.error, 4)}
     if case.column:
         result["column"] = case.column
     if infinite:

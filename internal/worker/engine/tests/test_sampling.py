@@ -33,6 +33,15 @@ def test_an_early_stop_overstates_hardly_more_often_than_all_queries(hit, lost):
     assert (sum(len(recall.each) for recall in found) < 200 * 110) == (true == 0.99)
 
 
+def test_a_low_filtered_recall_is_rarely_overstated():
+    dice = random.Random(1)
+    samples = [Recall(dice.choices([1, 1, 1, 0.7, 0.3], k=100)) for _ in range(2000)]
+    reported = sorted(sampling.cautious(recall, 0.95) for recall in samples)
+    assert reported[1900] <= 0.82 < sorted(recall.value for recall in samples)[1900]
+    assert reported[1000] >= 0.76
+    assert all(sampling.cautious(recall, recall.value + recall.error) == recall.value for recall in samples)
+
+
 def test_an_exact_index_gets_few_queries_and_no_options(tmp_path, monkeypatch):
     monkeypatch.setattr(truth, "QUERIES", 200)
     uri = table(tmp_path / "t", embeddings(2000))
