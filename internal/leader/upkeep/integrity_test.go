@@ -91,7 +91,7 @@ func TestACleanupKeepsAVerifiedVersion(t *testing.T) {
 			w.wait(hour)
 			w.write("t", 1)
 		}
-		w.expectOrder(0, "verify cleanup cleanup cleanup verify cleanup cleanup")
+		w.expectOrder(0, "verify"+strings.Repeat(" cleanup", 7)+" verify"+strings.Repeat(" cleanup", 5))
 	})
 }
 
