@@ -291,6 +291,8 @@ class Run:
         except BaseException as error:
             if not is_conflict(error):
                 raise
+            # Lance rewrites the segments before it tries to commit.
+            self.job.count(bytes_wasted=remap.Affected(ds).size({f.id for f in sources}))
             self.salvage(results)
         else:
             self.ds = ds

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import random
 from pathlib import Path
 
 import lance
+import pyarrow as pa
 import pytest
 
-from engine import figures, operations
+from engine import commit, figures, operations
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
 from engine.tests.conftest import ROWS
@@ -79,3 +81,23 @@ def test_a_damaged_index_does_not_fail_the_job_on_another(uri):
         file.write_bytes(b"")
     ended = keep(uri, "OPTIMIZE", index_name="idx", oldest_reader="3.0.0")
     assert (ended["outcome"], ended["figures"]["bytes_next_optimize"] > 0) == (Outcome.DONE, True), ended
+
+
+@pytest.mark.parametrize("stable", [False, True])
+def test_a_lost_compaction_counts_all_the_files_that_it_leaves(tmp_path, monkeypatch, stable):
+    keys = pa.table({"key": [random.Random(i).randbytes(50).hex() for i in range(4000)]})
+    ds = lance.write_dataset(keys, tmp_path, max_rows_per_file=1000, enable_stable_row_ids=stable)
+    ds.create_scalar_index("key", "BTREE")
+    prepare = commit.prepare_compaction
+
+    def overtaken(*arguments):
+        send = prepare(*arguments)
+        ds.delete("key < '01'")
+        return send
+
+    monkeypatch.setattr(commit, "prepare_compaction", overtaken)
+    before = set(tmp_path.rglob("*.lance"))
+    ended = keep(ds.uri, "COMPACT")
+    left = sum(file.stat().st_size for file in set(tmp_path.rglob("*.lance")) - before)
+    assert ended["outcome"] == Outcome.CONFLICT
+    assert ended["figures"]["bytes_wasted"] == pytest.approx(left, rel=0.1)
