@@ -101,6 +101,7 @@ if PYLANCE >= 15:
 
 @pytest.mark.parametrize("config", CONFIGS, ids=str)
 @pytest.mark.parametrize("job", ["create", "compact"])
+@pytest.mark.sampled
 def test_a_job_is_refused_just_if_lance_would_remove_a_version(uri, job, config):
     append(uri)
     append(uri)

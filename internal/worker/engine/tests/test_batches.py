@@ -53,6 +53,7 @@ def test_a_batch_gets_the_answers_of_single_queries(tmp_path, kind, reader, stab
     assert truth.recall(together).value == pytest.approx(truth.recall(alone).value, abs=0.005)
 
 
+@pytest.mark.long
 def test_only_an_index_without_room_in_the_cache_is_asked_in_batches(tmp_path, monkeypatch):
     def searches() -> tuple[int, float]:
         with mock.patch.object(Space, "search", autospec=True, side_effect=Space.search) as search:

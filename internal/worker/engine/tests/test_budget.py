@@ -62,6 +62,7 @@ def test_large_pages_are_split_before_a_compaction(tmp_path, monkeypatch, versio
 
 
 @pytest.mark.parametrize(("kind", "part"), [("IVF_FLAT", parts.PART), ("IVF_FLAT", 1000), ("IVF_SQ", 1000)])
+@pytest.mark.sampled
 def test_large_pages_are_indexed_from_copies_and_tested_in_ranges(uri, monkeypatch, kind, part):
     monkeypatch.setattr(Budget, "page", 2000)
     monkeypatch.setattr(parts, "PART", part)

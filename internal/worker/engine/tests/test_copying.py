@@ -90,6 +90,7 @@ CHANGES = {
 
 @pytest.mark.parametrize("change", CHANGES)
 @pytest.mark.parametrize("version", ["2.0", *(pytest.param(v, marks=pytest.mark.long) for v in FORMATS[1:])])
+@pytest.mark.sampled
 def test_changed_tables_keep_their_rows(tmp_path, large, version, change):
     for number in range(PARTS):
         ds = lance.write_dataset(part(number), tmp_path, mode="append", data_storage_version=version)

@@ -61,6 +61,7 @@ def deferred(uri) -> str:
 
 
 @pytest.mark.parametrize("before", [(), ("OPTIMIZE", "CREATE", "CLEANUP")], ids=len)
+@pytest.mark.sampled
 def test_each_commit_leaves_the_answers_of_the_twin(deferred, tmp_path, before):
     twin = str(shutil.copytree(deferred, tmp_path / "twin"))
     expected = answers(twin)

@@ -82,6 +82,7 @@ def test_only_what_is_named_changes(uri):
 @pytest.mark.parametrize(
     ("parameters", "partitions"), [({"target_partition_size": 200}, 9), ({"num_partitions": 1}, 1)]
 )
+@pytest.mark.sampled
 def test_partitions_follow_the_size_of_the_table(uri, parameters, partitions):
     create(uri, "vector", "IVF_FLAT", parameters)
     lance.write_dataset(rows(2 * ROWS), uri, mode="append")
@@ -90,6 +91,7 @@ def test_partitions_follow_the_size_of_the_table(uri, parameters, partitions):
 
 
 @pytest.mark.parametrize("case", [TUNED[0], TUNED[7]])
+@pytest.mark.sampled
 def test_an_index_that_lost_its_files_is_rebuilt_from_the_manifest(uri, case):
     create(uri, *case)
     before = described(uri)
@@ -130,6 +132,7 @@ def test_no_job_writes_an_index_that_readers_cannot_use(uri):
     assert lance.dataset(uri).version == 3
 
 
+@pytest.mark.long
 def test_the_largest_segment_says_what_the_graph_is(uri):
     ds = lance.dataset(uri)
     parts = [

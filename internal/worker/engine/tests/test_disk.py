@@ -109,6 +109,7 @@ def test_a_commit_in_doubt_stays_in_doubt_on_a_full_disk(uri):
 @pytest.mark.parametrize(
     ("kind", "parameters"), [("IVF_RQ", {"num_bits": 7}), ("IVF_RQ", {}), ("IVF_SQ", {}), ("IVF_FLAT", {})]
 )
+@pytest.mark.sampled
 def test_the_estimate_of_a_vector_index_follows_its_code(tmp_path, kind, parameters):
     vectors = pa.FixedSizeListArray.from_arrays(pc.random(4000 * 128, initializer=1).cast("float32"), 128)
     ds = lance.write_dataset(pa.table({"v": vectors}), tmp_path).create_index("v", kind, num_partitions=1, **parameters)

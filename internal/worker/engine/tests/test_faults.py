@@ -173,6 +173,7 @@ def test_a_commit_is_in_doubt_only_while_it_may_be_on_its_way(uri, monkeypatch, 
 
 @pytest.mark.parametrize(("folder", "mode"), [("_versions", 0o555), ("_versions", 0), ("data", 0), ("_indices", 0o555)])
 @pytest.mark.parametrize("mutation", ["REPLACE", "OPTIMIZE", "COMPACT"])
+@pytest.mark.sampled
 def test_a_folder_without_permission(shared_uri, mutation, folder, mode):
     asked = request(shared_uri, mutation)
     Path(shared_uri, folder).chmod(mode)

@@ -56,6 +56,7 @@ def mean_of(low):
     return low["recall"] + max(0, low["recall_error"] - 0.02)
 
 
+@pytest.mark.long
 def test_what_filters_cost_is_reported_with_its_cure(uri):
     found = measured(named(uri, "IVF_SQ", properties=PARTITIONED))
     real = in_another_category(uri)

@@ -114,6 +114,7 @@ def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path)
 @pytest.mark.parametrize(
     ("metric", "reader", "quantized"), [("cosine", "11.0.0", False), ("cosine", "14.0.0", True), ("l2", "11.0.0", True)]
 )
+@pytest.mark.sampled
 def test_the_choice_avoids_doubled_cosine_distances(uri, monkeypatch, metric, reader, quantized):
     monkeypatch.setattr("engine.indexes.choice.SMALL", 0)
     asked = {"column": "vector", "kind": "IVF_PQ", "properties_json": json.dumps({"metric": metric})}

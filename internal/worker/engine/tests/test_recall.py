@@ -108,6 +108,7 @@ def test_a_chosen_index_keeps_the_promise_for_other_queries(uri, metric, target)
     assert min(found[key] for key in ("query_ms", "scan_ms", "cold_bytes", "build_seconds", "verify_seconds")) > 0
 
 
+@pytest.mark.long
 def test_partitions_grow_until_a_plain_query_probes_enough(tmp_path, monkeypatch):
     dice = np.random.default_rng(0)
     uri = table(tmp_path / "t", dice.normal(size=(6000, 64)).astype(np.float32))
@@ -126,6 +127,7 @@ def test_a_small_table_loses_nothing(tmp_path, rows):
     assert (found["type"], found.get("recall")) == ("IVF_FLAT", 1 if rows > 1 else None)
 
 
+@pytest.mark.long
 def test_the_choice_is_one_that_the_readers_can_use(uri, tmp_path):
     old = {"oldest_reader": "3.0.0", "unreadable_index_types": {"IVF_RQ": "Lance 8.0"}}
     assert measured(chosen(uri, **old))["type"] == "IVF_SQ"
@@ -146,6 +148,7 @@ def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatc
     assert measured(chosen(uri, "REPLACE", oldest_reader="3.0.0"))["type"] == "IVF_FLAT"
 
 
+@pytest.mark.long
 def test_a_target_that_only_query_options_reach_leaves_the_table_alone(uri):
     before = contents(uri)
     ended = chosen(uri, max_index_bytes=ROWS * 40)
@@ -163,6 +166,7 @@ def test_a_size_that_nothing_fits(uri):
     assert not list(Path(uri).glob("_indices/*"))
 
 
+@pytest.mark.long
 def test_a_named_index_is_built_as_asked_with_a_warning(uri):
     found = measured(named(uri, "IVF_RQ", properties={"num_bits": 1}))
     assert (found["type"], "num_bits=1" in found["set"]) == ("IVF_RQ", True)
@@ -197,6 +201,7 @@ def test_unindexed_rows_do_not_block_a_rebuild(uri):
     assert len(list(Path(uri).glob("_indices/*"))) == 2
 
 
+@pytest.mark.long
 def test_an_optimize_leaves_alone_what_it_would_ruin(uri):
     measured(named(uri, "IVF_PQ", properties={"metric": "dot", "num_sub_vectors": 16, "max_iterations": 3}))
     table(uri, embeddings(300, 2), mode="append")
@@ -264,6 +269,7 @@ def test_the_shortlist_changes_no_distance(tmp_path, monkeypatch, metric):
         assert list(query.nearest.values())[: query.k] == pytest.approx(exact, rel=1e-4, abs=1e-5)
 
 
+@pytest.mark.long
 def test_recall_is_the_same_without_numpy(uri, monkeypatch):
     fast = measured(named(uri, "IVF_RQ", properties={"num_bits": 1, "num_partitions": 20}))
     monkeypatch.setattr(shortlist, "possible", lambda _: False)

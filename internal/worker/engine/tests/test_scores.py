@@ -35,6 +35,7 @@ def errors(uri, metric, **options):
 
 
 @pytest.mark.parametrize("metric", ["l2", "dot"])
+@pytest.mark.sampled
 def test_the_error_of_distances_is_the_one_that_queries_get(uri, metric):
     found = measured(named(uri, "IVF_RQ", properties={"metric": metric, "num_bits": 3}))
     seen, exact = errors(uri, metric)
@@ -57,6 +58,7 @@ def test_an_index_with_another_scale_is_not_committed(uri, monkeypatch, factor):
 
 
 @pytest.mark.parametrize("kind", ["IVF_SQ", "IVF_RQ"])
+@pytest.mark.sampled
 def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     found = measured(named(uri, kind, properties=COSINE))
     seen, exact = errors(uri, "cosine")

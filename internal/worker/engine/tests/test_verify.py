@@ -241,6 +241,7 @@ def test_a_manifest_of_a_newer_format_is_no_damage(uri, change):
 
 
 @pytest.mark.parametrize(("status", "expected"), [(403, Outcome.DENIED), (503, Outcome.UNREACHABLE)])
+@pytest.mark.sampled
 def test_a_store_that_refuses_is_no_damage(store, status, expected):  # noqa: F811
     options = store(GET=(status, ""), HEAD=(status, "")) | {"client_max_retries": "0"}
     assert outcome("s3://bucket/t", storage_options=options) == (expected, False)
