@@ -55,6 +55,8 @@ class History:
         self.table.log.append(first)
         self.steps = [first]  # without the skipped ones
         self.losses: dict[int, list[int]] = {}  # the keys that each repair gave up, by its position in the steps
+        self.lineage: tuple[int, ...] = ()  # the positions of the steps that no restore has taken back
+        self.lineages: dict[int, tuple[int, ...]] = {}  # by version
         self.violation: Violation | None = None
 
     def play(self, *steps: str) -> None:
@@ -83,6 +85,10 @@ class History:
         rows = table.model.rows
         before = set(table.files())
         STEPS[name](table, *(int(word) if word.isdigit() else word for word in words))
+        if name == "restore":
+            self.lineage = self.lineages[table.model.restored]
+        else:
+            self.lineage += (len(self.steps) - 1,)
         after = set(table.files())
         if name == "repair" and rows - table.model.rows:
             self.losses[len(self.steps) - 1] = sorted(row.id for row in rows - table.model.rows)
@@ -92,6 +98,7 @@ class History:
             table.model.unsynced.append(Write(rows, sorted(after - before)))
         table.model.written |= table.model.rows
         checks.version_grows(table)
+        self.lineages[table.model.version] = self.lineage
         if table.model.incident or (after == before and not incident):
             return
         table.record_version()

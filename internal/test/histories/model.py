@@ -66,6 +66,7 @@ class Model:
     indexed: set[str] = field(default_factory=set)  # columns
     version: int = 0
     versions: dict[int, Version] = field(default_factory=dict)
+    restored: int = 0  # the version that the last restore went back to
     tags: dict[str, int] = field(default_factory=dict)
     unsynced: list[Write] = field(default_factory=list)
     originals: dict[str, bytes] = field(default_factory=dict)  # of each file that was ever damaged

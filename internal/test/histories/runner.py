@@ -76,6 +76,8 @@ class Runner:
             twins.append(["optimize" if step.startswith("repair") else step for step in maintained])
         if history.losses:
             twins += [with_losses(twin, history) for twin in (steps, maintained, own_drops)]
+        if history.table.model.restored:
+            twins += [without_restores(twin, history) for twin in (steps, maintained, own_drops)]
         for twin in twins:
             own = [step for step in twin if step.split()[0] in APPLICATION]
             if self.fails_alike([first, *own], history):
@@ -124,6 +126,17 @@ def without_crashed(steps: list[str]) -> list[str]:
         kept += ["lost-write" for write in lost if write in NUMBERED]
         kept.append(step)
     return kept
+
+
+def without_restores(steps: list[str], history: History) -> list[str]:
+    """Leave out each restore and what it took back. Without our versions, it would go back to another one."""
+    twin = []
+    for position, step in enumerate(steps[:-1], start=1):
+        if position in history.lineage:
+            twin.append(step)
+        elif step.split()[0] in NUMBERED:
+            twin.append("lost-write")
+    return [*twin, steps[-1]]
 
 
 def with_losses(steps: list[str], history: History) -> list[str]:

@@ -86,6 +86,7 @@ def restore(table: Table, back: int) -> None:
     number = whole[-back:][0]
     table.log.append(f"    to version {number}")
     table.call("restore", number)
+    model.restored = number
     model.rewrite("restore", model.versions[number].rows)
 
 
