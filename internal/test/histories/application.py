@@ -12,7 +12,7 @@ from typing import Any
 import lancedb
 import pyarrow as pa
 
-from values import DIMENSION, FIRST_KEY, INDEX_TYPES, NEIGHBOURS, WORDS, Row
+from values import DIMENSION, EXTRA, EXTRA_SQL, FIRST_KEY, INDEX_TYPES, NEIGHBOURS, WORDS, Row, arrow
 
 SCHEMA = pa.schema(
     {
@@ -24,6 +24,9 @@ SCHEMA = pa.schema(
         "vector": pa.list_(pa.float32(), DIMENSION),
     }
 )
+# LanceDB keeps its embedding functions in such schema metadata.
+ANNOTATED = pa.schema([*SCHEMA, pa.field(f"{EXTRA}0", pa.int64())], metadata={"model": "tiny"})
+ANNOTATED = ANNOTATED.set(0, SCHEMA.field("id").with_metadata({"unit": "key"}))
 Rows = list[list[int]]
 
 
@@ -32,11 +35,8 @@ def opened(path: Path) -> Any:
     return lancedb.connect(path.parent).open_table(path.stem)
 
 
-def arrow(rows: Rows) -> pa.Table:
-    columns = {}
-    for name in SCHEMA.names:
-        columns[name] = [getattr(Row(*row), name) for row in rows]
-    return pa.table(columns, SCHEMA)
+def upsert(table: Any, rows: Rows) -> None:
+    table.merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(arrow(rows, table.schema))
 
 
 def fetch(query: Any, limit: int | None = None) -> Rows:
@@ -49,19 +49,26 @@ class Application:
     def __init__(self) -> None:
         self.held: Any = None  # the long-lived handle
 
-    def create(self, path: Path, stable: bool, rows: Rows) -> None:
+    def create(self, path: Path, stable: bool, annotated: bool, rows: Rows) -> None:
         options = {"new_table_enable_stable_row_ids": "true"} if stable else None
         database = lancedb.connect(path.parent, storage_options=options)
-        database.create_table(path.stem, arrow(rows) if rows else None, schema=SCHEMA)
+        schema = ANNOTATED if annotated else SCHEMA
+        database.create_table(path.stem, arrow(rows, schema) if rows else None, schema=schema)
 
     def append(self, path: Path, rows: Rows) -> None:
-        opened(path).add(arrow(rows))
+        table = opened(path)
+        table.add(arrow(rows, table.schema))
 
     def overwrite(self, path: Path, rows: Rows) -> None:
-        opened(path).add(arrow(rows), mode="overwrite")
+        table = opened(path)
+        table.add(arrow(rows, table.schema), mode="overwrite")
+
+    def recreate(self, path: Path, metadata: dict[str, str], rows: Rows) -> None:
+        schema = ANNOTATED.with_metadata(metadata)
+        lancedb.connect(path.parent).create_table(path.stem, arrow(rows, schema), schema=schema, mode="overwrite")
 
     def upsert(self, path: Path, rows: Rows) -> None:
-        opened(path).merge_insert("id").when_matched_update_all().when_not_matched_insert_all().execute(arrow(rows))
+        upsert(opened(path), rows)
 
     def update(self, path: Path, where: str, note: int) -> None:
         opened(path).update(where=where, values={"note": note})
@@ -74,6 +81,18 @@ class Application:
 
     def tag(self, path: Path, name: str, version: int) -> None:
         opened(path).tags.create(name, version)
+
+    def move_tag(self, path: Path, name: str, version: int) -> None:
+        opened(path).tags.update(name, version)
+
+    def add_column(self, path: Path, name: str) -> None:
+        opened(path).add_columns({name: EXTRA_SQL})
+
+    def drop_column(self, path: Path, name: str) -> None:
+        opened(path).drop_columns([name])
+
+    def rename_column(self, path: Path, old: str, new: str) -> None:
+        opened(path).alter_columns({"path": old, "rename": new})
 
     def index(self, path: Path, column: str) -> None:
         table = opened(path)
@@ -94,7 +113,19 @@ class Application:
         self.held = opened(path)
 
     def held_append(self, _: Path, rows: Rows) -> None:
-        self.held.add(arrow(rows))
+        self.held.add(arrow(rows, self.held.schema))
+
+    def held_upsert(self, _: Path, rows: Rows) -> None:
+        upsert(self.held, rows)
+
+    def held_update(self, _: Path, where: str, note: int) -> None:
+        self.held.update(where=where, values={"note": note})
+
+    def held_delete(self, _: Path, where: str) -> None:
+        self.held.delete(where)
+
+    def held_add_column(self, _: Path, name: str) -> None:
+        self.held.add_columns({name: EXTRA_SQL})
 
     def scan(self, path: Path, version: int | str | None = None) -> Rows:
         table = opened(path)

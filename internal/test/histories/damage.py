@@ -15,10 +15,10 @@ from typing import cast
 
 import lance
 
+import copies
 from model import Incident, Skip
-from table import FOLDERS, Table, of_kind, tag_file
+from table import DAY, FOLDERS, Table, of_kind, tag_file
 
-DAY = 86_400
 CRASH = "a crash"
 AWAY = "a missing data folder"
 
@@ -30,8 +30,8 @@ def crash(table: Table, writes: int, kinds: str, how: str) -> None:
     synced_rows = table.model.rows
     for write in lost:
         files += of_kind(write.files, *(FOLDERS if kinds == "all" else kinds.split("+")))
-        synced_rows &= write.rows_before
-    begin(table, Incident(CRASH, files, synced_rows))
+        synced_rows &= write.before.rows
+    begin(table, Incident(CRASH, files, synced_rows, [write.before.schema for write in lost]))
     for file in files:
         path = table.path / file
         spoil(path, how, path.stat().st_mtime)
@@ -54,6 +54,16 @@ def damage(table: Table, kind: str, back: int, how: str, when: str) -> None:
     spoil(table.path / chosen[0], how, modified)
 
 
+def damage_origin(table: Table, how: str) -> None:
+    """Damage the manifest of the version that the newest fork was made from."""
+    forks = table.model.forks
+    manifest = table.manifests().get(forks[-1].origin) if forks else None
+    if not manifest:
+        raise Skip
+    begin(table, Incident("later damage", [manifest]))
+    spoil(table.path / manifest, how, time.time() + DAY)
+
+
 def newest_transaction(table: Table) -> str:
     manifest = (table.path / table.manifests()[table.model.version]).read_bytes()
     for file in of_kind(table.files(), "transaction"):
@@ -68,10 +78,7 @@ def half_copy(table: Table, count: int, how: str) -> None:
     files = of_kind(model.versions[model.version].files, "data")[-count:]
     begin(table, Incident("a half-done copy", files))
     backdate_commits(table)
-    shutil.copytree(table.path, table.scratch, copy_function=shutil.copyfile)
-    shutil.rmtree(table.path)
-    table.scratch.rename(table.path)
-    model.holds_handle = False
+    copies.copy(table)
     for file in files:
         spoil(table.path / file, how, time.time())
 
@@ -92,7 +99,7 @@ def seconds_field(seconds: int) -> bytes:
 
 
 def data_away(table: Table) -> None:
-    if not table.model.rows:
+    if not table.model.rows or (table.path / "data").is_symlink():
         raise Skip
     begin(table, Incident(AWAY, of_kind(table.files(), "data")))
     shutil.rmtree(table.path / "data")
@@ -112,7 +119,7 @@ def files_back(table: Table) -> None:
 
 def age(table: Table, days: int) -> None:
     """Let time pass. Files of later damage stay ahead, since the birth time of a manifest cannot be moved."""
-    for path in table.path.rglob("*"):
+    for path in table.folder.rglob("*"):
         modified = path.stat().st_mtime
         if modified < time.time() + DAY / 2:
             os.utime(path, (modified, modified - days * DAY))

@@ -8,12 +8,17 @@ from collections.abc import Callable
 from pathlib import Path
 
 import checks
+import cleanups
+import columns
+import copies
 import damage
+import forks
+import handles
 import jobs
 import repairs
 import writes
 from client import Client
-from model import Skip, Violation, Write
+from model import Root, Skip, Violation, Write
 from table import Table
 
 
@@ -21,7 +26,7 @@ def by_name(*functions: Callable[..., None]) -> dict[str, Callable[..., None]]:
     return {function.__name__.replace("_", "-"): function for function in functions}
 
 
-APPLICATION = by_name(
+WRITES = by_name(
     writes.create,
     writes.append,
     writes.upsert,
@@ -30,19 +35,44 @@ APPLICATION = by_name(
     writes.lose,
     writes.lost_write,
     writes.overwrite,
+    writes.recreate,
     writes.restore,
     writes.tag,
+    writes.move_tag,
     writes.index,
     writes.drop_index,
     writes.optimize,
     writes.defer,
-    writes.hold,
-    writes.held_append,
+    columns.add_column,
+    columns.drop_column,
+    columns.rename_column,
+    columns.annotate,
+    handles.hold,
+    handles.held_append,
+    handles.held_upsert,
+    handles.held_update,
+    handles.held_delete,
+    handles.held_add_column,
+    copies.half_sync,
+    copies.end_sync,
 )
-OURS = by_name(jobs.build, jobs.drop, jobs.maintain, jobs.verify, repairs.repair, repairs.undo)
-EVENTS = by_name(damage.crash, damage.damage, damage.half_copy, damage.data_away, damage.files_back, damage.age)
+FORKS = by_name(forks.branch, forks.clone, forks.linked_copy, forks.fork_write, forks.drop_fork)
+APPLICATION = WRITES | FORKS
+OURS = by_name(jobs.build, jobs.drop, cleanups.maintain, cleanups.reclaim, jobs.verify, repairs.repair, repairs.undo)
+EVENTS = by_name(
+    damage.crash,
+    damage.damage,
+    damage.damage_origin,
+    damage.half_copy,
+    damage.data_away,
+    damage.files_back,
+    damage.age,
+    copies.copy,
+    copies.backup,
+)
 STEPS = APPLICATION | OURS | EVENTS
-WHILE_DAMAGED = ("append", "maintain", "repair", "files-back", "age")
+WHILE_DAMAGED = ("append", "maintain", "reclaim", "repair", "files-back", "age")
+WHILE_SYNCING = ("maintain", "reclaim", "verify", "end-sync")
 
 
 class History:
@@ -82,7 +112,10 @@ class History:
         incident = table.model.incident
         if incident and (name not in WHILE_DAMAGED or (name, incident.cause) == ("append", damage.AWAY)):
             raise Skip
+        if table.model.sync and name not in WHILE_SYNCING:
+            raise Skip
         rows = table.model.rows
+        main = Root(rows, table.model.schema)
         before = set(table.files())
         STEPS[name](table, *(int(word) if word.isdigit() else word for word in words))
         if name == "restore":
@@ -94,17 +127,15 @@ class History:
             self.losses[len(self.steps) - 1] = sorted(row.id for row in rows - table.model.rows)
         if name not in APPLICATION or before - after:  # our jobs sync, and a crash does not undo a cleanup
             table.model.unsynced.clear()
-        elif after != before:
-            table.model.unsynced.append(Write(rows, sorted(after - before)))
+        elif name in WRITES and after != before:
+            table.model.unsynced.append(Write(main, sorted(after - before)))
         table.model.written |= table.model.rows
         checks.version_grows(table)
         self.lineages[table.model.version] = self.lineage
-        if table.model.incident or (after == before and not incident):
+        unchanged = after == before and not incident and name not in (*FORKS, "move-tag")
+        if table.model.incident or unchanged:
             return
-        table.record_version()
         table.log.append(f"    version {table.model.version}, {len(table.model.rows)} rows")
-        checks.answers(table)
-        if name not in APPLICATION or before - after:
-            checks.tags(table)
+        checks.every_root(table)
         if name in OURS:
             checks.writable(table)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 import checks
+import spared
 import worker
 from model import Skip, Undoable, Violation
 from table import Table
@@ -53,16 +54,10 @@ def drop(table: Table, column: str) -> None:
         checks.indexes(table, model.indexed - {column})
 
 
-def maintain(table: Table, job: str) -> None:
-    run(table, job.upper(), older_than_ms=0)
-    if not table.model.incident:
-        checks.indexes(table, table.model.indexed)
-
-
 def examine(table: Table, **options: object) -> Result:
     """Verify the table, and return the report."""
     before = table.contents()
-    result = worker.run(table, "VERIFY", integrity_json=json.dumps(options))
+    result = worker.run(table, "VERIFY", integrity_json=json.dumps(options), keep_versions=spared.for_repair(table))
     if result["outcome"] != "done":
         raise Violation("VERIFY fails", result["message"])
     if table.contents() != before:

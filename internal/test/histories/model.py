@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, field
 
-from values import Row
+from lance.fragment import FragmentMetadata
+
+from values import Row, extra_columns
 
 Rows = frozenset[Row]
+# The type of each column and all metadata, by level and name. The levels are column, field, schema, table and config.
+# Versions and forks share these dicts, so none is changed in place.
+Schema = dict[tuple[str, str], str]
+
+MAIN = "main"
+BRANCH = "branch"
+CLONE = "clone"
+ORIGINAL = "original"  # of which the table is a copy, with a link to the same data folder
 
 
 class Violation(Exception):
@@ -21,9 +32,40 @@ class Skip(Exception):
     """The step does not apply to the table as it is."""
 
 
+@dataclass
+class Root:
+    """What a reader finds at the newest version of main or of a fork."""
+
+    rows: Rows = frozenset()
+    schema: Schema = field(default_factory=dict)
+
+    def keys_at(self, percent: int, count: int) -> range:
+        """Return a range of keys that starts at a percentile of its own."""
+        keys = sorted(row.id for row in self.rows) or [0]
+        start = keys[len(keys) * percent // 100]
+        return range(start, start + count)
+
+    def rows_in(self, keys: Container[int]) -> Rows:
+        return frozenset(row for row in self.rows if row.id in keys)
+
+    def extra_columns(self) -> list[str]:
+        return extra_columns(name for level, name in self.schema if level == "column")
+
+
+@dataclass
+class Fork(Root):
+    """A root that shares files with main."""
+
+    kind: str = BRANCH
+    name: str = ""
+    origin: int = 0  # the version of main that it, or its topmost parent, was made from
+    borrowed: set[str] = field(default_factory=set)  # the files in main's folder that it needs
+
+
 @dataclass(frozen=True)
 class Version:
     rows: Rows
+    schema: Schema
     manifest: str
     files: list[str]  # of data, deletions and indexes
 
@@ -32,8 +74,19 @@ class Version:
 class Write:
     """A step of the application that has not reached the disk."""
 
-    rows_before: Rows
+    before: Root
     files: list[str]
+
+
+@dataclass(frozen=True)
+class Sync:
+    """An append whose data files a sync has brought, but not yet its manifest."""
+
+    rows: Rows
+    fragments: list[FragmentMetadata]
+
+    def files(self) -> list[str]:
+        return [f"data/{fragment.files[0].path}" for fragment in self.fragments]
 
 
 @dataclass
@@ -43,9 +96,21 @@ class Incident:
     cause: str
     files: list[str]
     synced_rows: Rows = frozenset()  # of a crash: those that its writes did not touch
+    synced_schemas: list[Schema] = field(default_factory=list)  # of a crash: that before each of its writes
     lossless: bool = False  # the table itself has all that a repair needs
     originals: dict[str, bytes] = field(default_factory=dict)
     touched: bool = False  # by a repair, so the original files may no longer fit the table
+
+
+@dataclass
+class Change:
+    """What a repair has done to main or to a branch."""
+
+    lost: Rows
+    returned: Rows
+    schema_before: Schema
+    schema_after: Schema
+    rewritten_by: str = ""  # a later write other than an append
 
 
 @dataclass
@@ -54,16 +119,20 @@ class Undoable:
 
     reference: dict[str, object]  # as the master names it in an undo
     incident: Incident | None = None  # of a repair
-    lost: Rows = frozenset()
-    returned: Rows = frozenset()
-    rewritten_by: str = ""  # a later write other than an append
+    changes: dict[str, Change] = field(default_factory=dict)  # of a repair, by the name of the root
 
 
 @dataclass
-class Model:
-    rows: Rows = frozenset()  # while the table is damaged: those that it would have with its files whole
+class Model(Root):
+    """Its own rows and schema are main's. While the table is damaged, they are those that whole files would have."""
+
+    forks: list[Fork] = field(default_factory=list)
+    held: Root | None = None  # what the long-lived handle sees
+    sync: Sync | None = None
+    unfilled: set[int] = field(default_factory=set)  # the keys that a writer has written without knowing all columns
     written: set[Row] = field(default_factory=set)  # ever
     indexed: set[str] = field(default_factory=set)  # columns
+    covered: set[str] = field(default_factory=set)  # those of them whose index has any rows
     version: int = 0
     versions: dict[int, Version] = field(default_factory=dict)
     restored: int = 0  # the version that the last restore went back to
@@ -72,7 +141,6 @@ class Model:
     originals: dict[str, bytes] = field(default_factory=dict)  # of each file that was ever damaged
     incident: Incident | None = None
     undoable: list[Undoable] = field(default_factory=list)
-    holds_handle: bool = False
     next_key: int = 0
     writes: int = 0
 
@@ -80,26 +148,28 @@ class Model:
         self.writes += 1
         return self.writes
 
-    def make_rows(self, keys: range) -> list[Row]:
+    def make_rows(self, keys: Sequence[int]) -> list[Row]:
         seed = self.next_write()
-        self.next_key = max(self.next_key, keys.stop)
+        self.next_key = max(self.next_key, max(keys, default=-1) + 1)
         return [Row(key, seed, 0) for key in keys]
 
     def new_rows(self, count: int) -> list[Row]:
         return self.make_rows(range(self.next_key, self.next_key + count))
 
-    def keys_at(self, percent: int, count: int) -> range:
-        """Return a range of keys that starts at a percentile of the table's."""
-        keys = sorted(row.id for row in self.rows) or [0]
-        start = keys[len(keys) * percent // 100]
-        return range(start, start + count)
+    def forks_of(self, kind: str) -> list[Fork]:
+        return [fork for fork in self.forks if fork.kind == kind]
 
-    def rows_in(self, keys: range) -> Rows:
-        return frozenset(row for row in self.rows if row.id in keys)
+    def repairable(self) -> dict[str, Root]:
+        """Return the roots that a repair works on, main first."""
+        return {MAIN: self} | {fork.name: fork for fork in self.forks_of(BRANCH)}
 
     def rewrite(self, operation: str, rows: Rows) -> None:
-        """Record a write other than an append."""
+        """Record a write to main other than an append."""
         if rows != self.rows or operation == "restore":
-            for job in self.undoable:
-                job.rewritten_by = operation
+            self.note_rewrite(MAIN, operation)
         self.rows = rows
+
+    def note_rewrite(self, root: str, operation: str) -> None:
+        for job in self.undoable:
+            if root in job.changes:
+                job.changes[root].rewritten_by = operation

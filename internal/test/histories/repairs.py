@@ -6,17 +6,21 @@ import json
 import shutil
 from dataclasses import replace
 
+import lance
+
 import checks
 import jobs
+import losses
+import reading
+import spared
 import worker
 import writes
-from checks import some
-from damage import AWAY, CRASH
-from model import Incident, Model, Rows, Skip, Undoable, Violation
-from table import Table, of_kind
+from damage import CRASH
+from losses import UNATTENDED
+from model import BRANCH, MAIN, Change, Incident, Model, Root, Rows, Skip, Undoable, Violation
+from table import Table, of_kind, tag_file
 from worker import Result
 
-UNATTENDED = "unattended"
 CHANGE_INDEXES = {"drop_index", "rollback", "set_aside"}
 
 
@@ -25,11 +29,7 @@ def repair(table: Table, mode: str) -> None:
     incident = table.model.incident
     if not incident:
         raise Skip
-    options: dict[str, object] = {}
-    if mode == "copy":
-        options["copy"] = str(table.backup)
-    elif mode in ("rollback", "drop-fragments"):
-        options["strategy"] = mode
+    options = options_of(table, mode)
     report = jobs.examine(table, **options)
     plan = report.get("plan")
     if not plan:  # then the table must pass the checks of a whole one
@@ -46,11 +46,24 @@ def repair(table: Table, mode: str) -> None:
     carry_out(table, incident, mode, plan, options)
 
 
+def options_of(table: Table, mode: str) -> dict[str, object]:
+    if mode == "copy":
+        return {"copy": str(table.backup)}
+    if mode == "outdated-copy" and table.outdated.exists():
+        return {"copy": str(table.outdated)}
+    if mode in ("rollback", "drop-fragments"):
+        return {"strategy": mode}
+    if mode == "alternative":  # the last one that the default plan offers
+        alternatives = jobs.examine(table).get("plan", {}).get("alternatives")
+        return {"strategy": alternatives[-1]["strategy"]} if alternatives else {}
+    return {}
+
+
 def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options: dict[str, object]) -> None:
     model = table.model
     before = table.contents()
     counted = rows_of_whole_manifest(table, incident)
-    result = worker.run(table, "REPAIR", integrity_json=json.dumps(options))
+    result = worker.run(table, "REPAIR", integrity_json=json.dumps(options), keep_versions=spared.for_repair(table))
     allowed = mode != UNATTENDED or plan["automatic"]
     changed = table.contents() != before
     if changed and not allowed:
@@ -65,22 +78,35 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
     if not table.manifests():
         start_again(table, incident)
         return
-    rows = checks.as_rows(table.call("scan"))
-    done = Undoable(result["reference"], incident, lost=model.rows - rows, returned=rows - model.rows)
-    check_announced(model, done, plan["loss"], counted)
-    check_justified(incident, done, mode)
-    model.rows = rows
+    changes = changes_of(table)
+    losses.check_announced(model, list(changes.values()), plan["loss"], counted)
+    for name, root in model.repairable().items():
+        change = changes[name]
+        losses.check_justified(incident, change, mode)
+        losses.check_schema(incident, change, plan, mode)
+        root.rows = (root.rows - change.lost) | change.returned
+        root.schema = change.schema_after
+    follow_tags(table, plan)
     model.incident = None
-    model.undoable.append(done)
+    model.undoable.append(Undoable(result["reference"], incident, changes))
     left = jobs.damaged_files(jobs.examine(table))
     if left:
         raise Violation("damage remains after a repair", ", ".join(left))
     if not actions & CHANGE_INDEXES and not incident.touched:
-        expected = set(model.indexed)
-        if of_kind(incident.files, "manifest"):  # an older Lance drops a vector index without rows, and ours keeps it
-            table.record_version()
-            expected |= model.indexed & {"vector"}
-        checks.indexes(table, expected)
+        check_indexes_kept(table, incident, plan)
+
+
+def check_indexes_kept(table: Table, incident: Incident, plan: Result) -> None:
+    """An index without rows still gives right answers, so no query would show that loss."""
+    model = table.model
+    expected = set(model.indexed)
+    covered = set(model.covered)
+    table.record_version()
+    if of_kind(incident.files, "manifest"):  # an older Lance drops a vector index without rows, and ours keeps it
+        expected |= model.indexed & {"vector"}
+    checks.indexes(table, expected)
+    if plan["automatic"] and not plan["loss"]["rows_lost"] and covered - model.covered:
+        raise Violation("an automatic repair empties indexes", str(sorted(covered - model.covered)))
 
 
 def rows_of_whole_manifest(table: Table, incident: Incident) -> Rows:
@@ -92,34 +118,34 @@ def rows_of_whole_manifest(table: Table, incident: Incident) -> Rows:
     return frozenset()
 
 
-def check_announced(model: Model, done: Undoable, loss: dict[str, int], counted: Rows) -> None:
-    """Compare the loss with the plan's, which may count a row that has only moved as both lost and returned."""
-    detail = f"{some(done.lost)} rows lost and {some(done.returned)} returned, but the plan has {loss}"
-    if not done.returned <= model.written:
-        raise Violation("a repair makes up rows", some(done.returned - model.written))
-    if loss.get("unknown_commits"):
-        if len(done.lost & counted) > loss["rows_lost"]:
-            raise Violation("the loss is larger than announced", detail)
-    elif len(done.lost) > loss["rows_lost"] or len(done.returned) > loss["rows_returned"]:
-        raise Violation("the loss is larger than announced", detail)
-    elif loss["rows_lost"] - len(done.lost) != loss["rows_returned"] - len(done.returned):
-        raise Violation("the loss is smaller than announced", detail)
+def changes_of(table: Table) -> dict[str, Change]:
+    """Compare main and each branch with its model, after a repair."""
+    model = table.model
+    changes = {MAIN: change_of(model, table.call("scan"), table.open())}
+    for branch in model.forks_of(BRANCH):
+        try:
+            ds = table.open(branch)
+            changes[branch.name] = change_of(branch, reading.rows(ds), ds)
+        except reading.UNREADABLE as error:
+            raise Violation("the branch cannot be read", f"{branch.name}: {error}") from error
+    return changes
 
 
-def check_justified(incident: Incident, done: Undoable, mode: str) -> None:
-    if not done.lost and not done.returned:
-        return
-    detail = f"{some(done.lost)} lost, {some(done.returned)} returned"
-    if incident.cause == AWAY:
-        raise Violation("a repair gives up rows while all data files are missing", detail)
-    if incident.lossless:
-        raise Violation("a repair gives up rows whose data and transactions are whole", detail)
-    if mode == "copy" and not incident.touched:
-        raise Violation("a repair gives up rows that the copy has", detail)
-    if mode == UNATTENDED and incident.cause != CRASH:
-        raise Violation(f"an unattended repair gives up rows after {incident.cause}", detail)
-    if mode == UNATTENDED and done.lost & incident.synced_rows:
-        raise Violation("an unattended repair gives up rows that the crash did not touch", detail)
+def change_of(root: Root, answer: checks.Answer, ds: lance.LanceDataset) -> Change:
+    rows = checks.as_rows(answer)
+    return Change(root.rows - rows, rows - root.rows, root.schema, reading.schema(ds))
+
+
+def follow_tags(table: Table, plan: Result) -> None:
+    """Accept the older state of a tag that an outdated copy has brought back, if the plan has shown it."""
+    model = table.model
+    for name, number in model.tags.items():
+        path = table.path / tag_file(name)
+        restored = json.loads(path.read_text())["version"] if path.exists() else number
+        if restored != number:
+            losses.check_moved_tag(name, restored, plan)
+            model.tags[name] = restored
+            model.originals.pop(tag_file(name), None)
 
 
 def start_again(table: Table, incident: Incident) -> None:
@@ -129,6 +155,7 @@ def start_again(table: Table, incident: Incident) -> None:
     if whole:
         raise Violation("a table with whole data files was set aside", ", ".join(whole))
     shutil.rmtree(table.backup)
+    shutil.rmtree(table.outdated, ignore_errors=True)
     table.model = Model()
     writes.create(table, 20)
 
@@ -153,8 +180,17 @@ def undo(table: Table, back: int) -> None:
         created = job.reference["mutation"] == "CREATE"
         checks.indexes(table, model.indexed - {column} if created else model.indexed | {column})
         return
-    if job.rewritten_by and (job.lost or job.returned):
-        raise Violation("a lossy repair is undone after rows were rewritten", f"by a later {job.rewritten_by}")
-    model.rows = (model.rows - job.returned) | job.lost
+    for name, root in model.repairable().items():
+        if name in job.changes:
+            take_back(model, root, job.changes[name])
     cause = CRASH if job.incident.cause == CRASH else "an undo"
     model.incident = replace(job.incident, cause=cause, lossless=False, touched=True)
+
+
+def take_back(model: Model, root: Root, change: Change) -> None:
+    if change.rewritten_by and (change.lost or change.returned):
+        raise Violation("a lossy repair is undone after rows were rewritten", f"by a later {change.rewritten_by}")
+    if change.schema_after != change.schema_before:
+        model.unfilled.update(row.id for row in root.rows)  # those appended since lack the columns that come back
+        root.schema = change.schema_before
+    root.rows = (root.rows - change.returned) | change.lost

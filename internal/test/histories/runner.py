@@ -7,13 +7,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from client import Client
-from history import APPLICATION, History
+from history import APPLICATION, WRITES, History
 from values import INDEX_TYPES
 
 # What an application would do without us. A text search needs an index, so it would build that one itself.
 EQUIVALENTS = {"maintain optimize": "optimize", "build text": "index text"}
 DROPS = {f"drop {column}": f"drop-index {column}" for column in INDEX_TYPES}
-NUMBERED = ("append", "held-append", "upsert", "update", "overwrite", "tag")  # the steps that take a write number
+# The steps that take a write number.
+NUMBERED = {"append", "upsert", "update", "overwrite", "recreate", "tag", "add-column", "rename-column", "annotate"}
+NUMBERED |= {"held-append", "held-upsert", "held-update", "held-add-column", "half-sync"}
+NUMBERED |= {"branch", "clone", "linked-copy", "fork-write"}
 
 
 class Stop(BaseException):
@@ -121,7 +124,7 @@ def without_crashed(steps: list[str]) -> list[str]:
         name, *words = step.split()
         lost = []
         for _ in range(int(words[0]) if name == "crash" else 0):
-            if len(kept) > 1 and kept[-1].split()[0] in APPLICATION:
+            if len(kept) > 1 and kept[-1].split()[0] in WRITES:
                 lost.append(kept.pop().split()[0])
         kept += ["lost-write" for write in lost if write in NUMBERED]
         kept.append(step)

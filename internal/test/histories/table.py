@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import lance
 
+import reading
 from client import Client
-from model import Model, Version, Violation
+from model import BRANCH, Fork, Model, Version, Violation
 
 FOLDERS = {
     "data": "data",
@@ -19,6 +21,8 @@ FOLDERS = {
     "manifest": "_versions",
     "tag": "_refs",
 }
+BRANCHES = "tree"  # the folder of their own files
+DAY = 86_400
 LAST_VERSION = 2**64 - 1  # the names of manifests count down from it
 
 
@@ -33,8 +37,11 @@ def tag_file(name: str) -> str:
 
 class Table:
     def __init__(self, folder: Path, client: Client, stable: bool) -> None:
+        self.folder = folder
         self.path = folder / "tables/t.lance"
         self.backup = folder / "backup/t.lance"
+        self.outdated = folder / "outdated/t.lance"
+        self.linked_data = folder / "data"
         self.scratch = folder / "scratch/t.lance"
         self.client = client
         self.stable = stable
@@ -45,14 +52,36 @@ class Table:
     def call(self, function: str, *arguments: object) -> Any:
         return self.client.call(function, self.path, *arguments)
 
+    def path_of(self, fork: Fork) -> Path:
+        """Return the folder of a clone or an original."""
+        return self.path.with_stem(fork.name)
+
+    def open(self, fork: Fork | None = None) -> lance.LanceDataset:
+        """Open the newest version of main or of a fork with pylance."""
+        if not fork:
+            return lance.dataset(self.path)
+        if fork.kind == BRANCH:
+            return lance.dataset(self.path).checkout_version((fork.name, None))
+        return lance.dataset(self.path_of(fork))
+
     def files(self) -> list[str]:
         """List Lance's files, without its version hint."""
         found = []
         start = len(str(self.path)) + 1
-        for top in FOLDERS.values():
+        for top in (*FOLDERS.values(), BRANCHES):
             for folder, _, names in os.walk(self.path / top):
                 found += [f"{folder[start:]}/{name}" for name in sorted(names) if "hint" not in name]
         return found
+
+    def files_of(self, number: int) -> set[str]:
+        """Return the files that a version names, or none if its manifest is damaged."""
+        try:
+            return set(reading.files(lance.dataset(self.path, version=number), self.path))
+        except reading.UNREADABLE:
+            return set()
+
+    def missing(self, files: Iterable[str]) -> list[str]:
+        return sorted(file for file in files if not (self.path / file).exists())
 
     def contents(self) -> dict[str, bytes]:
         return {file: (self.path / file).read_bytes() for file in self.files()}
@@ -80,25 +109,16 @@ class Table:
         version = self.model.versions[number]
         return not any(map(self.is_damaged, [version.manifest, *version.files]))
 
-    def record_version(self) -> None:
-        """Note the files and indexes of the newest version, in an order that does not depend on their random names."""
+    def record_version(self) -> lance.LanceDataset:
+        """Note the files and indexes of the newest version, and return it."""
         model = self.model
         try:
-            ds = lance.dataset(self.path)
-            indexes = ds.describe_indices()
-        except (OSError, ValueError) as error:
+            ds = self.open()
+            indexes = [index for index in ds.describe_indices() if index.name.endswith("_idx")]
+        except reading.UNREADABLE as error:
             raise Violation("the table does not open", str(error)) from error
-        files = []
-        for fragment in ds.get_fragments():
-            files += [f"data/{file.path}" for file in fragment.data_files()]
-            deletions = fragment.deletion_file()
-            if deletions:
-                files.append(deletions)
-        model.indexed = set()
-        for index in sorted(indexes, key=lambda index: index.name):
-            if index.name.endswith("_idx"):
-                model.indexed.add(index.name.removesuffix("_idx"))
-            for segment in index.segments:
-                paths = sorted(filter(Path.is_file, self.path.glob(f"_indices/{segment.uuid}/*")))
-                files += [str(path.relative_to(self.path)) for path in paths]
-        model.versions[ds.version] = Version(model.rows, self.manifests()[ds.version], files)
+        model.indexed = {index.name.removesuffix("_idx") for index in indexes}
+        model.covered = {index.name.removesuffix("_idx") for index in indexes if index.num_rows_indexed}
+        files = reading.files(ds, self.path)
+        model.versions[ds.version] = Version(model.rows, model.schema, self.manifests()[ds.version], files)
+        return ds

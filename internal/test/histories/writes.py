@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import lance
 
+import forks
+import reading
 from client import CallFailed
 from model import Skip
 from table import Table, tag_file
+from values import selecting
 
 
-def create(table: Table, count: int) -> None:
-    """Create the table. Without rows, it is created from its schema."""
-    rows = table.model.new_rows(count)
-    table.call("create", table.stable, rows)
-    table.model.rows = frozenset(rows)
+def create(table: Table, count: int, annotated: str = "") -> None:
+    """Create the table. Without rows, it is created from its schema. An annotated one has metadata."""
+    model = table.model
+    rows = model.new_rows(count)
+    table.call("create", table.stable, bool(annotated), rows)
+    model.rows = frozenset(rows)
+    model.schema = reading.schema(table.open())  # each release adds its own config
 
 
 def append(table: Table, count: int) -> None:
@@ -31,34 +38,41 @@ def append(table: Table, count: int) -> None:
 
 
 def upsert(table: Table, percent: int, count: int) -> None:
-    model = table.model
-    keys = model.keys_at(percent, count)
-    rows = model.make_rows(keys)
-    table.call("upsert", rows)
-    model.rewrite("upsert", (model.rows - model.rows_in(keys)).union(rows))
+    upsert_keys(table, table.model.keys_at(percent, count))
 
 
 def update(table: Table, percent: int, count: int) -> None:
-    model = table.model
-    keys = model.keys_at(percent, count)
-    note = model.next_write()
-    table.call("update", between(keys), note)
-    old = model.rows_in(keys)
-    model.rewrite("update", (model.rows - old).union(row._replace(note=note) for row in old))
+    update_keys(table, table.model.keys_at(percent, count))
 
 
 def delete(table: Table, percent: int, count: int) -> None:
-    model = table.model
-    keys = model.keys_at(percent, count)
-    table.call("delete", between(keys))
-    model.rewrite("delete", model.rows - model.rows_in(keys))
+    delete_keys(table, table.model.keys_at(percent, count))
 
 
 def lose(table: Table, *keys: int) -> None:
     """Delete the rows that a repair would give up. Only twins do this."""
+    delete_keys(table, keys)
+
+
+def upsert_keys(table: Table, keys: Sequence[int], function: str = "upsert") -> None:
     model = table.model
-    table.call("delete", f"id IN ({', '.join(map(str, keys))})")
-    model.rewrite("delete", frozenset(row for row in model.rows if row.id not in keys))
+    rows = model.make_rows(keys)
+    table.call(function, rows)
+    model.rewrite("upsert", (model.rows - model.rows_in(keys)).union(rows))
+
+
+def update_keys(table: Table, keys: Sequence[int], function: str = "update") -> None:
+    model = table.model
+    note = model.next_write()
+    table.call(function, selecting(keys), note)
+    old = model.rows_in(keys)
+    model.rewrite("update", (model.rows - old).union(row._replace(note=note) for row in old))
+
+
+def delete_keys(table: Table, keys: Sequence[int], function: str = "delete") -> None:
+    model = table.model
+    table.call(function, selecting(keys))
+    model.rewrite("delete", model.rows - model.rows_in(keys))
 
 
 def lost_write(table: Table) -> None:
@@ -66,14 +80,19 @@ def lost_write(table: Table) -> None:
     table.model.next_write()
 
 
-def between(keys: range) -> str:
-    return f"id >= {keys.start} AND id < {keys.stop}"
-
-
 def overwrite(table: Table, count: int) -> None:
     rows = table.model.make_rows(range(count))
     table.call("overwrite", rows)
     table.model.rewrite("overwrite", frozenset(rows))
+
+
+def recreate(table: Table, count: int) -> None:
+    """Overwrite the columns and the schema metadata too."""
+    model = table.model
+    rows = model.make_rows(range(count))
+    table.call("recreate", {"model": str(model.writes)}, rows)
+    model.rewrite("overwrite", frozenset(rows))
+    model.schema = reading.schema(table.open())
 
 
 def restore(table: Table, back: int) -> None:
@@ -87,6 +106,7 @@ def restore(table: Table, back: int) -> None:
     table.log.append(f"    to version {number}")
     table.call("restore", number)
     model.restored = number
+    model.schema = model.versions[number].schema
     model.rewrite("restore", model.versions[number].rows)
 
 
@@ -95,6 +115,17 @@ def tag(table: Table) -> None:
     name = f"tag{model.next_write()}"
     table.call("tag", name, model.version)
     model.tags[name] = model.version
+
+
+def move_tag(table: Table) -> None:
+    """Move the newest tag to the newest version."""
+    model = table.model
+    name = next(reversed(model.tags), "")
+    if not name or table.is_damaged(tag_file(name)):
+        raise Skip
+    table.call("move_tag", name, model.version)
+    model.tags[name] = model.version
+    model.originals.pop(tag_file(name), None)
 
 
 def index(table: Table, column: str) -> None:
@@ -112,7 +143,8 @@ def drop_index(table: Table, column: str) -> None:
 
 
 def optimize(table: Table, retention: str = "") -> None:
-    """Call optimize(). Its cleanup cannot know of a tag that a repair has set aside."""
+    """Call optimize(). Its cleanup knows of no clone, no other handle, and no tag that a repair has set aside."""
+    before = table.manifests()
     try:
         table.call("optimize", retention == "cleanup")
     except CallFailed as failure:
@@ -122,6 +154,9 @@ def optimize(table: Table, retention: str = "") -> None:
     for name, number in list(table.model.tags.items()):
         if table.is_damaged(tag_file(name)) and number not in manifests:
             del table.model.tags[name]
+    if before.keys() - manifests.keys():
+        table.model.held = None
+    forks.forget_destroyed(table)
 
 
 def defer(table: Table) -> None:
@@ -129,24 +164,3 @@ def defer(table: Table) -> None:
     if table.stable or table.client.lance != lance.__version__:
         raise Skip
     lance.dataset(table.path).optimize.compact_files(defer_index_remap=True)
-
-
-def hold(table: Table) -> None:
-    """Open the second handle, which sees no commit of others until it writes."""
-    table.call("hold")
-    table.model.holds_handle = True
-
-
-def held_append(table: Table, count: int) -> None:
-    """Append through the second handle. If it is stale it may fail, but then it works once it is opened again."""
-    model = table.model
-    if not model.holds_handle:
-        hold(table)
-    rows = model.new_rows(count)
-    try:
-        table.call("held_append", rows)
-    except CallFailed as failure:
-        table.log.append(f"    opened again, since {failure}")
-        hold(table)
-        table.call("held_append", rows)
-    model.rows = model.rows.union(rows)
