@@ -314,7 +314,8 @@ COMMIT_0.1.0 := 0d1a8c6
 COMMIT_0.2.0 := dc7a447
 COMMIT_0.3.0 := 7db2d446
 COMMIT_0.4.0 := d4e616b0
-RELEASES := 0.1.0 0.2.0 0.3.0 0.4.0
+COMMIT_0.5.0 := 6dc73408
+RELEASES := 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0
 
 .PHONY: releases
 releases: build pylance $(BIN)/tools/versitygw $(RELEASES:%=$(BIN)/releases/%/lancemaster) ## Upgrades from earlier releases, and their clients; ONLY=regexp (full git history)

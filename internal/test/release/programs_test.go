@@ -24,6 +24,7 @@ const (
 	second build = "releases/0.2.0"
 	third  build = "releases/0.3.0"
 	fourth build = "releases/0.4.0"
+	fifth  build = "releases/0.5.0"
 	today  build = "."
 )
 

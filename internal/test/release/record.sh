@@ -40,6 +40,10 @@ rows = int(sys.argv[1])
 vectors = pa.FixedSizeListArray.from_arrays(np.random.default_rng(rows).normal(size=rows * 8).astype("float32"), 8)
 lance.write_dataset(pa.table({"id": range(rows), "vec": vectors}), "tables/measured.lance", mode="append")' "$1"
 }
+# newest prints the id of a table's last job.
+newest() {
+  lancemaster job list --table "$1" --limit 1 -o json | sed -n 's/.*"job_id": *\([0-9]*\).*/\1/p'
+}
 cat >rules.yaml <<'EOF'
 rules:
   - tables: more/orders
@@ -54,6 +58,12 @@ rules:
     oldest_reader: lancedb-0.30.0
     fresh_handles: true
     verify: 3d
+  - tables: more/later
+    indexes: [{column: vec, metric: dot}, other]
+    metric: cosine
+    recall: 0.9
+    filters: [id]
+    max_size: 1GB
 EOF
 
 lancemaster config show --data-dir data --http-listen "127.0.0.1:$http" --raft-listen "127.0.0.1:$raft" \
@@ -73,6 +83,8 @@ lancemaster token create reader --role read >reader.token
 lancemaster token create w1 --role worker >w1.token
 lancemaster token create gone --role submit >/dev/null
 lancemaster token revoke gone
+lancemaster token create limited --role maintain --tables 'lake/**' --expires 90d >limited.token
+lancemaster token create hook --role notify >/dev/null
 
 # Jobs 1 to 3: NOT_COMMITTED, UNKNOWN and RUNNING.
 lanceworker-stub --listen "127.0.0.1:$port" --heartbeat-listen "127.0.0.1:$heartbeat" \
@@ -86,6 +98,7 @@ lancemaster backend drain 1
 
 # Jobs 4 to 7: COMMITTED by a worker, with maintenance records.
 lancemaster worker --python "$python" --token-file w1.token --port 0 --heartbeat-port 0 --log-level error &
+worker=$!
 retry shows '^2 .* yes' backend list
 lancemaster index create lake/items id --type bitmap --wait
 lancemaster index drop lake/items first --wait
@@ -115,6 +128,20 @@ lancemaster index check lake/measured --filter id
 lancemaster keep lake/crashed --repair --verify 3d --verify-bytes 2GB --fresh-handles --never cleanup,compact,optimize
 retry shows 'VERIFY.*DONE' job list --table lake/crashed --limit 1
 
+# Feature level 4: a reclaim, an optimize that skips an index, the reason code of a refusal, and a table that needs attention.
+cp -r more/items.lance tables/reclaimed.lance
+lancemaster reclaim lake/reclaimed --yes --orphan-age 2d
+reclaim=$(newest lake/reclaimed)
+cp -r more/items.lance tables/old.lance
+lancemaster index create lake/old id --type bitmap --wait
+"$python" -c '
+import lance
+lance.write_dataset(lance.dataset("more/items.lance").to_table(), "tables/old.lance", mode="append")'
+lancemaster table optimize lake/old --oldest-reader lancedb-0.21.2 --wait
+skipping=$(newest lake/old)
+lancemaster keep lake/old --index id:btree --oldest-reader lancedb-0.21.2 --lag 10s --never cleanup,compact,verify
+retry shows READER_TOO_OLD table show lake/old -o json
+
 # Enough cancelled jobs to fill several packed blocks, and a PENDING one.
 lancemaster settings set dispatch.paused=true
 submit() {
@@ -126,6 +153,12 @@ for n in $(seq 80); do
   lancemaster job cancel "$cancelled" --note "wrong column" >/dev/null
 done
 pending=$(submit pending)
+
+# A worker that stops on purpose, and a REST catalog. Its key is never set, so no master contacts it.
+kill "$worker"
+wait "$worker"
+mkdir named
+lancemaster catalog create named "$scratch/named" --option "rest.uri=http://$LANCEMASTER_ADDR" --option rest.header.x-api-key=env:LANCEMASTER_NO_KEY
 lancemaster snapshot save snapshot.lms
 
 # The test has neither the backends nor the tables at this path.
@@ -133,10 +166,10 @@ kill "$master"
 wait "$master"
 jobs -pr | xargs kill
 wait
-rm -r tables
+rm -r tables named
 date -u +%FT%TZ >stopped_at
 tar czf "$out/files.tar.gz" --owner=0 --group=0 --numeric-owner \
-  config.yaml data snapshot.lms rules.yaml reader.token more stopped_at
+  config.yaml data snapshot.lms rules.yaml reader.token limited.token more stopped_at
 serve
 
 answers >"$out/state.jsonl" <<EOF
@@ -151,9 +184,14 @@ job show 8
 job show 9
 job show $repair
 job list --table lake/crashed
+job show 1
+job show $reclaim
+job show $skipping
+job list --limit 2 --token-file limited.token
 job history $cancelled
 catalog list
 catalog show remote
+catalog show named
 rule list
 rule history
 token list
@@ -168,6 +206,7 @@ EOF
 
 answers <<EOF | sed 's/"lm_[^"]*"/"TOKEN"/' >"$out/calls.jsonl"
 version
+catalog remove named
 health
 cluster status
 doctor
@@ -203,6 +242,7 @@ settings set dispatch.interval=20s
 settings reset dispatch.interval
 token create ci --role submit
 token revoke ci
+token create shop --role maintain --tables more/** --expires 30d
 backend undrain 1
 backend drain 1
 worker drain 2

@@ -28,7 +28,7 @@ func wantFields(t *testing.T, what string, released, now any) {
 // measurements. The old command line then works with today's up.
 func TestProgramsRun(t *testing.T) {
 	t.Parallel()
-	for _, old := range []build{third, fourth} {
+	for _, old := range []build{third, fourth, fifth} {
 		t.Run(filepath.Base(string(old)), func(t *testing.T) {
 			t.Parallel()
 			continueRuns(t, old)
@@ -82,4 +82,25 @@ func continueRuns(t *testing.T, old build) {
 	for _, line := range []string{"run " + upgraded, "index check local/items", "table list", "status", "keep local/** --lag 10m"} {
 		old.must(t, env, strings.Fields(line)...)
 	}
+}
+
+// The recorded master has lost a catalog's folder, so it refuses a reclaim. Its report is compared here instead.
+func TestProgramsReclaim(t *testing.T) {
+	t.Parallel()
+	t.Run(filepath.Base(string(fifth)), func(t *testing.T) {
+		t.Parallel()
+		reports := map[build]any{}
+		for _, b := range []build{fifth, today} {
+			dir := t.TempDir()
+			for range 3 {
+				pylance.Run(t, "-c", appendVectors, filepath.Join(dir, "items.lance"), "100")
+			}
+			var plan, report any
+			python := "--python=" + os.Getenv("LANCEMASTER_PYTHON")
+			b.decode(t, nil, &plan, "reclaim", dir, python, "--dry-run")
+			b.decode(t, nil, &report, "reclaim", dir, python, "--yes")
+			reports[b] = map[string]any{"plan": plan, "report": report}
+		}
+		wantFields(t, "reclaim", reports[fifth], reports[today])
+	})
 }
