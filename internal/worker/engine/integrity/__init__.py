@@ -3,6 +3,7 @@
 verify.py, repair.py, undo.py   the three jobs
 survey.py                       looks for damage in all versions; probes.py queries indexes, lockout.py checks flags
 manifests.py, replacements.py   make damaged files again, also from backups.py
+replay.py, relatives.py         make a manifest from its transaction, which orphans.py finds, or from a fork
 plan.py                         chooses the repair, with rows.py and recovery.py; crash.py, whether it needs consent
 tested.py                       previews each commit; swap.py and rebuild.py make them
 record.py                       keeps what is set aside

@@ -39,6 +39,7 @@ class Backups:
         self._versioned = not disk.local(job.table.uri)
         self.copy: Store | None = None
         self.vouched: set[File] = set()  # manifests that need no other proof of being this table's
+        self.doubts: dict[File, str] = {}  # of manifests that may not be the table's newest
         if copy:
             table = Table(copy, job.table.options)
             if not table.bounded(lambda: table.files.under("_versions")):

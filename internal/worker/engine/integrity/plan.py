@@ -9,7 +9,9 @@ from dataclasses import dataclass, replace
 from engine.damage.structure import File, inspect, unchecked
 from engine.damage.versions import History, Version
 from engine.integrity import crash, rebuild, replacements
-from engine.integrity.manifests import SLACK, Manifests
+from engine.integrity.manifests import Manifests
+from engine.integrity.orphans import SLACK
+from engine.integrity.relatives import CLONE
 from engine.integrity.rows import Rows, Way
 from engine.integrity.survey import Survey, of
 from engine.lancelib.descriptions import is_filter
@@ -53,17 +55,17 @@ class Plan:
         self.abandoned: list[str] = []
         self.tags: dict[str, int] = {}
         self.moves_folder = False
-        self.filled: list[Manifests] = []  # whose placeholders are written
+        self.filled: list[Manifests] = []  # with placeholders to write, or numbers to vacate
         self._past = survey.past
 
         self._require_evidence()
-        self._restore()
         for history in survey.histories:
             self._set_aside(history)
         for head in survey.heads.values():
             if indexed := self._mend_rows(head):
                 self._mend_indexes(indexed)
                 self._refresh_text_indexes(indexed)
+        self.steps[:0] = self._restores()  # they come first, but depend on what becomes of the rows
         if not self.obstacles:
             self._record()
 
@@ -102,19 +104,33 @@ class Plan:
             if (newer or not damage.proven) and file not in self.replacements:
                 raise unchecked(self.survey.roots.name(file), damage.detail)
 
-    def _restore(self) -> None:
+    def _restores(self) -> list[Step]:
+        steps = []
         by_origin = defaultdict(list)
         for file, replacement in self.replacements.items():
-            by_origin[replacement.origin, replacement.doubt].append(file.path)
+            by_origin[replacement.origin, "" if self._is_taken_back(file) else replacement.doubt].append(file.path)
         for (origin, doubt), paths in by_origin.items():
             text = f"restore {some(paths, 2)} from {origin}"
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
-            self.steps.append(Step("restore_file", f"{text}; {doubt}" if doubt else text, automatic=not doubt))
+            text += f"; {doubt}" if doubt else ""
+            steps.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
         copy = self.survey.backups.copy
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
             why = "they are missing or damaged there too, or of another history of the table"
             self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")
+        return steps
+
+    def _is_taken_back(self, file: File) -> bool:
+        """Say whether a rollback undoes all of a replayed manifest, so that no doubt about it matters."""
+        use = self.survey.uses[file]
+        if file.kind != "manifest" or not self.survey.roots.own.contains(file.path):
+            return False
+        for head, way in self.ways:
+            if head.history is use.history and way.base and way.base.number < use.version:
+                as_then = way.restores or way.base.manifest.schema_metadata == head.manifest.schema_metadata
+                return bool(as_then) and self.survey.manifests[use.history].is_exact(way.base.number)
+        return False
 
     def _set_aside(self, history: History) -> None:
         survey, head = self.survey, self.survey.heads.get(history)
@@ -139,19 +155,39 @@ class Plan:
             return
         self._set_tags_aside(head)
         new = survey.manifests[history]
-        if new.placeholders:
+        if new.placeholders or new.vacated:
             self.filled.append(new)
         if new.lost:
             self.abandoned += [orphan.file.path for orphan in new.orphans]
         # Nothing is older than these, so they go as in a cleanup.
-        self.aside += [file.path for file in manifests if survey.uses[file].version not in new.rewritten]
         numbers = [survey.uses[file].version for file in manifests]
+        self.aside += [history.manifests[n].path for n in numbers if n not in new.rewritten and n not in new.vacated]
         newest = [number for number in new.lost if number > new.last_whole and number in new.rewritten]
-        if others := [number for number in numbers if number not in newest]:
+        if others := [number for number in numbers if number not in newest and number not in new.vacated]:
             text = f"set aside {versions(others)}{of(history)}; such a version then repeats the one before it, if any"
             self.steps.append(Step("set_aside", text))
         if newest:
             self._give_up_commits(new, newest)
+        for number in new.vacated:
+            self._vacate(new, number)
+
+    def _vacate(self, new: Manifests, number: int) -> None:
+        history, related = new.history, self.survey.relatives
+        text = (
+            f"leave version {number}{of(history)} without a manifest: {some(related.referrers(history, number))} "
+            "refers to it, and nothing proves what it was"
+        )
+        rewritten = new.rewritten.get(number)
+        replayed = rewritten is not None and not rewritten.transaction
+        if rewritten and replayed and number > new.last_whole:
+            text += f"; a new version gets its rows, so applications must open the table again; {rewritten.doubt}"
+        forks = related.forks_at(history, number)
+        if forks:
+            text += f"; a cleanup may then delete files that only {some(forks)} still needs, so copy its rows first"
+        if CLONE in forks:
+            text += ", or give that clone to --from, whose first manifest restores the version"
+        loses = replayed or bool(forks)  # a tag has its own step
+        self.steps.append(Step("set_aside", text.rstrip("; "), risk=loses, automatic=not loses))
 
     def _set_tags_aside(self, head: Version) -> None:
         history = head.history

@@ -34,6 +34,7 @@ class Record:
     crashed      damaged files that were taken for those of a crash
     abandoned    transaction and data files of the commits whose manifests were lost
     wrong        index segments that failed in the preview of a commit
+    emptied      index segments that have lost their rows with the manifest of a deferred compaction
     tags         damaged tags that were set aside, each with the newest version that it can have named
     unbuildable  index segments whose rebuild has failed for good, with the reason
     """
@@ -89,6 +90,7 @@ class Past:
     abandoned: frozenset[str] = frozenset()
     confirmed: frozenset[str] = frozenset()  # dropped files that were no crash's, even if that was undone
     wrong: frozenset[str] = frozenset()
+    emptied: frozenset[str] = frozenset()
     tags: dict[str, int] = field(default_factory=dict)
     unbuildable: dict[str, str] = field(default_factory=dict)
 
@@ -109,6 +111,7 @@ class Past:
             crashed=frozenset(noted("crashed")),
             abandoned=frozenset(noted("abandoned")),
             wrong=frozenset(noted("wrong")),
+            emptied=frozenset(noted("emptied")),
             tags=dict(sorted(noted("tags"))),
             unbuildable=dict(noted("unbuildable")),
         )

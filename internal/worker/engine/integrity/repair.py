@@ -193,19 +193,25 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
         for new in plan.filled
         for one in new.placeholders
     }
+    vacated = {
+        new.history.manifests[number]: functools.partial(new.vacate, number)
+        for new in plan.filled
+        for number in new.vacated
+    }
     restored = [path for replacement in plan.replacements.values() for path in replacement.paths] + [
         file.path for file in placeholders
     ]
-    record.keep(restored + plan.aside)
-    record.add(restored=restored, tags=map(list, plan.tags.items()))
+    record.keep(restored + plan.aside + [file.path for file in vacated])
+    record.add(restored=restored, tags=map(list, plan.tags.items()), emptied=survey.emptied)
     for path in plan.leftovers:  # any cleanup would delete them
         own.duplicate(path, record.kept_as(path, ".leftover"))
     manifests = {
         file.path: file for file, damage in survey.damages.items() if file.kind == "manifest" and not damage.decoded
     }
-    for path in plan.aside:
+    for path in (*plan.aside, *(file.path for file in vacated)):
         if path in manifests and not inspect(own, manifests[path]):
             raise being_written(path)
+    for path in plan.aside:
         if own.contains(path):
             own.remove(path)
     writes = {file: replacement.put for file, replacement in plan.replacements.items()} | placeholders
@@ -216,7 +222,8 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
             record.add(closed=[[new.history.branch, closing.manifest.version, new.last_whole]])
             new.write(closing)
     record.add(abandoned=plan.abandoned + plan.leftovers)
+    writes |= vacated
     for file in sorted(writes, key=lambda file: survey.uses[file].version):
         writes[file]()
-    aside = len(plan.aside) + len(placeholders)
+    aside = len(plan.aside) + len(placeholders) + len(vacated)
     job.count(files_restored=len(plan.replacements), files_set_aside=aside, rows_lost=0, rows_returned=0)

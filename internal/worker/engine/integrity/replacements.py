@@ -46,7 +46,7 @@ def of_manifest(survey: Survey, file: File) -> Replacement | None:
     use = survey.uses[file]
     manifests = survey.manifests.get(use.history)
     new = manifests.rewritten.get(use.version) if manifests else None
-    if not manifests or not new or new.transaction:
+    if not manifests or not new or new.transaction or use.version in manifests.vacated:
         return None
     return Replacement(new.origin, [file.path], lambda: manifests.write(new), new.doubt)
 

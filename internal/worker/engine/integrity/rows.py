@@ -37,7 +37,8 @@ class Way:
     loss: Loss = field(default_factory=Loss)
     settled_rows: int = 0  # lost rows that were in the table, maybe with other values, before the damaged commits
     needs_consent: bool = False  # even after a crash: it is not proven, or gives up more than the damaged commits
-    restores: Version | None = None  # with its indexes
+    base: Version | None = None  # of a rollback
+    restores: Version | None = None  # the same, if it comes back with its indexes
     removed: list[int] = field(default_factory=list)  # fragments whose rows the indexes still have
 
 
@@ -204,13 +205,15 @@ class Rows:
             if shared.get(number)
             for file in {*head.data_files(head.fragments[number])} - {*base.data_files(then)}
         ]
-        same_schema = base.ds.lance_schema == head.ds.lance_schema
+        replaced = bool(self._kinds_since(base) & {"Overwrite", "Restore", ""})  # with the metadata of their rows
+        same_metadata = base.manifest.schema_metadata == head.manifest.schema_metadata
+        same_schema = base.ds.lance_schema == head.ds.lance_schema and (same_metadata or not replaced)
         text = f"go back to version {base.number}{of(head.history)}, which {loss}"
         if loss.rows_lost and loss.rows_returned and self._has_gap(base):
             text += "; these may be the same rows, since a commit in between is unknown"
         if written or not same_schema:
             text += "; columns that were added or rewritten since are as they were then"
-        way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss)
+        way = Way(ROLLBACK, lambda: LanceOperation.Restore(base.number), [], loss, base=base)
         way.needs_consent = any(file not in self.survey.damages for file in written) or not self._all_destroyed(base)
         then = {s.name for s in base.segments}
         now = {s.name for s in head.segments}
@@ -227,11 +230,17 @@ class Rows:
             if now - then:
                 text += f"; create {some(sorted(now - then))} again"
                 way.needs_consent = True
-            if (base.ds.config(), base.ds.metadata) != (head.ds.config(), head.ds.metadata):
+            configured = not same_metadata and "UpdateConfig" in self._kinds_since(base)
+            if configured or (base.ds.config(), base.ds.metadata) != (head.ds.config(), head.ds.metadata):
                 text += "; set the table's config and metadata again, which have changed since"
                 way.needs_consent = True
         way.steps.append((ROLLBACK, text))
         return way
+
+    def _kinds_since(self, base: Version) -> set[str]:
+        """Name the operations of the later commits. An unknown one has an empty name."""
+        later = self.head.history.since(base.number, self.head.number)
+        return {""} if later is None else {transactions.kind(version.transaction()) for version in later}
 
     def _indexes_bear(self, swap: Swap, then: set[str], now: set[str]) -> bool:
         """Say whether a swap suits the indexes. Else the rollback is Lance's restore, which open handles notice."""

@@ -17,6 +17,7 @@ from engine.integrity.backups import Backups
 from engine.integrity.manifests import Manifests
 from engine.integrity.probes import probe
 from engine.integrity.record import Past
+from engine.integrity.relatives import Relatives
 from engine.integrity.window import Window
 from engine.job import Job
 from engine.lancelib import disk, manifest
@@ -59,8 +60,10 @@ class Survey:
         self.blobs: dict[tuple[History, int], list[File]] = {}  # by fragment of the newest version
         self.notes: list[str] = []
         self.backups = Backups(job, options.get("copy", ""), self.notes)
+        self.relatives = Relatives(self.histories, self.refs, job.request.get("keep_versions", []))
         self.past = Past.of(self.roots.own)
         self.manifests: dict[History, Manifests] = {}
+        self.emptied: list[str] = []  # ids of index segments
         self.newer_writer = False  # it may have used encodings that this pylance lacks
         self.bytes_read = self.bytes_in_all = self.read_next = self._wanted = 0
         self._inspected: set[File] = set()
@@ -85,6 +88,7 @@ class Survey:
         self._check(self.uses, "checking files")
         for head in self.heads.values():
             self._check_blobs(head)
+            self._note_emptied(head)
             self._query_doubtful(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
                 self.notes.append(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
@@ -107,9 +111,7 @@ class Survey:
         """Say whether a version will be there as it was."""
         for history in self.histories:
             if history.branch == branch and number in history.whole:
-                lost = self.manifests[history].lost if history in self.manifests else []
-                since = max((n for n in history.whole if n <= number and n not in history.staged), default=0)
-                return not any(since < n <= number for n in lost)
+                return (branch, number) not in self.relatives.inexact
         return False
 
     def damaged(self, files: Iterable[File]) -> list[File]:
@@ -189,7 +191,7 @@ class Survey:
 
     def _rewrite_manifests(self, history: History) -> None:
         """Go on with the versions that the branch has once its damaged manifests are replaced."""
-        manifests = self.manifests[history] = Manifests(self.job, history, self.damages, self.backups)
+        manifests = self.manifests[history] = Manifests(self.job, history, self.damages, self.backups, self.relatives)
         manifests.plan({file.path for file in self.uses} | self.past.abandoned)
         head = self.heads.get(history)
         if head and head.number == max(history.manifests) and (symptom := lockout.symptom(self.job, head)):
@@ -276,6 +278,14 @@ class Survey:
                 size = self.roots[file.root].size(file.path) or 0
                 offsets = frozenset(offset for offset, end in blobs[file] if end > size)
                 self.damages[file] = replace(self.damages[file], offsets=offsets)
+
+    def _note_emptied(self, head: Version) -> None:
+        """Take an index for damaged if the replay of a compaction has cut it off from its rows."""
+        for segment in head.segments:
+            if segment.name in self.manifests[head.history].emptied or segment.id in self.past.emptied:
+                self.emptied.append(segment.id)
+                detail = "a compaction has moved its rows, and only the damaged manifest knew where to"
+                self.damages[segment.folder] = Damage("corrupt", detail, decoded=True)
 
     def _query_doubtful(self, head: Version) -> None:
         """Query the indexes of a new manifest, those that failed in a preview, and those without a list of files."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import struct
 import uuid
 from collections.abc import Mapping
@@ -15,8 +16,10 @@ from engine.lancelib.protobuf import delimited, fields, mapped, numbers, numeric
 from engine.lancelib.table import Table
 
 # Fields of the protobuf message Manifest.
+SCHEMA = 1
 FRAGMENTS = 2
 VERSION = 3
+SCHEMA_METADATA = 5
 INDEX_SECTION = 6
 TIMESTAMP = 7
 READER_FLAGS = 9
@@ -29,12 +32,19 @@ CONFIG = 16
 BASES = 18
 BRANCH = 20
 TRANSACTION_SECTIONS = (21, 23)
-# Of DataFragment, DataFile and BasePath.
+# Of DataFragment and its parts, and of BasePath.
+FRAGMENT_ID = 1
 FILES = 2
+DELETIONS = 3
+OVERLAYS = 11
+OVERLAY_FILE = 1
+DELETIONS_BASE = 7
 FILE_PATH = 1
 FILE_SIZE = 6
 FILE_BASE = 7
 BASE_ID = 1
+BASE_NAME = 2
+BASE_IS_TABLE = 3
 BASE_PATH = 4
 # Of IndexMetadata.
 SEGMENT_ID = 1
@@ -42,10 +52,12 @@ SEGMENT_FIELDS = 2
 SEGMENT_NAME = 3
 SEGMENT_COVERAGE = 5
 SEGMENT_DETAILS = 6
+SEGMENT_VERSION = 7
 SEGMENT_BASE = 9
 SEGMENT_FILES = 10
 
 LENGTH = 4  # bytes before each message of the file
+SECTIONS = 3  # of a file: the indexes, the transaction and the manifest
 FOOTER = 16  # bytes
 MAGIC = b"LANC"
 NEWEST_FOOTER = (0, 2)  # the major and minor version of a manifest file
@@ -68,6 +80,7 @@ class Flags:
         return Flags(self.reader & ~other.reader, self.writer & ~other.writer)
 
 
+STABLE_ROW_IDS = 1 << 1  # of the reader flags
 MANAGED_BLOBS = 1 << 14  # of the reader flags: only the rows tell which blobs are in use
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 # Each commit of pylance 15 derives this from the table's indexes, also from those that Lance 14 maintains without it.
@@ -221,21 +234,74 @@ class ManifestFile:
     def fragments(self) -> list[bytes]:
         return repeated(self.message, FRAGMENTS)
 
+    def fragment_ids(self) -> set[int]:
+        return {dict(fields(fragment)).get(FRAGMENT_ID, 0) for fragment in self.fragments()}
+
+    @property
+    def schema_metadata(self) -> dict[bytes, bytes]:
+        entries = [dict(fields(entry)) for entry in repeated(self.message, SCHEMA_METADATA)]
+        return {entry.get(1, b""): entry.get(2, b"") for entry in entries}
+
+    def index_entries(self) -> list[bytes]:
+        return repeated(self._section(self.fields.get(INDEX_SECTION)), 1)
+
     def segments(self) -> list[StoredSegment]:
-        return [StoredSegment.parse(entry) for entry in repeated(self._section(self.fields.get(INDEX_SECTION)), 1)]
+        return [StoredSegment.parse(entry) for entry in self.index_entries()]
 
     def with_message(self, message: bytes) -> ManifestFile:
-        length = len(message).to_bytes(LENGTH, "little")
-        return ManifestFile(self.content[: self._start] + length + message + self.content[-FOOTER:])
+        return assembled(self.content[: self._start], message, self.content[-8:])
 
     def with_fields(self, values: Mapping[int, int | bytes | None]) -> ManifestFile:
         return self.with_message(replaced(self.message, values))
+
+    def with_schema_metadata(self, metadata: Mapping[bytes, bytes]) -> ManifestFile:
+        message = replaced(self.message, {SCHEMA_METADATA: None})
+        for key, value in metadata.items():
+            message += delimited(SCHEMA_METADATA, replaced(b"", {1: key or None, 2: value or None}))
+        return self.with_message(message)
+
+    def with_index_entries(self, entries: list[bytes]) -> ManifestFile:
+        """Add another index section. The old one stays, so that the offsets of the other sections do."""
+        if entries == self.index_entries():
+            return self
+        section = b"".join(delimited(1, entry) for entry in entries)
+        before = self.content[: self._start] + len(section).to_bytes(LENGTH, "little") + section
+        return assembled(before, replaced(self.message, {INDEX_SECTION: self._start}), self.content[-8:])
+
+    def with_flags(self, new: Flags) -> ManifestFile:
+        return self.with_fields({READER_FLAGS: new.reader or None, WRITER_FLAGS: new.writer or None})
 
     def without_flags(self, unwanted: Flags) -> ManifestFile:
         """Clear writer flags. The file keeps its size, which readers may have seen."""
         others = replaced(self.message, {WRITER_FLAGS: None})
         field = numeric(WRITER_FLAGS, (self.flags - unwanted).writer)
         return self.with_message(others + padded(field, len(self.message) - len(others)))
+
+
+def assembled(sections: bytes, message: bytes, file_format: bytes) -> ManifestFile:
+    length = len(message).to_bytes(LENGTH, "little")
+    return ManifestFile(sections + length + message + len(sections).to_bytes(8, "little") + file_format)
+
+
+def beginning_of(remains: bytes, like: ManifestFile) -> ManifestFile | None:
+    """Return a manifest whose end is damaged, if it is whole up to its time and has the fragments of another.
+
+    Lance writes the fields in the order of their numbers, so that includes the schema metadata and the indexes.
+    """
+    start = 0
+    for _ in range(SECTIONS):
+        end = start + LENGTH + int.from_bytes(remains[start : start + LENGTH], "little")
+        message = b""
+        with contextlib.suppress(IndexError, KeyError, TypeError, ValueError):
+            for number, value in fields(remains[start + LENGTH : end]):
+                if number == TIMESTAMP:
+                    found = assembled(remains[:start], message, like.content[-8:])
+                    if (found.version, found.fragment_ids()) == (like.version, like.fragment_ids()):
+                        found.segments()  # they must decode
+                        return found
+                message += replaced(b"", {number: value})
+        start = end
+    return None
 
 
 def stored(table: Table, version: int) -> tuple[str, ManifestFile]:

@@ -4,21 +4,40 @@ from __future__ import annotations
 
 import re
 import uuid
+from enum import IntEnum
 from typing import Any
 
 from lance import Index, LanceDataset, LanceOperation, Transaction
 
 from engine.lancelib import protobuf
 
-# Fields of the protobuf message Transaction. Each operation has one.
+# Fields of the protobuf message Transaction.
 READ_VERSION = 1
 ID = 2
 FIRST_OPERATION = 100
-APPEND = 100
-RESTORE = 106
-RESERVE_FRAGMENTS = 107
-CLONE = 113
+# Of Clone.
+CLONE_IS_SHALLOW = 1
 CLONE_PARENT = 2
+CLONE_PATH = 4
+
+
+class Operation(IntEnum):
+    """The field that each operation has in a transaction."""
+
+    APPEND = 100
+    DELETE = 101
+    OVERWRITE = 102
+    CREATE_INDEX = 103
+    REWRITE = 104
+    MERGE = 105
+    RESTORE = 106
+    RESERVE_FRAGMENTS = 107
+    UPDATE = 108
+    PROJECT = 109
+    UPDATE_CONFIG = 110
+    DATA_REPLACEMENT = 111
+    CLONE = 113
+    UPDATE_BASES = 114
 
 
 def read(ds: LanceDataset, version: int) -> Transaction | None:
@@ -49,7 +68,7 @@ def removed(tx: Transaction) -> list[Index]:
 
 def parent_branch(content: bytes) -> str | None:
     """Read from a branch's first transaction where it began. None is the main branch."""
-    clone = dict(protobuf.fields(content))[CLONE]
+    clone = dict(protobuf.fields(content))[Operation.CLONE]
     return dict(protobuf.fields(clone)).get(CLONE_PARENT, b"").decode() or None
 
 
@@ -63,7 +82,7 @@ def operation_of(content: bytes) -> tuple[int, bytes]:
 
 
 def is_clone(content: bytes) -> bool:
-    return operation_of(content)[0] == CLONE
+    return operation_of(content)[0] == Operation.CLONE
 
 
 def kind(tx: Transaction | None) -> str:

@@ -157,7 +157,7 @@ def test_an_overwrite_keeps_its_file_format(tmp_path, count):
     flags = manifest.flags(append(uri, 1000))
     for file in manifests(uri)[:2]:
         harm(file, "empty")
-    assert unasked(uri) == Outcome.DONE
+    assert repair(uri)["integrity"]["plan"]["automatic"] == bool(count)  # only a file confirms the schema metadata
     assert (lance.dataset(uri).data_storage_version, manifest.flags(lance.dataset(uri))) == ("2.1", flags)
 
 

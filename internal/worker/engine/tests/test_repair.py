@@ -62,7 +62,7 @@ def upsert(uri: str, start: int, count: int, mark: str = "new") -> None:
 
 def test_a_damaged_older_manifest_no_longer_stops_lance(uri):
     append(uri, 1000)
-    harm(manifests(uri)[1], "empty")
+    lose(manifests(uri)[1])
     assert loss(repair(uri)["integrity"]) == (0, 0)
     assert [v["version"] for v in lance.dataset(uri).versions()] == [2]
 
