@@ -73,12 +73,18 @@ func (r request) String() string {
 	return fmt.Sprintf("%s %.200q", r.kind, strings.Join(r.id, "/"))
 }
 
-// target returns the path and the query. The protocol cannot escape its delimiter, so it takes one that no name contains.
-func (r request) target() string {
+// delimiterFor returns a delimiter that no name of an ID contains, since the protocol cannot escape it.
+func delimiterFor(id []string) string {
 	delimiter := "$"
-	for n := 0; strings.Contains(strings.Join(r.id, ""), delimiter); n++ {
+	for n := 0; strings.Contains(strings.Join(id, ""), delimiter); n++ {
 		delimiter = fmt.Sprintf("~%d!", n)
 	}
+	return delimiter
+}
+
+// target returns the path and the query.
+func (r request) target() string {
+	delimiter := delimiterFor(r.id)
 	id := strings.Join(r.id, delimiter)
 	if len(r.id) == 0 {
 		id = delimiter

@@ -17,6 +17,7 @@ import (
 const (
 	checkServer  = "see the log of the REST catalog"
 	checkAddress = "check the REST catalog's URL (the option " + catalog.OptionREST + "), which ends before /v1"
+	checkListed  = "let the key describe that table, or deregister it; until then it may be any table, with managed versions"
 	checkKey     = "check the key and its permissions; it is given as --option " + catalog.OptionRESTHeader + "NAME=env:VARIABLE or =file:PATH"
 )
 
@@ -30,6 +31,7 @@ const (
 var (
 	errNotFound    = errors.New("it does not exist")
 	errUnsupported = errors.New("it is not supported")
+	errInvalid     = errors.New("the request is not valid there")
 )
 
 func busy(status int) bool {
@@ -77,6 +79,8 @@ func (c *Client) refused(r request, status int, body []byte) error {
 		err.Err = errNotFound
 	case status == http.StatusNotFound:
 		err.Next = checkAddress
+	case status == http.StatusBadRequest:
+		err.Err = errInvalid
 	case status == http.StatusNotAcceptable && problem.Code == codeUnsupported:
 		err.Err = errUnsupported
 	}

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -40,6 +41,18 @@ func answer(status int, body string) http.HandlerFunc {
 	}
 }
 
+// first answers in one way once, and then in another.
+func first(once, then http.HandlerFunc) http.HandlerFunc {
+	var asked atomic.Bool
+	return func(w http.ResponseWriter, r *http.Request) {
+		if asked.Swap(true) {
+			then(w, r)
+		} else {
+			once(w, r)
+		}
+	}
+}
+
 func wantError(t *testing.T, err error, text string, down bool) {
 	t.Helper()
 	if lance.CodeOf(err) != lance.Unreadable || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), key) ||
@@ -50,7 +63,7 @@ func wantError(t *testing.T, err error, text string, down bool) {
 
 func TestListFollowsPagesAndNamespaces(t *testing.T) {
 	answers := map[string]http.HandlerFunc{
-		"namespace/$/list":           answer(200, `{"namespaces":["gone"],"page_token":"n"}`),
+		"namespace/$/list":           first(answer(200, `{"namespaces":["gone"],"page_token":"n"}`), answer(200, `{"namespaces":["a"]}`)),
 		"namespace/$/list n":         answer(200, `{"namespaces":["a"],"page_token":null}`),
 		"namespace/$/table/list":     answer(406, `{"code":0}`),
 		"namespace/gone/list":        answer(404, `{"code":1}`),
@@ -58,7 +71,7 @@ func TestListFollowsPagesAndNamespaces(t *testing.T) {
 		"namespace/a/list":           answer(200, `{"namespaces":["b"]}`),
 		"namespace/a/table/list":     answer(200, `{"tables":["x"],"page_token":"&+="}`),
 		"namespace/a/table/list &+=": answer(200, `{"tables":[],"page_token":"2"}`),
-		"namespace/a/table/list 2":   answer(200, `{"tables":["x","closed","dropped"],"page_token":""}`),
+		"namespace/a/table/list 2":   first(answer(200, `{"tables":["x","closed","dropped"],"page_token":""}`), answer(200, `{"tables":["closed"]}`)),
 		"namespace/a$b/list":         answer(406, `{"code":0}`),
 		"namespace/a$b/table/list":   answer(200, `{"tables":["y"]}`),
 		"table/a$x/describe":         answer(200, `{"location":"/x","managed_versioning":null}`),
@@ -76,8 +89,110 @@ func TestListFollowsPagesAndNamespaces(t *testing.T) {
 	})
 	listed, err := c.List(t.Context())
 	wantError(t, err, `denies access: 403 Forbidden for table "a/closed"`, false)
-	if got := fmt.Sprint(listed.Tables); got != "[{[a b y] /y true} {[a dropped]  false} {[a x] /x false}]" {
+	if got := fmt.Sprint(listed.Tables); got != "[{[a b y] /y true} {[a closed]  false} {[a x] /x false}]" {
 		t.Error(got)
+	}
+}
+
+// gravitino has catalogs, schemas and tables, and lists tables only in a schema. Its errors have the status as their code.
+func gravitino(wholeIDs bool, paths ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		delimiter := r.URL.Query().Get("delimiter")
+		parts := strings.SplitN(r.URL.Path, "/", 5)
+		id := slices.DeleteFunc(strings.Split(parts[3], delimiter), func(name string) bool { return name == "" })
+		names := []string{}
+		for _, path := range paths {
+			if whole := strings.Split(path, "/"); len(whole) > len(id) && slices.Equal(whole[:len(id)], id) {
+				if wholeIDs && len(id) == 2 {
+					names = append(names, strings.Join(whole, delimiter))
+				} else {
+					names = append(names, whole[len(id)])
+				}
+			}
+		}
+		switch operation := parts[4]; {
+		case operation == "describe" && slices.Contains(paths, strings.Join(id, "/")):
+			_ = json.NewEncoder(w).Encode(Table{Location: strings.Join(id, "/")})
+		case operation == "describe":
+			answer(404, `{"code":404}`)(w, r)
+		case operation == "list" && len(id) == 2:
+			answer(200, `{"namespaces":[]}`)(w, r)
+		case operation == "list":
+			_ = json.NewEncoder(w).Encode(map[string][]string{"namespaces": names})
+		case len(id) == 2:
+			_ = json.NewEncoder(w).Encode(map[string][]string{"tables": names})
+		default:
+			answer(400, `{"code":400}`)(w, r)
+		}
+	}
+}
+
+func TestTablesAreListedByNameOrByWholeID(t *testing.T) {
+	for _, wholeIDs := range []bool{false, true} {
+		for _, want := range [][]string{
+			{"c/s/items", "c/s/orders", "c/t/items"},
+			{"c/s/a$b"},
+			{"c/s/c$s$x"},
+			{"c/s/c$s$c$s$x", "c/s/c$s$x"},
+			{"c/s/c$s$x", "c/s/x"},
+			{"c$d/s/c$d$s$x", "c$d/s/x"},
+		} {
+			c := serve(t, gravitino(wholeIDs, append([]string{"empty", "c/empty"}, want...)...))
+			listed, err := c.List(t.Context())
+			var got []string
+			for _, table := range listed.Tables {
+				got = append(got, table.Location)
+			}
+			if err != nil || !listed.Complete || !slices.Equal(got, want) || c.Try(t.Context()) != nil {
+				t.Errorf("whole IDs %v: listed %q, want %q: %v", wholeIDs, got, want, err)
+			}
+		}
+	}
+}
+
+func TestAMissingAnswerHidesNoTable(t *testing.T) {
+	for _, c := range []struct {
+		path    string // its end
+		handler http.HandlerFunc
+		want    string
+	}{
+		{"c$s$y/describe", answer(404, `{"code":4}`), `lists table "c/s/y", but does not describe it`},
+		{"c$s$y/describe", answer(406, `{"code":0}`), "does not describe it"},
+		{"c$s$y/describe", answer(200, `{}`), "gives no location"},
+		{"c$s$y/describe", answer(500, ``), "500 Internal"},
+		{"c$s/table/list", answer(400, ``), "400 Bad Request"},
+		{"c$s/table/list", answer(404, `{"code":1}`), "does not exist"},
+		{"c$s/table/list", first(answer(200, `{"tables":["x"],"page_token":"n"}`), answer(406, `{"code":0}`)), "later page"},
+		{"/table/list", answer(400, ``), "400 Bad Request"},
+		{"/table/list", answer(406, `{"code":0}`), "not supported"},
+		{"/c/list", answer(400, ``), "400 Bad Request"},
+	} {
+		others := gravitino(false, "c/s/x", "c/s/y", "c/t/z")
+		_, err := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, c.path) {
+				c.handler(w, r)
+			} else {
+				others(w, r)
+			}
+		}).List(t.Context())
+		wantError(t, err, c.want, false)
+	}
+}
+
+func TestADroppedTableIsNoFailure(t *testing.T) {
+	var dropped atomic.Bool
+	listed, err := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "y/describe") {
+			dropped.Store(true)
+		}
+		if dropped.Load() {
+			gravitino(true, "c/s/x")(w, r)
+		} else {
+			gravitino(true, "c/s/x", "c/s/yy")(w, r)
+		}
+	}).List(t.Context())
+	if err != nil || len(listed.Tables) != 1 {
+		t.Error(listed, err)
 	}
 }
 

@@ -3,6 +3,7 @@ package tables
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -34,8 +35,17 @@ type restListing struct {
 	tables     []restTable
 	namespaces [][]string
 	err        error
-	// known has the tables by identity. After a failure it also has those of the listing before.
+	// known has the tables by identity. It keeps those of the listing before about which the catalog has now said nothing.
 	known map[string][]restTable
+	// unplaced are the tables that may have managed versions, and whose location is not known. It keeps them likewise.
+	unplaced []restTable
+	// complete says that this listing or an earlier one had all namespaces.
+	complete bool
+}
+
+// isUnplaced reports whether the catalog lists a table of this ID without saying where it is.
+func (l *restListing) isUnplaced(id []string) bool {
+	return slices.ContainsFunc(l.unplaced, func(t restTable) bool { return slices.Equal(t.ID, id) })
 }
 
 // restCache is the cache of one catalog.
@@ -132,40 +142,61 @@ func (r *Reader) fill(ctx context.Context, c *catalog.Catalog, l, before *restLi
 		return err
 	})
 	l.namespaces = listed.Namespaces
+	l.complete = listed.Complete
 	l.known = map[string][]restTable{}
 	for _, described := range listed.Tables {
 		t := place(ctx, c, described)
 		l.tables = append(l.tables, t)
 		if t.identity != "" {
 			l.known[t.identity] = append(l.known[t.identity], t)
+		} else if t.Location == "" || t.Managed {
+			l.unplaced = append(l.unplaced, t)
 		}
 	}
-	if l.err == nil || before == nil {
-		return
-	}
-	for identity, names := range before.known {
-		if l.known[identity] == nil {
-			l.known[identity] = names
-		}
+	if before != nil {
+		l.inherit(before)
 	}
 }
 
+// inherit keeps what an earlier listing knew, unless this one has a new answer or proves that the table is gone.
+func (l *restListing) inherit(before *restListing) {
+	described := map[string]bool{} // of each listed table
+	key := func(t restTable) string { return fmt.Sprintf("%q", t.ID) }
+	for _, t := range l.tables {
+		described[key(t)] = t.Location != ""
+	}
+	for identity, names := range before.known {
+		for _, t := range names {
+			if answered, listed := described[key(t)]; !answered && (listed || !l.complete) {
+				l.known[identity] = append(l.known[identity], t)
+			}
+		}
+	}
+	for _, t := range before.unplaced {
+		if _, listed := described[key(t)]; !listed && !l.complete {
+			l.unplaced = append(l.unplaced, t)
+		}
+	}
+	l.complete = l.complete || before.complete
+}
+
 // registered returns what a catalog says now of the table at a locator, under each of its names. The cache only tells
-// which names to ask for. If it has none that still holds, a listing that is fresh enough decides.
+// which names to ask for. If it has none, or one that no longer holds, a listing that is fresh enough decides.
 func (r *Reader) registered(ctx context.Context, c *catalog.Catalog, locator string, fresh func(*restListing) bool) ([]restTable, error) {
 	identity := identityOf(ctx, c, locator)
 	var names []restTable
 	if newest, _ := r.cached(ctx, c, withinTTL); newest != nil {
 		for _, was := range newest.known[identity] {
 			t, err := r.describeID(ctx, c, was.ID)
-			if err != nil {
+			if lance.StoreDown(err) || lance.AccessDenied(err) {
 				return nil, err
 			}
-			if t.identity == identity {
-				names = append(names, t)
-			} else {
+			if err != nil || t.identity != identity {
 				fresh = since(time.Now())
+				names = nil
+				break
 			}
+			names = append(names, t)
 		}
 	}
 	if len(names) > 0 {
@@ -178,6 +209,10 @@ func (r *Reader) registered(ctx context.Context, c *catalog.Catalog, locator str
 		}
 	}
 	if len(names) == 0 {
+		return nil, l.err
+	}
+	inherited := l.known[identity][len(names):]
+	if slices.ContainsFunc(inherited, func(was restTable) bool { return was.Managed || l.isUnplaced(was.ID) }) {
 		return nil, l.err
 	}
 	return names, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -15,14 +16,16 @@ import (
 
 const (
 	maintainThere = "maintain it through that catalog"
-	// firstListingWait is how long after its start the first listing of a REST catalog holds up jobs outside of its root.
-	firstListingWait = 5 * time.Second
+	// listingWait is how long after its start a listing of a REST catalog holds up jobs outside of its root.
+	listingWait = 5 * time.Second
 )
 
-// CheckUnmanaged refuses to change a table whose versions a REST catalog manages, however the table was reached. A catalog
-// whose root holds the table must answer. The others count with their last listing, so that one outage does not stop all
-// jobs. The error is a *refuse.Refusal, or one of package lance.
+// CheckUnmanaged refuses to change a table whose versions a REST catalog manages, or may manage, however the table was reached.
+// A catalog whose root holds the table must answer. The others count with their last listing, so that one outage does not stop
+// all jobs. The error is a *refuse.Refusal, or one of package lance.
 func (r *Reader) CheckUnmanaged(ctx context.Context, table job.Target) error {
+	var doubt error
+	described := false
 	for _, c := range r.catalogs() {
 		if c.REST() == "" {
 			continue
@@ -37,37 +40,72 @@ func (r *Reader) CheckUnmanaged(ctx context.Context, table job.Target) error {
 			}
 		}
 		if len(names) == 0 {
-			known := r.lastListing(ctx, c).known
+			l := r.lastListing(ctx, c)
 			for at := identity; at != ""; at = parent(at) { // a branch is a folder in its table
-				names = append(names, known[at]...)
+				names = append(names, l.known[at]...)
 			}
+			if slices.ContainsFunc(names, func(t restTable) bool { return l.isUnplaced(t.ID) }) && !merge(table.Locator, names).Managed {
+				return l.doubt(c, table)
+			}
+			doubt = cmp.Or(doubt, l.doubt(c, table))
 		}
 		if merge(table.Locator, names).Managed {
 			return refuse.With(refuse.CodeManagedVersions,
 				fmt.Sprintf("the REST catalog %q manages the versions of %s, and a change that bypasses it can break the table", c.Name, table.DisplayName()), maintainThere)
 		}
+		described = described || len(names) > 0
 	}
-	return nil
+	if described {
+		return nil
+	}
+	return doubt
 }
 
-// lastListing returns what is known of a catalog. It waits only for the first listing, as on a new leader.
+// doubt says why a table that a listing does not have may be one of the catalog's all the same.
+func (l *restListing) doubt(c *catalog.Catalog, table job.Target) error {
+	err := &lance.Error{Code: lance.Unreadable, REST: true}
+	switch {
+	case len(l.unplaced) > 0:
+		t := l.unplaced[0]
+		err.Reason = fmt.Sprintf("%s may be %s, whose versions may be managed: %s", table.DisplayName(), t.name, t.unusable)
+		err.Next = "let the REST catalog give a usable location for " + t.name + " to this key, or deregister it there"
+	case !l.complete && catalog.StoreFor(c, c.Root) == table.Store:
+		err.Reason = fmt.Sprintf("the REST catalog %q may manage the versions of %s, and has not been listed yet: %v", c.Name, table.DisplayName(), l.err)
+		err.Next = cmp.Or(lance.NextOf(l.err), "ask again in a moment") + ", or remove the catalog"
+	default:
+		return nil
+	}
+	return err
+}
+
+// lastListing returns what is known of a catalog. It waits a little for a new listing if the last one is old, or leaves a doubt.
 func (r *Reader) lastListing(ctx context.Context, c *catalog.Catalog) *restListing {
-	newest, running := r.cached(ctx, c, withinTTL)
-	if newest != nil {
+	asked := time.Now()
+	fresh := func(l *restListing) bool {
+		if len(l.unplaced) > 0 || !l.complete {
+			return recent(asked)(l)
+		}
+		return withinTTL(l)
+	}
+	newest, running := r.cached(ctx, c, fresh)
+	if running == nil {
 		return newest
 	}
-	ctx, cancel := context.WithDeadline(ctx, running.began.Add(firstListingWait))
+	ctx, cancel := context.WithDeadline(ctx, running.began.Add(listingWait))
 	defer cancel()
-	return r.await(ctx, c, withinTTL)
+	select {
+	case <-running.done:
+		return running
+	case <-ctx.Done():
+		return cmp.Or(newest, &restListing{err: unfinished(ctx, c)})
+	}
 }
 
 // addOutlyingClones searches the tables that a REST catalog has in its store, but below no catalog's root. Those that the
-// catalog's keys may not read leave no doubt: they would stop all cleanups for good.
+// catalog's keys may not read, or that have no files, leave no doubt: they would stop all cleanups for good.
 func (r *Reader) addOutlyingClones(ctx context.Context, c *catalog.Catalog, options map[string]string, found *lance.Survey) {
 	l := r.await(ctx, c, since(time.Now()))
-	if len(l.tables) == 0 {
-		found.Doubt = cmp.Or(found.Doubt, l.err)
-	}
+	found.Doubt = cmp.Or(found.Doubt, l.err)
 	all := r.catalogs()
 	for _, names := range l.known {
 		locator := names[0].locator
@@ -77,7 +115,7 @@ func (r *Reader) addOutlyingClones(ctx context.Context, c *catalog.Catalog, opti
 		more := r.whole.Clones(ctx, locator, options)
 		found.Clones = append(found.Clones, more.Clones...)
 		found.Tables += more.Tables
-		if lance.StoreDown(more.Doubt) {
+		if more.Doubt != nil && !lance.AccessDenied(more.Doubt) && lance.CodeOf(more.Doubt) != lance.DatasetMissing {
 			found.Doubt = more.Doubt
 		}
 	}

@@ -34,6 +34,7 @@ type namespace struct {
 
 	mu       sync.Mutex
 	tables   map[string]rest.Table
+	failing  map[string]http.HandlerFunc // by path
 	requests int
 }
 
@@ -59,6 +60,8 @@ func (n *namespace) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Header.Get("X-Key") != "right":
 		w.WriteHeader(http.StatusUnauthorized)
+	case n.failing[r.URL.Path] != nil:
+		n.failing[r.URL.Path](w, r)
 	case r.Method == http.MethodGet:
 		_ = json.NewEncoder(w).Encode(map[string][]string{"namespaces": {}, "tables": slices.Collect(maps.Keys(n.tables))})
 	case exists:
@@ -88,7 +91,7 @@ func (n *namespace) register(name, path string, managed bool) {
 }
 
 func (n *namespace) at(path string) job.Target {
-	return job.Target{Catalog: "lake", Locator: "file://" + n.folder + path}
+	return job.Target{Catalog: "lake", Store: "file", Locator: "file://" + n.folder + path}
 }
 
 func (n *namespace) wantFound(table, name, path string) {
@@ -191,6 +194,72 @@ func TestManagedVersionsUnderAnyName(t *testing.T) {
 	}
 	check(true, "/far/t")
 	check(false, "/far/other")
+}
+
+// fail has the namespace give one answer for a path, and no other failure.
+func (n *namespace) fail(path string, status int, body string) {
+	n.locked(func() {
+		n.failing = map[string]http.HandlerFunc{path: func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }}
+	})
+}
+
+func (n *namespace) wantChanges(allowed bool, paths ...string) {
+	n.t.Helper()
+	for _, path := range paths {
+		if err := n.CheckUnmanaged(n.t.Context(), n.at(path)); (err == nil) != allowed {
+			n.t.Errorf("%s: want allowed=%v, got %v", path, allowed, err)
+		}
+	}
+}
+
+func TestATableThatIsNotDescribedMayBeAnywhere(t *testing.T) {
+	for name, c := range map[string]struct {
+		status int
+		body   string
+	}{
+		"not found": {404, `{"code":4}`}, "unsupported": {406, `{"code":0}`}, "no location": {200, `{}`}, "denied": {403, ""}, "failed": {500, ""},
+		"unusable location": {200, `{"location":"relative","managed_versioning":true}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNamespace(t)
+			n.register("free", "/lake/free", false)
+			n.register("far", "/far/free", false)
+			n.register("hidden", "/lake/hidden", true)
+			n.fail("/v1/table/hidden/describe", c.status, c.body)
+			n.wantChanges(false, "/lake/hidden", "/lake/hidden/tree/branch", "/lake/other", "/far/other")
+			n.wantChanges(true, "/lake/free", "/far/free")
+
+			n.locked(func() { delete(n.tables, "hidden") })
+			n.wantChanges(true, "/far/other", "/lake/hidden", "/lake/other")
+		})
+	}
+}
+
+func TestAKnownNameCountsUntilItIsGone(t *testing.T) {
+	n := newNamespace(t)
+	n.register("a", "/lake/twice", false)
+	n.register("b", "/lake/twice", true)
+	n.wantChanges(false, "/lake/twice")
+	n.fail("/v1/table/b/describe", 404, `{"code":4}`)
+	n.wantChanges(false, "/lake/twice", "/lake/twice")
+	if n.Clones(t.Context(), n.state.Catalog("lake")).Doubt == nil {
+		t.Error("the table that is not described may be a clone")
+	}
+	n.locked(func() { delete(n.tables, "b") })
+	n.wantChanges(true, "/lake/twice")
+}
+
+func TestACatalogThatWasNeverListedHoldsUpItsStore(t *testing.T) {
+	n := newNamespace(t)
+	n.register("far", "/far/t", true)
+	n.fail("/v1/namespace/$/table/list", 500, "")
+	n.wantChanges(false, "/far/t", "/far/other")
+	if err := n.CheckUnmanaged(t.Context(), job.Target{Store: "s3", Locator: "s3://bucket/t"}); err != nil {
+		t.Error(err)
+	}
+	n.fail("", 0, "")
+	n.wantChanges(true, "/far/other")
+	n.wantChanges(false, "/far/t")
 }
 
 func TestClonesOutsideOfTheRoot(t *testing.T) {
