@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from lance import Index, LanceDataset
 
-from engine.lancelib import errors, manifest, protobuf
-from engine.lancelib.descriptions import is_vector, type_of
-from engine.lancelib.files import open_store
+from engine.lancelib import entries, manifest, protobuf
+from engine.lancelib.descriptions import type_of
 from engine.lancelib.table import Table
 
 if TYPE_CHECKING:
@@ -20,11 +19,6 @@ if TYPE_CHECKING:
 
 NAME = "__lance_frag_reuse"
 TYPE_URL, VALUE = 1, 2  # fields of a protobuf Any
-
-# Where an index has its row addresses: the end of the files' names, and the column.
-VECTOR_ADDRESSES = ("auxiliary.idx", "_rowid")
-ADDRESSES = {"BTREE": ("page_data.lance", "ids"), "INVERTED": ("docs.lance", "_rowid")}
-BATCH = 65_536  # addresses
 
 
 def entry(table: Table, ds: LanceDataset) -> Index | None:
@@ -62,23 +56,7 @@ def dependents(table: Table, ds: LanceDataset, cleared: set[str]) -> list[IndexD
 
 def translated(table: Table, ds: LanceDataset, kind: str, segment: IndexSegmentDescription) -> bool:
     """Say whether the files of a segment prove that none of its addresses has moved."""
-    root = table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
-    files = open_store(f"{root}/_indices/{segment.uuid}", table.options)
-    names = files.under("")
-    if not names:
-        return not segment.fragment_ids  # it is not trained yet
-    place = VECTOR_ADDRESSES if is_vector(kind) else ADDRESSES.get(kind)
-    if not place:
-        return False
-    ending, column = place
-    names = [name for name in names if name.endswith(ending)]
     try:
-        for name in names:
-            for batch in files.reader(name, [column]).read_all(batch_size=BATCH).to_batches():
-                if ds.remap_row_addrs(batch[column]) != batch[column]:
-                    return False
-    except (OSError, ValueError) as error:  # an old writer's format
-        if errors.about_storage(error):
-            raise
+        return all(ds.remap_row_addrs(ids) == ids for ids in entries.row_ids(table, ds, kind, segment))
+    except entries.UnknownFormatError:
         return False
-    return bool(names)

@@ -27,8 +27,9 @@ from engine.lancelib import disk, pages, remap, reuse, widths
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.fields import leaves
 from engine.lancelib.table import Table
-from engine.maintenance import copying, deferred, purge, tiers, waste
+from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs, folder_of
+from engine.maintenance.purge import Purge
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.protocol import Result
@@ -56,11 +57,12 @@ def compact(job: Job) -> Result:
     wanted = set().union(*choose(job, ds, fragments, spared))
     if unsafe and not wanted:
         raise would_rewrite(unsafe)
-    if not job.request.get("merge_only") and (purged := purge.merge(job, ds, wanted)):
+    purge = Purge(job)
+    if not job.request.get("merge_only") and (purged := purge.merge(ds, wanted)):
         caught_up += purged
         ds = job.table.open()
         fragments = describe(ds, blobs, bases)
-    stale = purge.stale(job, ds)
+    stale = purge.stale(ds)
     held = spared.union(*stale.values())
     run = Run(job, ds, blobs, choose(job, ds, fragments, held))
     chosen = set().union(*run.groups)
@@ -68,7 +70,7 @@ def compact(job: Job) -> Result:
     gates.check_compaction(job, ds, set().union(*run.groups))
     while run.groups:
         run.step()
-        for ids in purge.stale(job, run.ds).values() if run.groups else ():  # others have deleted rows meanwhile
+        for ids in purge.stale(run.ds).values() if run.groups else ():  # others have deleted rows meanwhile
             run.leave_out(ids & set().union(*run.groups))
     if run.postponed and not run.removed:
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)

@@ -2,81 +2,143 @@
 
 Such a compaction rewrites no index. Lance before 15 hides an index's deleted rows only while their fragment has a
 deletion file. Afterwards they take the places of real hits, or make the search fail.
+
+Only the files of a segment tell which rows it has. Its version and its transaction do not: the merges of some releases
+drop deleted rows and keep the version of the oldest input, and those of others keep the rows and take a new version.
 """
 
 from __future__ import annotations
 
-from lance import LanceDataset
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+import pyarrow.compute as pc
+from lance import LanceDataset, LanceFragment
+from lance.fragment import RowIdSequence
 
 from engine.job import Job
-from engine.lancelib import descriptions, errors, transactions
-from engine.lancelib.history import LOOK_BACK
+from engine.lancelib import descriptions, entries, errors
 from engine.maintenance.segments import Index
 from engine.safety import compatibility, readers
 from engine.safety.features import Features
 
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexDescription, IndexSegmentDescription
+
 FIXED_IN = (15, 0)
 
 
-def stale(job: Job, ds: LanceDataset) -> dict[str, set[int]]:
-    """Return for each search index the fragments of which it may still have deleted rows."""
-    if not ds.has_stable_row_ids or compatibility.reader(job.request) >= FIXED_IN:
-        return {}
-    now = deleted_rows(ds, ds.version)
-    merged = read_versions(ds) if now else {}
-    found: dict[str, set[int]] = {}
-    for index in ds.describe_indices():
-        kind = descriptions.type_of(index)
-        if kind != "INVERTED" and not descriptions.is_vector(kind):
-            continue
-        for segment in index.segments:
-            covered = now.keys() & set(segment.fragment_ids)
-            read = merged.get(segment.uuid, segment.dataset_version_at_last_update)
-            then = deleted_rows(ds, read) if covered else {}
-            found.setdefault(index.name, set()).update(n for n in covered if now[n] != then.get(n))
-    return {name: fragments for name, fragments in found.items() if fragments}
+class Purge:
+    """Finds the deleted rows in search indexes. A job asks after each of its commits, so the answers are cached."""
+
+    def __init__(self, job: Job) -> None:
+        self.job = job
+        self.verdicts: dict[tuple[str, int, int], bool] = {}  # see cache_key; True: the segment has deleted rows
+
+    def stale(self, ds: LanceDataset) -> dict[str, set[int]]:
+        """Return for each search index the fragments of which it may still have deleted rows."""
+        if not ds.has_stable_row_ids or compatibility.reader(self.job.request) >= FIXED_IN:
+            return {}
+        found: dict[str, set[int]] = {}
+        for index in ds.describe_indices():
+            kind = descriptions.type_of(index)
+            if kind != "INVERTED" and not descriptions.is_vector(kind):
+                continue
+            for segment in index.segments:
+                found.setdefault(index.name, set()).update(self.stale_in(ds, index, segment))
+        return {name: fragments for name, fragments in found.items() if fragments}
+
+    def stale_in(self, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription) -> set[int]:
+        covered = fragments_of(ds, [segment])
+        with_deletions = [f for f in covered if f.num_deletions]
+        unchecked = [f for f in with_deletions if cache_key(segment, f) not in self.verdicts]
+        if unchecked:
+            try:
+                deleted = deleted_ids(ds, unchecked, covered)
+                stale = self.indexed(ds, index, segment, deleted)
+            except entries.UnknownFormatError:
+                stale = set() if has_one_entry_a_row(ds, index) else {f.fragment_id for f in unchecked}
+            for fragment in unchecked:
+                self.verdicts[cache_key(segment, fragment)] = fragment.fragment_id in stale
+        return {f.fragment_id for f in with_deletions if self.verdicts[cache_key(segment, f)]}
+
+    def indexed(
+        self, ds: LanceDataset, index: IndexDescription, segment: IndexSegmentDescription, deleted: pa.Table
+    ) -> set[int]:
+        """Return the fragments of those deleted rows that a segment has."""
+        found: set[int] = set()
+        for ids in entries.row_ids(self.job.table, ds, descriptions.type_of(index), segment, batch_size(deleted)):
+            found.update(deleted["fragment"].filter(pc.is_in(deleted["id"], ids)).unique().to_pylist())
+        return found
+
+    def merge(self, ds: LanceDataset, fragments: set[int]) -> list[str]:
+        """Merge the indexes that have deleted rows of these fragments, where that is safe. Return what was done."""
+        job = self.job
+        done = []
+        for name, has in self.stale(ds).items():
+            if not has & fragments or name in descriptions.spoiled(ds):
+                continue
+            index = Index(job, job.table.open(), name)
+            before = index.description
+            if readers.objection(job.request, "optimize", descriptions.type_of(before), Features.of(ds, before), {}):
+                continue
+            job.supervisor.progress(f"optimizing {name}")
+            try:
+                index.optimize(len(index.segments))
+            except OSError as error:
+                if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
+                    raise
+            if {s.uuid for s in index.description.segments} != {s.uuid for s in before.segments}:
+                done.append(f"took deleted rows out of {name}")
+        return done
 
 
-def read_versions(ds: LanceDataset) -> dict[str, int]:
-    """Return the version that each recent merge has read. Its segment keeps the number of the oldest input."""
-    found: dict[str, int] = {}
-    for version in range(ds.version, max(ds.version - LOOK_BACK, 0), -1):
-        try:
-            tx = transactions.read(ds, version)
-        except (OSError, ValueError):  # it was cleaned up
-            break
-        if tx and not transactions.is_ours(f"{tx.uuid}.txn"):  # a build or an undo commits an older segment
-            found |= {segment.uuid: tx.read_version for segment in transactions.added(tx)}
-    return found
+def cache_key(segment: IndexSegmentDescription, fragment: LanceFragment) -> tuple[str, int, int]:
+    return segment.uuid, fragment.fragment_id, fragment.num_deletions
 
 
-def deleted_rows(ds: LanceDataset, version: int) -> dict[int, int]:
-    """Count them by fragment. A version that was cleaned up has none, so all of today's count as newer."""
+def fragments_of(ds: LanceDataset, segments: list[IndexSegmentDescription]) -> list[LanceFragment]:
+    covered = {number for segment in segments for number in segment.fragment_ids}
+    return [f for f in ds.get_fragments() if f.fragment_id in covered]
+
+
+def batch_size(deleted: pa.Table) -> int:
+    """Each batch is compared with all deleted rows, so smaller batches would take quadratic time."""
+    return max(entries.BATCH, len(deleted))
+
+
+def deleted_ids(ds: LanceDataset, fragments: list[LanceFragment], covered: list[LanceFragment]) -> pa.Table:
+    """Return the id and the fragment of each row that was deleted from these fragments.
+
+    An update moves a row with its id. If it lives in a covered fragment, the segment is right to have that id.
+    """
+    parts = []
+    for fragment in fragments:
+        ids = physical_ids(fragment)
+        live = fragment.to_table(columns=[], with_row_id=True)["_rowid"]
+        ids = ids.filter(pc.invert(pc.is_in(ids, live)))
+        parts.append(pa.table({"id": ids, "fragment": pa.repeat(fragment.fragment_id, len(ids))}))
+    deleted = pa.concat_tables(parts).combine_chunks()
+    scanner = ds.scanner(columns=[], with_row_id=True, fragments=covered, batch_size=batch_size(deleted))
+    for batch in scanner.to_batches():
+        deleted = deleted.filter(pc.invert(pc.is_in(deleted["id"], batch["_rowid"])))
+    return deleted
+
+
+def physical_ids(fragment: LanceFragment) -> pa.Array:
+    """Return the ids of all rows of a fragment. No scan tells those of deleted rows."""
+    stored = fragment.metadata.row_id_meta
+    if stored is None:
+        raise entries.UnknownFormatError
     try:
-        fragments = ds.checkout_version(version).get_fragments()
-    except (OSError, ValueError) as error:
-        if errors.may_pass(error) or version == ds.version:
-            raise
-        return {}
-    return {f.fragment_id: f.num_deletions for f in fragments if f.num_deletions}
+        return RowIdSequence.from_inline_metadata(stored).to_pyarrow()
+    except (NotImplementedError, ValueError) as error:  # the table spills them to its data files
+        raise entries.UnknownFormatError from error
 
 
-def merge(job: Job, ds: LanceDataset, fragments: set[int]) -> list[str]:
-    """Merge the indexes that have deleted rows of these fragments, where that is safe. Return what was done."""
-    done = []
-    for name, has in stale(job, ds).items():
-        if not has & fragments or name in descriptions.spoiled(ds):
-            continue
-        index = Index(job, job.table.open(), name)
-        before = index.description
-        if readers.objection(job.request, "optimize", descriptions.type_of(before), Features.of(ds, before), {}):
-            continue
-        job.supervisor.progress(f"optimizing {name}")
-        try:
-            index.optimize(len(index.segments))
-        except OSError as error:
-            if not errors.is_conflict(error) and not errors.says(error, errors.TRAINED_APART):
-                raise
-        if {s.uuid for s in index.description.segments} != {s.uuid for s in before.segments}:
-            done.append(f"took deleted rows out of {name}")
-    return done
+def has_one_entry_a_row(ds: LanceDataset, index: IndexDescription) -> bool:
+    """Say whether the statistics of an index count just the live rows that it covers."""
+    count = 0
+    for segment in ds.stats.index_stats(index.name)["indices"]:
+        count += segment.get("num_docs", 0) + sum(partition["size"] for partition in segment.get("partitions", []))
+    return count == sum(f.count_rows() for f in fragments_of(ds, index.segments))

@@ -1,0 +1,52 @@
+"""Reads from the files of an index segment which rows it has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+from lance import LanceDataset
+
+from engine.lancelib import errors
+from engine.lancelib.descriptions import is_vector
+from engine.lancelib.files import open_store
+from engine.lancelib.table import Table
+
+if TYPE_CHECKING:
+    from lance.lance.indices import IndexSegmentDescription
+
+# Where an index has its row ids: the end of the files' names, and the column.
+VECTOR_PLACE = ("auxiliary.idx", "_rowid")
+PLACES = {"BTREE": ("page_data.lance", "ids"), "INVERTED": ("docs.lance", "_rowid")}
+BATCH = 65_536  # row ids
+
+
+class UnknownFormatError(Exception):
+    """The row ids are stored in a way that cannot be read from Python."""
+
+
+def row_ids(
+    table: Table, ds: LanceDataset, kind: str, segment: IndexSegmentDescription, batch_size: int = BATCH
+) -> Iterator[pa.Array]:
+    """Yield the row ids of a segment in batches. Without stable row ids, they are addresses."""
+    root = table.uri if segment.base_id is None else ds.base_paths()[segment.base_id].path
+    files = open_store(f"{root}/_indices/{segment.uuid}", table.options)
+    names = files.under("")
+    if not names and not segment.fragment_ids:  # it is not trained yet
+        return
+    place = VECTOR_PLACE if is_vector(kind) else PLACES.get(kind)
+    if not place:
+        raise UnknownFormatError
+    ending, column = place
+    names = [name for name in names if name.endswith(ending)]
+    if not names:
+        raise UnknownFormatError
+    try:
+        for name in names:
+            for batch in files.reader(name, [column]).read_all(batch_size=batch_size).to_batches():
+                yield batch[column]
+    except (OSError, ValueError) as error:  # an old writer's format
+        if errors.about_storage(error):
+            raise
+        raise UnknownFormatError from error
