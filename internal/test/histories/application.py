@@ -142,7 +142,10 @@ class Application:
         if "kind" in columns:
             answers["kind"] = fetch(table.search().where("kind = 1"))
         if "text" in columns:
-            answers["text"] = fetch(table.search(WORDS[0], query_type="fts", fts_columns="text"), 1000)
+            search = table.search(WORDS[0], query_type="fts", fts_columns="text")
+            answers["text"] = fetch(search, 1000)
+            # Deleted rows that the index still has show only when they take the places of real hits.
+            answers["tight text"] = fetch(search, max(len(answers["text"]), 1))
         if "vector" in columns:
             for name, limit in (("vector", NEIGHBOURS), ("every vector", 2 * len(answers["scan"]) + 1)):
                 answers[name] = fetch(table.search([0.0] * DIMENSION, vector_column_name="vector"), limit)

@@ -76,7 +76,8 @@ def answers(table: Table) -> None:
     if "kind" in found:
         compare("wrong hits of the BITMAP", found["kind"], (row for row in rows if row.kind == 1))
     if "text" in found:
-        compare("wrong hits of a text search", found["text"], (row for row in rows if row.text == WORDS[0]))
+        for name in ("text", "tight text"):
+            compare("wrong hits of a text search", found[name], (row for row in rows if row.text == WORDS[0]))
     if "vector" in found:
         hits = as_rows(found["vector"])
         nearest = sorted(rows, key=lambda row: (row.distance, row not in hits))

@@ -24,12 +24,12 @@ def clean_up(table: Table, **fields: object) -> None:
     if keep is None:
         raise Skip
     newest = table.newest()
-    before = set(table.manifests())
+    expired = {number for number in table.manifests() if number < newest}.difference(keep, table.model.tags.values())
+    doomed = files_of(table, expired)
     fields |= {"keep_from_version": newest, "keep_versions": keep, "admitted_dataset_version": min([newest, *keep])}
     jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
     if leaves_no_doubt(table):
-        check_versions_gone(table, {number for number in before if number < newest}.difference(keep))
-        check_files_gone(table, before)
+        check_gone(table, expired, doomed)
 
 
 def reclaim(table: Table) -> None:
@@ -53,19 +53,20 @@ def leaves_no_doubt(table: Table) -> bool:
     return not table.model.originals and not (table.path / "data").is_symlink()
 
 
-def check_versions_gone(table: Table, expired: set[int]) -> None:
-    left = expired.intersection(table.manifests()).difference(table.model.tags.values())
-    if left:
-        raise Violation("a cleanup leaves versions that nothing needs", str(sorted(left)))
+def files_of(table: Table, numbers: set[int]) -> set[str]:
+    """Return the files of some versions, as far as the model has seen them. It sees only the last one of each step."""
+    files = set(table.transactions_of(numbers))
+    for number in numbers.intersection(table.model.versions):
+        files.update(table.model.versions[number].files)
+    return files
 
 
-def check_files_gone(table: Table, before: set[int]) -> None:
-    versions = table.model.versions
+def check_gone(table: Table, expired: set[int], files: set[str]) -> None:
+    """Check that the expired versions are gone, and those of their files that no other version names."""
     kept = table.manifests()
-    dead = set()
-    for number in before.difference(kept).intersection(versions):
-        dead.update(versions[number].files)
-    dead.difference_update(table.missing(dead))
+    if expired & kept.keys():
+        raise Violation("a cleanup leaves versions that nothing needs", str(sorted(expired & kept.keys())))
+    dead = files.difference(table.missing(files), table.transactions_of(kept))
     for number in kept:
         if dead:
             dead -= table.files_of(number)

@@ -16,8 +16,9 @@ from typing import cast
 import lance
 
 import copies
-from model import Incident, Skip
-from table import DAY, FOLDERS, Table, of_kind, tag_file
+import reading
+from model import BRANCH, Incident, Skip
+from table import BRANCHES, DAY, FOLDERS, Table, of_kind, tag_file
 
 CRASH = "a crash"
 AWAY = "a missing data folder"
@@ -42,7 +43,7 @@ def damage(table: Table, kind: str, back: int, how: str, when: str) -> None:
     model = table.model
     files = model.versions[model.version].files + list(table.manifests().values())
     files += [tag_file(name) for name in model.tags]
-    files.append(newest_transaction(table))
+    files += table.transactions_of([model.version])
     files = [file for file in of_kind(files, kind) if (table.path / file).exists()]
     chosen = files[-back:][:1]
     if kind in ("manifest", "tag") and how == "missing":  # that looks like a deliberate delete
@@ -64,12 +65,24 @@ def damage_origin(table: Table, how: str) -> None:
     spoil(table.path / manifest, how, time.time() + DAY)
 
 
-def newest_transaction(table: Table) -> str:
-    manifest = (table.path / table.manifests()[table.model.version]).read_bytes()
-    for file in of_kind(table.files(), "transaction"):
-        if Path(file).name.encode() in manifest:
-            return file
-    return ""
+def damage_branch(table: Table, kind: str, how: str) -> None:
+    """Damage the newest branch's file in _refs, or the manifest or the data file of its last write."""
+    branches = table.model.forks_of(BRANCH)
+    if not branches:
+        raise Skip
+    branch = branches[-1]
+    folder = f"{BRANCHES}/{branch.name}"
+    if kind == "ref":
+        files = [f"_refs/branches/{branch.name}.json"]
+    elif kind == "manifest":  # without the first one, which no write has made
+        files = list(table.manifests(folder).values())[1:]
+    else:
+        named = of_kind(reading.files(table.open(branch), table.path / folder), "data")
+        files = [f"{folder}/{file}" for file in named if (table.path / folder / file).exists()]
+    incident = Incident("later damage", files[-1:])
+    begin(table, incident)
+    incident.lossless = kind != "data"
+    spoil(table.path / files[-1], how, time.time() + DAY)
 
 
 def half_copy(table: Table, count: int, how: str) -> None:
@@ -150,7 +163,7 @@ def is_redundant(table: Table, files: list[str]) -> bool:
     manifests = table.manifests()
     if manifests[max(manifests)] not in files:
         return True
-    if of_kind(files, "transaction") or not newest_transaction(table):
+    if of_kind(files, "transaction") or not table.transactions_of([table.model.version]):
         return False
     return all(number - 1 in manifests for number, file in manifests.items() if file in files)
 

@@ -63,6 +63,7 @@ EVENTS = by_name(
     damage.crash,
     damage.damage,
     damage.damage_origin,
+    damage.damage_branch,
     damage.half_copy,
     damage.data_away,
     damage.files_back,

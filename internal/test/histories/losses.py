@@ -50,7 +50,7 @@ def check_justified(incident: Incident, change: Change, mode: str) -> None:
         raise Violation("an unattended repair gives up rows that the crash did not touch", detail)
 
 
-def check_schema(incident: Incident, change: Change, plan: Result, mode: str) -> None:
+def check_schema(model: Model, incident: Incident, change: Change, plan: Result, mode: str) -> None:
     """Only a plan that says so and waits for a person may change the schema, unless it gives up crashed writes."""
     changed = differences(change.schema_before, change.schema_after)
     if not changed:
@@ -61,7 +61,7 @@ def check_schema(incident: Incident, change: Change, plan: Result, mode: str) ->
     gives_up_commits = plan["loss"].get("unknown_commits") or plan.get("strategy") == "rollback"
     if plan["automatic"] and not (gives_up_commits and change.schema_after in incident.synced_schemas):
         raise Violation("an automatic repair changes columns or metadata", detail)
-    if plan["loss"].get("unknown_commits"):
+    if gives_up_commits and any(change.schema_after == version.schema for version in model.versions.values()):
         return
     for level, _ in changed:
         if not re.search("column|schema" if level == "column" else "metadata|config", text_of(plan)):

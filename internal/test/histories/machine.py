@@ -139,7 +139,7 @@ class Machine(RuleBasedStateMachine):
     def fork(self) -> None:
         self.play(optional(WRITE), FORK, optional(FORK_WRITE), optional(step("branch nested"), 3))
         self.play(WRITE | step("overwrite 10|maintain compact"), optional(CLEANUP))
-        self.play(NOTHING | DAMAGE | step("damage-origin", HOW))
+        self.play(NOTHING | DAMAGE | step("damage-origin", HOW) | step("damage-branch", "ref|manifest|data", HOW))
         self.recover()
         self.play(optional(FORK_WRITE), optional(AGE), CLEANUP)
 

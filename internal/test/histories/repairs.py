@@ -83,7 +83,7 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
     for name, root in model.repairable().items():
         change = changes[name]
         losses.check_justified(incident, change, mode)
-        losses.check_schema(incident, change, plan, mode)
+        losses.check_schema(model, incident, change, plan, mode)
         root.rows = (root.rows - change.lost) | change.returned
         root.schema = change.schema_after
     follow_tags(table, plan)

@@ -80,18 +80,24 @@ class Table:
         except reading.UNREADABLE:
             return set()
 
+    def transactions_of(self, numbers: Iterable[int]) -> list[str]:
+        """Return the transaction files that the manifests of some versions name."""
+        manifests = self.manifests()
+        content = b"".join((self.path / manifests[number]).read_bytes() for number in numbers)
+        return [file for file in of_kind(self.files(), "transaction") if Path(file).name.encode() in content]
+
     def missing(self, files: Iterable[str]) -> list[str]:
         return sorted(file for file in files if not (self.path / file).exists())
 
     def contents(self) -> dict[str, bytes]:
         return {file: (self.path / file).read_bytes() for file in self.files()}
 
-    def manifests(self) -> dict[int, str]:
-        """Return the manifests by version, the oldest first."""
+    def manifests(self, folder: str = "") -> dict[int, str]:
+        """Return the manifests of main, or of the branch in a folder, by version and the oldest first."""
         found = {}
-        for path in self.path.glob("_versions/*.manifest"):
+        for path in (self.path / folder).glob("_versions/*.manifest"):
             number = min(int(path.stem), LAST_VERSION - int(path.stem))
-            found[number] = f"_versions/{path.name}"
+            found[number] = str(Path(folder, "_versions", path.name))
         return dict(sorted(found.items()))
 
     def newest(self) -> int:
