@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import lance
-
 from model import Skip
 from table import Table
 from values import EXTRA
@@ -46,8 +44,10 @@ def remove_from_model(table: Table, column: str) -> None:
 
 def annotate(table: Table, level: str) -> None:
     """Set an entry of the config, or of the metadata of the table, its schema or a field. Only pylance sets all."""
+    if not table.suits_pylance():
+        raise Skip
     model = table.model
-    ds = lance.dataset(table.path)
+    ds = table.open()
     key = "remark"
     value = str(model.next_write())
     if level == "config":

@@ -29,6 +29,8 @@ def backup(table: Table) -> None:
 
 def half_sync(table: Table, days: int) -> None:
     """Begin a sync that keeps file times. It brings the data file of an old append, but not yet its manifest."""
+    if not table.suits_pylance():
+        raise Skip
     ds = table.open()
     rows = table.model.new_rows(10)
     fragments = lance.fragment.write_fragments(arrow(rows, ds.schema), ds)

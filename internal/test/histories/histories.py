@@ -71,8 +71,12 @@ def run_batch(runner: Runner, count: int, seed: str, settings: hypothesis.settin
 
 def replay(runner: Runner, text: str) -> None:
     for line in text.splitlines():
-        if line and not line.startswith("#"):
+        if not line or line.startswith("#"):
+            continue
+        if line.split()[0] in runner.clients:
             runner.finish(runner.replay([step.strip() for step in line.split(";")]))
+        else:
+            print(f"left out, since its release was not given: {line}")
 
 
 def main() -> int:

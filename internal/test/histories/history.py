@@ -18,7 +18,7 @@ import jobs
 import repairs
 import writes
 from client import Client
-from model import Root, Skip, Violation, Write
+from model import Root, Rows, Skip, Violation, Write
 from table import Table
 
 
@@ -86,7 +86,7 @@ class History:
         self.table.log.append(first)
         self.steps = [first]  # without the skipped ones
         self.losses: dict[int, list[int]] = {}  # the keys that each repair gave up, by its position in the steps
-        self.lineage: tuple[int, ...] = ()  # the positions of the steps that no restore has taken back
+        self.lineage: tuple[int, ...] = ()  # the positions of the steps that no restore or rollback has taken back
         self.lineages: dict[int, tuple[int, ...]] = {}  # by version
         self.violation: Violation | None = None
 
@@ -119,10 +119,7 @@ class History:
         main = Root(rows, table.model.schema)
         before = set(table.files())
         STEPS[name](table, *(int(word) if word.isdigit() else word for word in words))
-        if name == "restore":
-            self.lineage = self.lineages[table.model.restored]
-        else:
-            self.lineage += (len(self.steps) - 1,)
+        self._follow_lineage(name, rows)
         after = set(table.files())
         if name == "repair" and rows - table.model.rows:
             self.losses[len(self.steps) - 1] = sorted(row.id for row in rows - table.model.rows)
@@ -140,3 +137,17 @@ class History:
         checks.every_root(table)
         if name in OURS:
             checks.writable(table)
+
+    def _follow_lineage(self, name: str, rows_before: Rows) -> None:
+        model = self.table.model
+        target = model.restored if name == "restore" else 0
+        if name in ("repair", "undo") and model.rows != rows_before:
+            alike = [number for number, version in model.versions.items() if version.rows == model.rows]
+            target = max(self.lineages.keys() & alike, default=0)
+        if target:
+            self.lineage = self.lineages[target]
+        else:
+            self.lineage += (len(self.steps) - 1,)
+
+    def went_back(self) -> bool:
+        return not set(range(1, len(self.steps) - 1)).issubset(self.lineage)

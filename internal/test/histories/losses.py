@@ -10,6 +10,7 @@ from model import Change, Incident, Model, Rows, Violation
 from worker import Result
 
 UNATTENDED = "unattended"
+OUTDATED = "outdated-copy"
 
 
 def text_of(plan: Result) -> str:
@@ -38,7 +39,7 @@ def check_justified(incident: Incident, change: Change, mode: str) -> None:
     if not change.lost and not change.returned:
         return
     detail = f"{some(change.lost)} lost, {some(change.returned)} returned"
-    if incident.cause == AWAY:
+    if incident.cause == AWAY and mode != OUTDATED:  # that copy brings some of the files
         raise Violation("a repair gives up rows while all data files are missing", detail)
     if incident.lossless:
         raise Violation("a repair gives up rows whose data and transactions are whole", detail)

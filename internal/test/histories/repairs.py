@@ -16,7 +16,7 @@ import spared
 import worker
 import writes
 from damage import CRASH
-from losses import UNATTENDED
+from losses import OUTDATED, UNATTENDED
 from model import BRANCH, MAIN, Change, Incident, Model, Root, Rows, Skip, Undoable, Violation
 from table import Table, of_kind, tag_file
 from worker import Result
@@ -29,6 +29,8 @@ def repair(table: Table, mode: str) -> None:
     incident = table.model.incident
     if not incident:
         raise Skip
+    if mode == OUTDATED and not table.outdated.exists():
+        mode = "confirmed"
     options = options_of(table, mode)
     report = jobs.examine(table, **options)
     plan = report.get("plan")
@@ -49,7 +51,7 @@ def repair(table: Table, mode: str) -> None:
 def options_of(table: Table, mode: str) -> dict[str, object]:
     if mode == "copy":
         return {"copy": str(table.backup)}
-    if mode == "outdated-copy" and table.outdated.exists():
+    if mode == OUTDATED:
         return {"copy": str(table.outdated)}
     if mode in ("rollback", "drop-fragments"):
         return {"strategy": mode}

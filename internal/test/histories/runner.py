@@ -79,7 +79,7 @@ class Runner:
             twins.append(["optimize" if step.startswith("repair") else step for step in maintained])
         if history.losses:
             twins += [with_losses(twin, history) for twin in (steps, maintained, own_drops)]
-        if history.table.model.restored:
+        if history.went_back():
             twins += [without_restores(twin, history) for twin in (steps, maintained, own_drops)]
         for twin in twins:
             own = [step for step in twin if step.split()[0] in APPLICATION]
@@ -132,7 +132,7 @@ def without_crashed(steps: list[str]) -> list[str]:
 
 
 def without_restores(steps: list[str], history: History) -> list[str]:
-    """Leave out each restore and what it took back. Without our versions, it would go back to another one."""
+    """Leave out each restore or rollback, and what it took back. A twin has other versions to go back to."""
     twin = []
     for position, step in enumerate(steps[:-1], start=1):
         if position in history.lineage:

@@ -52,6 +52,10 @@ class Table:
     def call(self, function: str, *arguments: object) -> Any:
         return self.client.call(function, self.path, *arguments)
 
+    def suits_pylance(self) -> bool:
+        """With stable row ids, any commit of pylance can add a feature flag that locks an older application out."""
+        return not self.stable or self.client.lance == lance.__version__
+
     def path_of(self, fork: Fork) -> Path:
         """Return the folder of a clone or an original."""
         return self.path.with_stem(fork.name)

@@ -121,7 +121,7 @@ def move_tag(table: Table) -> None:
     """Move the newest tag to the newest version."""
     model = table.model
     name = next(reversed(model.tags), "")
-    if not name or table.is_damaged(tag_file(name)):
+    if not name or table.missing([tag_file(name)]):  # a repair has set it aside
         raise Skip
     table.call("move_tag", name, model.version)
     model.tags[name] = model.version
