@@ -44,8 +44,8 @@ func (a *cli) reclaimCmd() *cobra.Command {
 		Long: `Free disk space now, once: delete all old versions and the files that no version names, compact, and delete what that
 has replaced. It shows what would go and asks; a script gives --yes. It changes no rule, and works on a full disk.
 
-The deleted versions cannot be restored, and no earlier job can be undone. A program that has a table open gets
-"Not found" from reads, deletes and upserts, until it reopens it or calls checkout_latest(); --keep-handles avoids that.
+The deleted versions cannot be restored, and no earlier job can be undone. A program that has a table open can get
+"Not found" or a commit conflict, until it reopens it or calls checkout_latest(); --keep-handles avoids "Not found".
 
 It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
 that a rule was given, but not the default retention. It compacts only where that frees space at once.
@@ -176,6 +176,8 @@ func (r *reclaimer) cleanUp(ctx context.Context, tables []*reclaimedTable) error
 		}
 		if failure := orders[i].failure(); failure != nil {
 			t.fail(failure)
+		} else if j := orders[i].job; j != nil && j.Result != nil {
+			t.cleaned = j.Result.Message
 		}
 	})
 	return ctx.Err()
@@ -207,7 +209,19 @@ func (r *reclaimer) compact(ctx context.Context) (err error) {
 			}
 		}
 	}
-	return nil
+	return r.finish(ctx)
+}
+
+// finish cleans up once more where something is left to remove, as the version before a cleanup's own commit is.
+func (r *reclaimer) finish(ctx context.Context) error {
+	tables := slices.DeleteFunc(r.result.inState(reclaimDone), func(t *reclaimedTable) bool { return t.now().Removable() == 0 })
+	err := r.cleanUp(ctx, tables)
+	for _, t := range tables {
+		if t.State == reclaimDone && t.now().Removable() > 0 {
+			t.Message = cmp.Or(t.Message, t.cleaned)
+		}
+	}
+	return err
 }
 
 // compactOnce returns the tables that have shrunk, and may again.

@@ -42,9 +42,10 @@ type reclaimedTable struct {
 	Next     string         `json:"next,omitzero"`
 
 	cleanup   job.Submission
-	protected bool // its rule has held something back
-	compacted bool // at least once
-	status    int  // the exit status of a failure
+	cleaned   string // what its last cleanup has said
+	protected bool   // its rule has held something back
+	compacted bool   // at least once
+	status    int    // the exit status of a failure
 }
 
 // reclaimResult is what reclaim prints.

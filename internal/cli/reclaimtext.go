@@ -8,8 +8,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 )
 
-const handlesBreak = `A program that has one of these tables open gets "Not found" from reads, deletes, upserts and prepared commits, until it
-reopens the table or calls checkout_latest(). Stop or restart it, or give --keep-handles, which frees less.`
+const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
+checkout_latest(). Stop or restart it, or give --keep-handles, which frees less.`
 
 // cost says what the plan deletes.
 func (res *reclaimResult) cost() string {

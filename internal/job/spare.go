@@ -15,11 +15,6 @@ type Spared struct {
 	Busy     bool    // another job may have files that no version names yet
 }
 
-// Has reports whether a version is spared.
-func (s Spared) Has(version int64) bool {
-	return version >= s.From || slices.Contains(s.Versions, version)
-}
-
 // lateCommit is how long after its worker's deadline a commit may still be on its way to the store.
 const lateCommit = 10 * time.Minute
 

@@ -16,7 +16,8 @@ import (
 // Clone is a table that uses files of other tables. Those do not know of it, so Lance's cleanup would delete the files.
 // They are recognized by their names, since a clone may spell the path of its source in any way.
 //
-// A stored permutation depends on another table in the same way, so the search for clones finds it too.
+// A stored permutation depends on another table in the same way, and so may a table with a linked folder. The search for
+// clones finds those too.
 type Clone struct {
 	Locator string
 	origin  int64           // its oldest version; a clone begins with the number of the version that was cloned
@@ -24,7 +25,8 @@ type Clone struct {
 	// blobsOf are the folder names of its sources, if it has managed blobs. Its own data files may point to their blobs, and
 	// no manifest tells which.
 	blobsOf []string
-	pins    []pin // if it is a permutation
+	pins    []pin    // if it is a permutation
+	links   []string // where its linked folders are
 }
 
 // IsPermutation reports whether it is a stored LanceDB permutation, and no shallow clone.
@@ -58,7 +60,7 @@ func (r *Reader) Clones(ctx context.Context, locator string, options map[string]
 		mu.Lock()
 		defer mu.Unlock()
 		found.Tables++
-		if len(c.units)+len(c.blobsOf)+len(c.pins) > 0 {
+		if len(c.units)+len(c.blobsOf)+len(c.pins)+len(c.links) > 0 {
 			found.Clones = append(found.Clones, c)
 		}
 		return true
@@ -88,7 +90,7 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 	if err != nil {
 		return Clone{}, err
 	}
-	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}}
+	c := Clone{Locator: p.locator, origin: math.MaxInt64, units: map[string]bool{}, links: linkedFolders(p.folder)}
 	if permutationOf(latest.metadata) > 0 {
 		c.pins, err = readPins(ctx, p)
 	}
@@ -125,6 +127,9 @@ func readClone(ctx context.Context, p place) (Clone, error) {
 // lent returns the versions of a dataset that permutations pin, and versions that together hold all its files that clones
 // use. For those it prefers the ones that are kept anyway, then the ones that were cloned, then the newest.
 func (s *inventory) lent(ctx context.Context, locator string, clones []Clone, kept []int64) ([]int64, error) {
+	if err := checkUnshared(s.folder, locator, clones); err != nil {
+		return nil, err
+	}
 	versions, err := s.permuted(ctx, locator, clones)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package lance
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sort"
 	"time"
 
@@ -26,35 +25,12 @@ const (
 
 // Expiring says what a cleanup at some time would remove, if it keeps versions for so long.
 func (r *Reader) Expiring(ctx context.Context, locator string, options map[string]string, at time.Time, keep time.Duration, spared job.Spared) (Expiry, error) {
-	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (e Expiry, _ error) {
-		s, err := takeInventory(ctx, in)
+	return inDataset(ctx, r, locator, options, func(ctx context.Context, in folder) (Expiry, error) {
+		a, err := count(ctx, in, locator, Holds{At: at, Keep: keep, FreshHandles: true, JobsFrom: max(spared.From, 1), lent: spared.Versions})
 		if err != nil {
-			return e, err
+			return Expiry{}, err
 		}
-		tagged, err1 := referenced(ctx, in, "tags/")
-		transactions, err2 := listFiles(ctx, in, transactionsDir)
-		old, err3 := s.superseded(ctx, at.Add(-keep))
-		if err := cmp.Or(err1, err2, err3); err != nil {
-			return e, err
-		}
-		var going, staying []manifest
-		for _, m := range s.manifests[:old] {
-			if spared.Has(m.version) || slices.Contains(tagged, m.version) {
-				staying = append(staying, m)
-			} else {
-				going, e.Bytes = append(going, m), e.Bytes+m.size
-			}
-		}
-		e.Versions, e.Spared = int64(len(going)), int64(len(staying))
-		released, err1 := s.unitsOf(ctx, going)
-		kept, err2 := s.unitsOf(ctx, staying, s.manifests[old:])
-		orphaned := at.Add(-max(keep, OrphanAge))
-		for _, f := range slices.Concat(s.files, transactions) {
-			if u := unit(f.path); !kept[u] && (released[u] || f.modified.Before(orphaned)) {
-				e.Bytes += f.size
-			}
-		}
-		return e, cmp.Or(err1, err2)
+		return Expiry{Versions: a.space.ExpiredVersions, Bytes: a.space.Removable(), Spared: a.old - a.space.ExpiredVersions}, nil
 	})
 }
 
@@ -77,6 +53,9 @@ func (s *inventory) unitsOf(ctx context.Context, lists ...[]manifest) (map[strin
 	units := map[string]bool{}
 	return units, eachOutline(ctx, s.folder, some, true, func(o *outline) {
 		units[unit(o.transaction)] = true
+		for _, s := range o.segments {
+			units[indicesDir+s.uuid] = true
+		}
 		for _, r := range o.refs {
 			units[unit(r.path)] = true
 		}

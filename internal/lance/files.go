@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 // entry is one file of a dataset.
@@ -15,6 +17,7 @@ type entry struct {
 	path     string // from the dataset's folder, with forward slashes
 	size     int64
 	modified time.Time
+	arrived  time.Time // here, at the latest; a copy can backdate only the other time
 }
 
 // walk visits the files in and below a subfolder, until visit returns false. A folder that is not there has none.
@@ -30,11 +33,19 @@ func (d dir) walk(ctx context.Context, sub string, visit func(entry) bool) error
 			return nil
 		case err != nil:
 			return unlisted(err)
-		case !e.IsDir() && !visit(entry{sub + filepath.ToSlash(strings.TrimPrefix(path, root)), info.Size(), info.ModTime()}):
+		case !e.IsDir() && !visit(localEntry(sub+filepath.ToSlash(strings.TrimPrefix(path, root)), info)):
 			return fs.SkipAll
 		}
 		return ctx.Err()
 	})
+}
+
+func localEntry(path string, info fs.FileInfo) entry {
+	f := entry{path: path, size: info.Size(), modified: info.ModTime(), arrived: info.ModTime()}
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		f.arrived = times.Later(f.modified, changeTime(s))
+	}
+	return f
 }
 
 func (b *bucket) walk(ctx context.Context, sub string, visit func(entry) bool) error {
@@ -44,7 +55,7 @@ func (b *bucket) walk(ctx context.Context, sub string, visit func(entry) bool) e
 			return err
 		}
 		for _, o := range list.objects {
-			if !visit(entry{strings.TrimPrefix(o.key, b.root), max(o.size, 0), o.modified}) {
+			if !visit(entry{strings.TrimPrefix(o.key, b.root), max(o.size, 0), o.modified, o.modified}) {
 				return nil
 			}
 		}
@@ -105,6 +116,9 @@ const (
 	managedBlobsDir = "_blobs/"
 	branchesDir     = "tree/"
 )
+
+// hintFile names the newest version that its last writer knew.
+const hintFile = versionsDir + "/latest_version_hint.json"
 
 // unit names what a file is kept or removed with: all files of an index segment are one, and so are a data file and its
 // blobs. Lance draws these names at random, so they tell files apart across datasets.

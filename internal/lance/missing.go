@@ -22,7 +22,7 @@ type Loss struct {
 	Partial bool     // some files were not looked for
 	// Unused are the bytes of the files that were listed on the way, and that the newest version does not need.
 	Unused int64
-	// UnusedAt is when the newest of them was written.
+	// UnusedAt is when the newest of them arrived.
 	UnusedAt time.Time
 	// Unsized are the bytes of its own data files whose size an old writer did not note.
 	Unsized int64
@@ -135,7 +135,7 @@ func (l listedFiles) unused(refs []ref) (bytes int64, newest time.Time) {
 	for _, f := range l.files {
 		if !needed[unit(f.path)] {
 			bytes += f.size
-			newest = times.Later(newest, f.modified)
+			newest = times.Later(newest, f.arrived)
 		}
 	}
 	return bytes, newest

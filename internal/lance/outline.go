@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,8 @@ type outline struct {
 	partial      bool // the fragments are listed elsewhere
 	managedBlobs bool
 	metadata     map[string]string // of the schema
+	columns      []byte            // their names, ids, parents and types; read with the refs
+	keyed        bool              // one of them is a primary key
 
 	segments       []segment // of all indexes
 	added, removed []segment // by a CreateIndex
@@ -53,11 +56,21 @@ type ref struct {
 // Operations of a transaction.
 const (
 	opFirst            = 100
+	opAppend           = 100
+	opDelete           = 101
 	opOverwrite        = 102
 	opCreateIndex      = 103
 	opRewrite          = 104
+	opMerge            = 105
+	opRestore          = 106
 	opReserveFragments = 107
+	opUpdate           = 108
+	opProject          = 109
+	opUpdateConfig     = 110
 	opDataReplacement  = 111 // also of a compaction that repacks columns
+	opUpdateMemWAL     = 112
+	opClone            = 113
+	opUpdateBases      = 114
 )
 
 // fields holds a small message by the numbers of its fields.
@@ -120,7 +133,7 @@ func (o *outliner) file(ctx context.Context, object Object, withRefs bool) error
 		o.writer = readers.AncientLance // unless the manifest names it
 	}
 	numbers := fields{}
-	err = message.walk(func(field int32) bool { return field > 2 && field <= 18 || field == 2 && withRefs }, func(field int32, v value) error {
+	err = message.walk(func(field int32) bool { return field > 2 && field <= 18 || field <= 2 && withRefs }, func(field int32, v value) error {
 		if !o.field(field, v) {
 			numbers[field] = []value{v}
 		}
@@ -161,6 +174,10 @@ func (o *outline) millis() times.Millis { return times.Millis(max(o.at.UnixMilli
 // field takes in a field of the manifest, if it is one of the messages and texts that matter here.
 func (o *outliner) field(field int32, v value) bool {
 	switch field {
+	case 1:
+		f := o.fields(v)
+		o.columns = fmt.Appendf(o.columns, "%q %d %d %q\n", f.text(2), f.number(3), f.number(4), f.text(5))
+		o.keyed = o.keyed || f.number(12) != 0
 	case 2:
 		o.fragment(o.fields(v))
 	case 5:
@@ -191,7 +208,11 @@ func (o *outliner) add(path, index string, of fields, baseField int32) {
 }
 
 func (o *outliner) fragment(f fields) {
-	for _, v := range f[2] {
+	files := slices.Clone(f[2])
+	for _, overlay := range f[11] {
+		files = append(files, o.fields(overlay)[1]...)
+	}
+	for _, v := range files {
 		data := o.fields(v)
 		o.add(dataDir+data.text(1), "", data, 7)
 		o.refs[len(o.refs)-1].size = signed(data.number(6))

@@ -21,14 +21,14 @@ class Failed(Exception):
 
 
 class Client:
-    def __init__(self, environment: Path) -> None:
-        script = Path(__file__).with_name("application.py")
+    def __init__(self, environment: Path, application: str = "application.py") -> None:
+        script = Path(__file__).with_name(application)
         self.command: list[str | Path] = [environment / "bin/python3", script]
         if (environment / "node_modules").exists():
             self.command = [sys.executable, script, environment]
         self.process: subprocess.Popen[str] | None = None
 
-    def call(self, function: str, table: Path, case: Case) -> Any:
+    def call(self, function: str, table: Path, case: Case | str) -> Any:
         if not self.process:
             pipe = subprocess.PIPE
             self.process = subprocess.Popen(

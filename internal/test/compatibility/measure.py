@@ -22,6 +22,7 @@ import lance
 
 import findings
 import guards
+import handles
 import repairs
 from cases import CASES, VECTOR_SEARCH, Case
 from client import Client
@@ -175,7 +176,8 @@ def main() -> None:
     scenarios = {(e, case): repairs.selected(e, case, args.only) for e in pythons for case in repairs.TABLES}
     identified = [e for e in args.identify if re.search(args.only, e.name)]
     guarded = {e: cases for e in newest_first if (cases := guards.selected(e, args.only))}
-    if work and not any([*work.values(), *scenarios.values(), identified, guarded]):
+    held = [e for e in newest_first if handles.is_selected(e, args.only)]
+    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held]):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
@@ -189,6 +191,7 @@ def main() -> None:
     with ProcessPoolExecutor(PROCESSES, get_context("spawn")) as pool:
         checks = [pool.submit(guards.check, environment, cases) for environment, cases in guarded.items()]
         checks += [pool.submit(repairs.check, *table, names) for table, names in scenarios.items() if names]
+        checks += [pool.submit(handles.check, environment) for environment in held]
         harmful = sum(check.result() for check in checks)
     if harmful:
         sys.exit(f"{harmful} guarded jobs have failed or done harm")

@@ -6,22 +6,24 @@ Where time passes between the guards and the change, a `prepare` function return
 from __future__ import annotations
 
 import contextlib
+import tempfile
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
-from datetime import timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from lance import LanceDataset, LanceOperation, Transaction
+from lance.commit import CommitConflictError
 from lance.optimize import Compaction, CompactionMetrics, RewriteResult
 
 from engine.job import Job
-from engine.lancelib import disk, manifest, remap, transactions
+from engine.lancelib import conflicts, disk, manifest, recommit, remap, transactions
+from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags
-from engine.safety import autocleanup, branches, flags, memwal, readers, store
-
-if TYPE_CHECKING:
-    from lance.lance import CleanupStats
+from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.safety import autocleanup, flags, liveness, memwal, owner, readers, store
+from engine.safety.liveness import Liveness
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
 MOVES_ROWS = "would point to wrong rows afterwards"
@@ -31,7 +33,7 @@ class Guard(Enum):
     STORE = auto()
     HIDDEN_SEGMENTS = auto()
     FOREIGN_INDEXES = auto()
-    BRANCHES = auto()
+    LIVE_FILES = auto()
     AUTO_CLEANUP = auto()
     DISK = auto()
     MEMWAL = auto()
@@ -50,7 +52,7 @@ class Change:
     read: LanceDataset | None = None  # the version that the operation has read
 
 
-CLEANUP = Change(commits=0, foreign_harm="a cleanup would delete it")
+CLEANUP = Change(commits=0)
 
 
 def check(job: Job, ds: LanceDataset, change: Change, *, exempt: Collection[Guard] = ()) -> None:
@@ -59,7 +61,7 @@ def check(job: Job, ds: LanceDataset, change: Change, *, exempt: Collection[Guar
         Guard.STORE: lambda: store.check(job),
         Guard.HIDDEN_SEGMENTS: lambda: readers.check_segments(job, ds),
         Guard.FOREIGN_INDEXES: lambda: readers.check_foreign_indexes(job, change.foreign_harm),
-        Guard.BRANCHES: lambda: autocleanup.check_branches(ds, change.commits),
+        Guard.LIVE_FILES: lambda: autocleanup.check_files(job, ds, change.commits, change.operation),
         Guard.AUTO_CLEANUP: lambda: autocleanup.check(job, ds, change.commits, change.operation),
         Guard.DISK: lambda: check_space(job, change.size),
         Guard.MEMWAL: lambda: memwal.check(job, ds, change.read, change.operation),
@@ -154,24 +156,51 @@ def prepare_compaction(
     return send
 
 
-def cleanup(job: Job, ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
+def barrier(job: Job, ds: LanceDataset, needed: Conflicts) -> bool:
+    """Commit a version that equals the newest one and has some conflicts. Say whether no other commit came first."""
+    table = job.table
+    owner.check_creates(table.uri)
+    path, head = manifest.stored(table, ds.version)
+    liveness.check_manifest(path, head)
+    stored, transaction = conflicts.barrier(head, needed)
+    if table.address != table.uri:
+        return barrier_through_dynamodb(job, ds, transaction)
     check(job, ds, CLEANUP)
-    branches.check_cleanup(ds, lambda tried: remove_versions(tried, timedelta(0), set(range(tried.version))))
-    with job.table.synced():  # until then an old version may be the only one on disk
-        return remove_versions(ds, age, versions)
+    named = f"_transactions/{stored.transaction_file}"
+    with table.synced():
+        table.files.write(named, transaction)
+        try:
+            table.files.create(manifest.path_like(path, stored.version), stored.content)
+        except FileExistsError:
+            table.files.remove(named)
+            return False
+    return True
 
 
-def remove_orphans(job: Job, ds: LanceDataset, paths: list[str]) -> None:
-    """Delete files that no version names."""
-    check(job, ds, CLEANUP)
-    with job.table.synced():
-        job.table.files.remove_all(paths)
+def barrier_through_dynamodb(job: Job, ds: LanceDataset, transaction: bytes) -> bool:
+    if autocleanup.is_next(ds):
+        raise Refusal(Reason.AUTO_CLEANUP, "the next commit would set off the table's own cleanup (lance.auto_cleanup)")
+    check(job, ds, Change(added_flags=lambda: flags.of_operation(job, ds, ds, transactions.no_change())))
+    with tempfile.TemporaryDirectory() as folder:
+        tx = recommit.decoded(Path(folder), transaction)
+    try:
+        LanceDataset.commit(job.table.address, tx, storage_options=job.table.options)
+    except CommitConflictError:
+        return False
+    return True
 
 
-def remove_versions(ds: LanceDataset, age: timedelta, versions: set[int]) -> CleanupStats:
-    """Spare the versions at which branches start: pylance before 15 can overlook those."""
-    chosen = [0, *versions - branches.forks(ds)]  # the list must not be empty; no version has the number 0
-    return ds.cleanup_old_versions(age, versions=chosen, error_if_tagged_old_versions=False)
+def prepare_deletes(job: Job, live: Liveness) -> Callable[[list[str]], set[str]]:
+    """Return the function that deletes dead files. That returns those for which it is denied."""
+    check(job, live.ds, CLEANUP)
+
+    def delete(paths: list[str]) -> set[str]:
+        if needed := next(filter(live.is_alive, paths), None):
+            raise Failure(Outcome.CONFLICT, f"{needed} is needed again", retry=True)
+        with job.table.synced():  # until then an old version may be the only one on disk
+            return job.table.files.remove_all(paths)
+
+    return delete
 
 
 @contextlib.contextmanager

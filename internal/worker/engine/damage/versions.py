@@ -5,7 +5,6 @@ from __future__ import annotations
 import bisect
 import contextlib
 import functools
-import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -18,7 +17,7 @@ from engine.damage.structure import CorruptError, File, decoding, unchecked
 from engine.lancelib import disk
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
-from engine.lancelib.manifest import HINT, NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, version_of
+from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
 from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
 from engine.outcome import Failure, Reason, Refusal
@@ -161,7 +160,7 @@ class History:
         self.branch = branch
         self.prefix = f"tree/{branch}/" if branch else ""
         self.table = roots.table.branch(branch) if branch else roots.table
-        self.hint = self._read_hint()  # before the listing, since a commit writes it after its manifest
+        self.hint = hinted(roots.own, self.prefix)  # before the listing, since a commit writes it after its manifest
         self.manifests = self.list()
         self.whole = sorted(self.manifests)  # the survey takes out those that are damaged
         self.staged: dict[int, Staged] = {}  # stand in for damaged manifests
@@ -169,12 +168,6 @@ class History:
         self._session = small_session()
         self._decoded: dict[bytes, FragmentMetadata] = {}  # the fragments of the last version that was opened
         self.open = functools.lru_cache(KEPT)(self._open)
-
-    def _read_hint(self) -> int:
-        try:
-            return int(json.loads(self.roots.own.content(self.prefix + HINT) or b"")["version"])
-        except (FileNotFoundError, KeyError, TypeError, json.JSONDecodeError, UnicodeDecodeError):
-            return 0  # Lance does without it, too
 
     def list(self) -> dict[int, File]:
         own = self.roots.own

@@ -13,7 +13,7 @@ import os
 import re
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from lance import LanceDataset
@@ -117,10 +117,17 @@ class Shelf:
         return bool(max(note["written"] for note in notes) < time.time() - ABANDONED)
 
 
-def sweep(table: Table, ds: LanceDataset, files: list[str]) -> int:
+def folders(files: Iterable[str]) -> set[str]:
+    """Return the folders of all checkpoints among a table's files, and those of their parts."""
+    return {f"_indices/{name}" for note in map(NOTE.fullmatch, files) if note for name in (note[1], note[3])}
+
+
+def sweep(table: Table, ds: LanceDataset, files: Iterable[str], is_alive: Callable[[str], bool]) -> int:
     """Remove the checkpoints among a table's files from which no build will go on. Return their bytes."""
+    notes = [note for note in map(NOTE.fullmatch, files) if note]
+    committed = {note[1] for note in notes if is_alive(f"_indices/{note[3]}")}  # a copy can keep a removed note
     freed = 0
-    for folder in {match[1] for match in map(NOTE.fullmatch, files) if match}:
+    for folder in {note[1] for note in notes} - committed:
         shelf = Shelf(table, folder)
         if shelf.abandoned(ds):
             freed += shelf.size()

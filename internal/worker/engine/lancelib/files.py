@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import errno
 import functools
+import itertools
 import os
 import re
 import shutil
@@ -14,7 +15,7 @@ import stat
 import struct
 import tempfile
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
@@ -50,6 +51,7 @@ class Entry:
     path: str
     size: int
     modified: float
+    arrived: float  # here, at the latest; a copy can backdate only the other time
 
 
 def open_store(uri: str, options: dict[str, str] | None) -> Store:
@@ -93,11 +95,21 @@ class Store:
         return [str(PurePosixPath(folder, path.removeprefix(inner).lstrip("/"))) for path in session.list(inner)]
 
     def listing(self, ds: LanceDataset, *patterns: str) -> Iterator[Entry]:
-        """List files of the table, committed or not. Only a dataset tells their times."""
+        """List files of the table, committed or not."""
+        for file in self._entries(ds):
+            if any(PurePosixPath(f"/{file.path}").match(f"/{pattern}") for pattern in patterns):
+                yield file
+
+    def inventory(self, ds: LanceDataset) -> dict[str, Entry]:
+        """Return all files of the table by their paths."""
+        return {file.path: file for file in self._entries(ds)}
+
+    def _entries(self, ds: LanceDataset) -> Iterator[Entry]:
+        """Only a dataset tells the times of files."""
         for batch in ds.all_files():
             for row in batch.to_pylist():
-                if any(PurePosixPath(f"/{row['path']}").match(f"/{pattern}") for pattern in patterns):
-                    yield Entry(row["path"], row["size_bytes"], row["last_modified"].timestamp())
+                stored = row["last_modified"].timestamp()
+                yield Entry(row["path"], row["size_bytes"], stored, stored)
 
     def contains(self, path: str) -> bool:
         session, inner = self._at(path)
@@ -179,8 +191,23 @@ class Store:
         with self.fetched(path) as file:
             self.put(to, file)
 
-    def remove_all(self, paths: list[str]) -> None:
-        list(self.each(paths, self.remove))
+    def remove_all(self, paths: list[str]) -> set[str]:
+        """Remove files, and return those for which that is denied."""
+
+        def is_denied(path: str) -> bool:
+            try:
+                self._unlink(path)
+            except (OSError, RuntimeError, ValueError) as error:
+                if errors.says(error, errors.DENIED):
+                    return True
+                if not isinstance(error, FileNotFoundError) and self.contains(path):
+                    raise
+            return False
+
+        return set(itertools.compress(paths, self.each(paths, is_denied)))
+
+    def _unlink(self, path: str) -> None:
+        self.remove(path)
 
     def remove(self, path: str) -> None:
         session, inner = self._at(path)
@@ -222,10 +249,16 @@ class LocalStore(Store):
     def listing(self, ds: LanceDataset, *patterns: str) -> Iterator[Entry]:
         """List the temporary files of older writers, too, which Lance would hide."""
         for pattern in patterns:
-            for path in self.folder.glob(pattern):
-                found = durability.status(path)
-                if found and stat.S_ISREG(found.st_mode):
-                    yield Entry(path.relative_to(self.folder).as_posix(), found.st_size, found.st_mtime)
+            yield from self._described(path.relative_to(self.folder).as_posix() for path in self.folder.glob(pattern))
+
+    def _entries(self, ds: LanceDataset) -> Iterator[Entry]:
+        return self._described(self.under(""))
+
+    def _described(self, paths: Iterable[str]) -> Iterator[Entry]:
+        for path in paths:
+            found = durability.status(f"{self.folder}/{path}")
+            if found and stat.S_ISREG(found.st_mode):
+                yield Entry(path, found.st_size, found.st_mtime, max(found.st_mtime, found.st_ctime))
 
     def contains(self, path: str) -> bool:
         return self.size(path) is not None
@@ -291,20 +324,19 @@ class LocalStore(Store):
             except OSError:  # not every file system has hard links
                 shutil.copyfile(self.folder / path, temporary)
 
-    def remove_all(self, paths: list[str]) -> None:
+    def _unlink(self, path: str) -> None:
         """Follow no link below a folder of the table: this may be root, at work in the folder of another user."""
-        for path in paths:
-            top, *inner, name = path.split("/")
-            with contextlib.ExitStack() as opened, contextlib.suppress(FileNotFoundError):
-                folders = [os.open(self.folder / top, os.O_RDONLY | os.O_DIRECTORY)]
+        top, *inner, name = path.split("/")
+        with contextlib.ExitStack() as opened:
+            folders = [os.open(self.folder / top, os.O_RDONLY | os.O_DIRECTORY)]
+            opened.callback(os.close, folders[-1])
+            for part in inner:
+                folders.append(os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folders[-1]))
                 opened.callback(os.close, folders[-1])
-                for part in inner:
-                    folders.append(os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folders[-1]))
-                    opened.callback(os.close, folders[-1])
-                os.unlink(name, dir_fd=folders[-1])
-                if inner:
-                    with contextlib.suppress(OSError):  # it is not empty yet
-                        os.rmdir(inner[-1], dir_fd=folders[-2])
+            os.unlink(name, dir_fd=folders[-1])
+            with contextlib.suppress(OSError):  # it is not empty yet
+                for part, parent in reversed(list(zip(inner, folders, strict=False))):
+                    os.rmdir(part, dir_fd=parent)
 
     def remove(self, path: str) -> None:
         (self.folder / path).unlink(missing_ok=True)

@@ -7,13 +7,13 @@ from typing import cast
 
 from lance import LanceDataset
 
-from engine.lancelib.transactions import read
+from engine.lancelib.transactions import kind, read
 
 LOOK_BACK = 64  # versions
 # Operations by their names in pylance, which shows the reservation of fragment ids as BaseOperation.
-WITHOUT_ROWS = {"CreateIndex", "UpdateConfig", "BaseOperation"}
+WITHOUT_ROWS = {"CreateIndex", "UpdateConfig", "BaseOperation", "Barrier"}
 SAME_ROWS = WITHOUT_ROWS | {"Rewrite"}
-OURS = {"CreateIndex", "BaseOperation", "Rewrite", "DataReplacement"}  # or the application's own maintenance
+OURS = {"CreateIndex", "BaseOperation", "Rewrite", "DataReplacement", "Barrier"}  # or the application's own maintenance
 
 
 def last_version(ds: LanceDataset, but: set[str]) -> int:
@@ -24,7 +24,7 @@ def last_version(ds: LanceDataset, but: set[str]) -> int:
             tx = read(ds, version)
         except (OSError, ValueError):  # it was cleaned up
             return min(version + 1, ds.version)
-        if not tx or type(tx.operation).__name__ not in but:
+        if kind(tx) not in but:
             return version
     return oldest
 

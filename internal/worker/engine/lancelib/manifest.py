@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import struct
 import uuid
 from collections.abc import Mapping
@@ -11,6 +12,7 @@ from typing import Any
 
 from lance import LanceDataset
 
+from engine.lancelib.files import Store
 from engine.lancelib.private import bitmap, serialized_manifest
 from engine.lancelib.protobuf import delimited, fields, mapped, numbers, numeric, padded, repeated, replaced
 from engine.lancelib.table import Table
@@ -31,6 +33,7 @@ DATA_FORMAT = 15
 CONFIG = 16
 BASES = 18
 BRANCH = 20
+FRAGMENT_TREE = 22
 TRANSACTION_SECTIONS = (21, 23)
 # Of DataFragment and its parts, and of BasePath.
 FRAGMENT_ID = 1
@@ -46,6 +49,14 @@ BASE_ID = 1
 BASE_NAME = 2
 BASE_IS_TABLE = 3
 BASE_PATH = 4
+# Of DeletionFile.
+DELETIONS_TYPE = 1
+DELETIONS_READ_VERSION = 2
+DELETIONS_ID = 3
+DELETIONS_PATH = 5
+# Of Field.
+COLUMN = (2, 3, 4, 5)  # its name, id, parent and type
+PRIMARY_KEY = 12
 # Of IndexMetadata.
 SEGMENT_ID = 1
 SEGMENT_FIELDS = 2
@@ -141,6 +152,14 @@ def with_files_in(ds: LanceDataset, folder: str, sizes: dict[str, int]) -> bytes
 def version_of(path: str) -> int:
     number = int(path.removeprefix("_versions/").removesuffix(".manifest"))
     return min(number, 2**64 - 1 - number)  # newer writers count down
+
+
+def hinted(store: Store, prefix: str = "") -> int:
+    """Return the version that the hint of a table or a branch names, or 0."""
+    try:
+        return int(json.loads(store.content(prefix + HINT) or b"")["version"])
+    except (FileNotFoundError, KeyError, TypeError, json.JSONDecodeError, UnicodeDecodeError):
+        return 0  # Lance does without it, too
 
 
 def format_of(footer: bytes) -> tuple[int, int] | None:
@@ -248,6 +267,21 @@ class ManifestFile:
     def segments(self) -> list[StoredSegment]:
         return [StoredSegment.parse(entry) for entry in self.index_entries()]
 
+    def paths(self) -> list[str]:
+        """Return the files and index folders that it names, in whichever base they are."""
+        paths = [f"_indices/{segment.id}" for segment in self.segments()]
+        paths.append(f"_transactions/{self.transaction_file}")
+        for fragment in self.fragments():
+            paths += paths_of(fragment)
+        return paths
+
+    def columns(self) -> list[tuple[Any, ...]]:
+        """Return what gives the columns of a data file their meaning."""
+        return [tuple(map(dict(fields(column)).get, COLUMN)) for column in repeated(self.message, SCHEMA)]
+
+    def has_primary_key(self) -> bool:
+        return any(dict(fields(column)).get(PRIMARY_KEY) for column in repeated(self.message, SCHEMA))
+
     def with_message(self, message: bytes) -> ManifestFile:
         return assembled(self.content[: self._start], message, self.content[-8:])
 
@@ -276,6 +310,24 @@ class ManifestFile:
         others = replaced(self.message, {WRITER_FLAGS: None})
         field = numeric(WRITER_FLAGS, (self.flags - unwanted).writer)
         return self.with_message(others + padded(field, len(self.message) - len(others)))
+
+
+def paths_of(fragment: bytes) -> list[str]:
+    files = repeated(fragment, FILES)
+    for overlay in repeated(fragment, OVERLAYS):
+        files += repeated(overlay, OVERLAY_FILE)
+    paths = [f"data/{dict(fields(file))[FILE_PATH].decode()}" for file in files]
+    found = dict(fields(fragment))
+    if DELETIONS in found:
+        paths.append(deletion_path(found.get(FRAGMENT_ID, 0), dict(fields(found[DELETIONS]))))
+    return paths
+
+
+def deletion_path(fragment: int, deletions: dict[int, Any]) -> str:
+    if DELETIONS_PATH in deletions:
+        return str(deletions[DELETIONS_PATH].decode())
+    name = f"{fragment}-{deletions.get(DELETIONS_READ_VERSION, 0)}-{deletions.get(DELETIONS_ID, 0)}"
+    return f"_deletions/{name}.{'bin' if deletions.get(DELETIONS_TYPE) else 'arrow'}"
 
 
 def assembled(sections: bytes, message: bytes, file_format: bytes) -> ManifestFile:

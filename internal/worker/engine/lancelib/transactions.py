@@ -14,11 +14,14 @@ from engine.lancelib import protobuf
 # Fields of the protobuf message Transaction.
 READ_VERSION = 1
 ID = 2
+PROPERTIES = 4
 FIRST_OPERATION = 100
 # Of Clone.
 CLONE_IS_SHALLOW = 1
 CLONE_PARENT = 2
 CLONE_PATH = 4
+
+BARRIER = ("lancemaster", "barrier")  # the property of the commit that a cleanup makes; see conflicts.py
 
 
 class Operation(IntEnum):
@@ -36,6 +39,7 @@ class Operation(IntEnum):
     PROJECT = 109
     UPDATE_CONFIG = 110
     DATA_REPLACEMENT = 111
+    UPDATE_MEM_WAL = 112
     CLONE = 113
     UPDATE_BASES = 114
 
@@ -86,8 +90,10 @@ def is_clone(content: bytes) -> bool:
 
 
 def kind(tx: Transaction | None) -> str:
-    """Name the operation as pylance does, or return nothing if it is not known."""
-    return type(tx.operation).__name__ if tx else ""
+    """Name the operation as pylance does, or return nothing if it is not known. A barrier only looks like a write."""
+    if not tx:
+        return ""
+    return "Barrier" if BARRIER in (tx.transaction_properties or {}).items() else type(tx.operation).__name__
 
 
 def parse_name(path: str) -> tuple[int, str] | None:

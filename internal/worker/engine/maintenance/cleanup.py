@@ -1,8 +1,10 @@
-"""Removes old versions of a table, and old files that no version has."""
+"""Removes old versions of a table, and old files that no version has.
+
+Lance's own cleanup is not used. It goes by file times, which a copy changes, and it knows nothing of stale handles.
+"""
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 from datetime import datetime, timedelta
@@ -15,76 +17,149 @@ from engine.damage import gates
 from engine.indexes import shelf
 from engine.integrity.record import Past
 from engine.job import Job
-from engine.lancelib import disk
+from engine.lancelib import disk, errors, manifest
 from engine.lancelib.errors import DENIED
+from engine.lancelib.files import Entry
 from engine.lancelib.table import Table
-from engine.maintenance import marker, orphans
+from engine.maintenance import marker
 from engine.maintenance.report import report
-from engine.outcome import Failure, Outcome, Reason, Refusal, size
+from engine.maintenance.witnesses import Witnesses
+from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
-from engine.safety.branches import forks
+from engine.safety import links, liveness, orphans
+from engine.safety.liveness import Liveness, unit
 
 FOLDERS = ("_versions", "_transactions", "data", "_deletions", "_indices", "_blobs")
 
 
 def cleanup(job: Job) -> Result:
-    ds = job.table.open()
-    return report(job, ds, *clean(job, ds))
-
-
-def clean(job: Job, ds: LanceDataset) -> tuple[list[str], str]:
-    """Clean up. Return what was done, and what to say if that is nothing.
-
-    The master names the versions that jobs and clones need. Readers may have opened what was the newest version within
-    the retention, however old it is.
-    """
     job.supervisor.progress("cleaning up")
-    files = job.table.files.under("")
-    check_no_table_inside(files)
-    age = timedelta(milliseconds=job.request["older_than_ms"])
-    end = newest_at(ds, datetime.now().astimezone() - age)
-    expired = {ref["version"] for ref in ds.version_refs() if ref["version"] < end}
-    keep_from, keep = job.request.get("keep_from_version", job.admitted), job.request.get("keep_versions", [])
-    going = {version for version in expired if version < keep_from}.difference(keep)
-    maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
-    going = {version for version in going if version > maybe_tagged}
-    if going:
+    ds = job.table.open()
+    retention = timedelta(milliseconds=job.request["older_than_ms"])
+    files = job.table.files.inventory(ds)
+    expired = expired_versions(ds, datetime.now().astimezone() - retention)
+    live = Liveness(job, files, unneeded(job, ds, expired))
+    run = Run(job, live)
+    job.count(bytes_freed=0)
+    if live.going:
         check_deletes(job)
-    if unpinned := going - pinned(ds):
-        gates.check_cleanup(job, ds, unpinned)
-    parts = shelf.sweep(job.table, ds, files)
-    with marker.kept(job, files) if going else contextlib.nullcontext():
-        stats = commit.cleanup(job, ds, age, going)
-    job.count(bytes_freed=stats.bytes_removed + parts)
-    orphaned = orphans.sweep(job, age) if "orphan_age_ms" in job.request and not stats.failed_deletes else 0
-    done = [f"freed {size(stats.bytes_removed)} in {stats.old_versions:,} versions"] if stats.bytes_removed else []
-    if parts:
-        done.append(f"removed {size(parts)} of abandoned builds")
-    if orphaned:
-        done.append(f"removed {size(orphaned)} in files that no version names")
-    if stats.failed_deletes:
-        job.table.open()  # raises if the cause is a store that went down
-        failed = f"{stats.failed_deletes:,} files could not be deleted; allow the worker to delete in {job.table.uri}"
-        raise Failure(Outcome.DENIED, "; ".join([*done, failed]))
-    if left := len(expired) - stats.old_versions:
+        links.check(job, live, live.dead()[0])
+        gates.check_cleanup(job, live.ds, live.going)
+    run.remove_leftovers(retention)  # first, since they would pass for those of a writer that a barrier waits for
+    if live.going:
+        run.remove_versions()
+    return report(job, ds, *run.summary(len(expired)))
+
+
+class Run:
+    """One cleanup."""
+
+    def __init__(self, job: Job, live: Liveness) -> None:
+        self.job = job
+        self.live = live
+        self.delete = commit.prepare_deletes(job, live)
+        self.witnesses = Witnesses(job, live)
+        self.postponed = ""  # why the witnesses stay
+        self.removed: set[str] = set()  # paths
+        self.freed = 0  # bytes
+        self.versions = 0  # that are gone
+        self.done: list[str] = []
+
+    def remove_versions(self) -> None:
+        before = self.freed
+        with marker.kept(self.job, self.live.files, self.witnesses.columns_replaced):
+            self.replace_witnesses()
+            self.remove_all_but(set())
+        if self.versions:
+            self.done.insert(0, f"freed {size(self.freed - before)} in {self.versions:,} versions")
+
+    def replace_witnesses(self) -> None:
+        try:
+            self.postponed = self.witnesses.replace()
+        except (OSError, ValueError) as error:
+            if not errors.is_full(str(error)):
+                raise
+            self.remove_all_but(set(self.witnesses.versions))  # to make room
+            if waits := self.witnesses.replace():
+                raise Failure(Outcome.CONFLICT, f"the cleanup is not finished: {waits}", retry=True) from error
+        self.witnesses.keep()
+
+    def remove_all_but(self, witnesses: set[int]) -> None:
+        """Remove the files of the versions that go, and then the manifests, which prove that those files are dead."""
+        live = self.live
+        live.catch_up()
+        going = sorted(live.going - witnesses)
+        transactions = {live.transactions.get(version) for version in live.going}
+        released = live.dead()[0]
+        self.remove([file for file in released if file.path not in transactions])
+        if going and manifest.HINT in live.files and manifest.hinted(self.job.table.files) <= going[-1]:
+            # An older writer has left it behind. Lance would take the last version before the gap for the newest.
+            self.remove([live.files[manifest.HINT]])
+        manifests = [live.files[live.manifests[version]] for version in going if live.manifests[version] in live.files]
+        self.versions += sum(file.path not in self.removed for file in manifests)
+        self.remove(manifests)
+        own = {live.transactions.get(version) for version in going}
+        self.remove([file for file in released if file.path in own])
+
+    def remove_leftovers(self, retention: timedelta) -> None:
+        job, live = self.job, self.live
+        if parts := shelf.sweep(job.table, live.ds, live.files, live.is_alive):
+            job.count(bytes_freed=parts)
+            self.done.append(f"removed {size(parts)} of abandoned builds")
+        checkpoints = shelf.folders(live.files)
+        unnamed = [file for file in live.dead()[1] if unit(file.path) not in checkpoints]
+        old = orphans.expired(job, live, unnamed, retention)
+        if old:
+            live.catch_up()  # the check of the newest version may have taken long
+            old = [file for file in old if not live.is_alive(file.path)]
+        linked = tuple(f"{link.name}/" for link in links.linked(job))  # there, they may be those of another table
+        if freed := self.remove([file for file in old if not file.path.startswith(linked)]):
+            self.done.append(f"removed {size(freed)} in files that no version names")
+
+    def remove(self, files: list[Entry]) -> int:
+        """Delete files, and return their bytes."""
+        files = [f for f in files if f.path not in self.removed and not links.leads_outside(self.job, f.path)]
+        if not files:
+            return 0
+        denied = self.delete([file.path for file in files])
+        self.removed.update(file.path for file in files)
+        freed = sum(file.size for file in files if file.path not in denied)
+        self.freed += freed
+        self.job.count(bytes_freed=freed)
+        if denied:
+            why = f"{len(denied):,} files could not be deleted; allow the worker to delete in {self.job.table.uri}"
+            raise Failure(Outcome.DENIED, why).after(self.done)
+        return freed
+
+    def summary(self, expired: int) -> tuple[list[str], str]:
+        """Return what was done, and what to say if that is nothing."""
+        left = expired - self.versions
+        if not left:
+            return self.done, "nothing is old enough"
         spared = f"spared {left:,} old versions for open handles, tags, branches, clones or jobs"
-        return [*done, spared] if done else [], spared
-    return done, "nothing is old enough"
+        if self.postponed:
+            spared += f"; some of them go with a later cleanup, since {self.postponed}"
+        return [*self.done, spared] if self.done else [], spared
 
 
-def check_no_table_inside(files: list[str]) -> None:
-    """Lance takes each old file whose path begins with "data" for its own, and deletes it if no version has it."""
-    for path in files:
-        inner, found, _ = path.partition("/_versions/")
-        if found and inner.startswith("data"):
-            raise Refusal(
-                Reason.FOREIGN_FILES,
-                f"a cleanup would delete the files of the table {inner!r} in this one's folder; move that table out",
-            )
+def expired_versions(ds: LanceDataset, moment: datetime) -> set[int]:
+    """Readers may have opened what was the newest version at that moment, however old it is."""
+    old = {v["version"] for v in ds.versions() if cast(datetime, v["timestamp"]).astimezone() <= moment}
+    return old - {max(old, default=0)}
+
+
+def unneeded(job: Job, ds: LanceDataset, expired: set[int]) -> set[int]:
+    """Leave out the versions of tags and branches, and those that the master names for handles, jobs and clones."""
+    keep_from = min(job.request.get("keep_from_version", job.admitted), ds.version)
+    going = {version for version in expired if version < keep_from}.difference(job.request.get("keep_versions", []))
+    if not going:
+        return going
+    maybe_tagged = max(Past.of(job.table.files).lost_tags(job.table.files).values(), default=0)
+    return {version for version in going if version > maybe_tagged} - liveness.pinned(ds)
 
 
 def check_deletes(job: Job) -> None:
-    """Fail before a version goes whose files would stay: the next cleanup would no longer know of them."""
+    """Fail before any file goes, if others of the same version would have to stay."""
     for name in FOLDERS:
         if denies_deletes(job.table, name):
             folder = f"{job.table.uri}/{name}"
@@ -101,13 +176,3 @@ def denies_deletes(table: Table, folder: str) -> bool:
     except (OSError, ValueError) as error:
         return re.search(DENIED, str(error)) is not None
     return False
-
-
-def newest_at(ds: LanceDataset, moment: datetime) -> int:
-    written = {v["version"]: cast(datetime, v["timestamp"]).astimezone() for v in ds.versions()}
-    return max((version for version, at in written.items() if at <= moment), default=0)
-
-
-def pinned(ds: LanceDataset) -> set[int]:
-    """Return the versions that a cleanup leaves for tags and branches."""
-    return forks(ds) | {tag["version"] for tag in ds.tags.list().values() if not tag.get("branch")}

@@ -33,7 +33,7 @@ from engine.maintenance.purge import Purge
 from engine.maintenance.report import report
 from engine.outcome import Failure, Outcome, Reason, Refusal
 from engine.protocol import Result
-from engine.safety import readers
+from engine.safety import links, readers
 from engine.safety.writers import Writers
 
 IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
@@ -44,6 +44,8 @@ def compact(job: Job) -> Result:
     """Compact the table. Fragments that others are changing are left out."""
     ds = job.table.open()
     commit.check(job, ds, replace(commit.any_compaction(job, ds), commits=0))
+    if job.request.get("reclaim"):  # without the cleanup that follows, the table would only grow
+        links.check_all(job, ds)
     unsafe = readers.unreadable(job.request, ds)
     if unsafe and reuse.entry(job.table, ds):  # to finish a deferred remap rewrites every index
         raise would_rewrite(unsafe)
@@ -159,8 +161,8 @@ class Run:
         if file := self.writers.at_work(ds):
             self.groups = []
             self.postponed = (
-                f"postponed: somebody is preparing a commit, as with add_columns, which would fail after a compaction; "
-                f"{file} is not committed yet"
+                f"postponed: somebody is preparing a commit, as with add_columns or a sync, which would fail after a "
+                f"compaction; {file} is not committed yet"
             )
         return bool(file)
 

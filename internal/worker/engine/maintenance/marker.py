@@ -1,38 +1,45 @@
-"""Keeps an empty file in the table whose name is the Lance of its oldest reader.
+"""Keeps empty files in the table whose names say what only the versions that a cleanup removes would show.
 
-A cleanup may remove the last version that an old application wrote. Without this marker, a master with another journal
-would then take the table for a current one. internal/lance/history.go reads it.
+Without the Lance of its oldest reader, a master with another journal would take the table for a current one.
+internal/lance/history.go reads that, and internal/lance/witnesses.go reads when the columns were replaced.
 """
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from engine.job import Job
 from engine.safety import compatibility
 
-FOLDER = "_lancemaster/oldest-reader"
+OLDEST_READER = "_lancemaster/oldest-reader/"
+COLUMNS_REPLACED = "_lancemaster/columns-replaced/"
+
+
+def columns_replaced(files: Collection[str]) -> int:
+    """Return the Unix time of the marker, or 0."""
+    names = [path.removeprefix(COLUMNS_REPLACED) for path in files if path.startswith(COLUMNS_REPLACED)]
+    return max((int(name) for name in names if name.isdecimal()), default=0)
 
 
 @contextlib.contextmanager
-def kept(job: Job, files: list[str]) -> Iterator[None]:
-    """Bring the marker up to date before versions go, or on a full disk afterwards. `files` are all of the table's."""
+def kept(job: Job, files: Collection[str], replaced: int) -> Iterator[None]:
+    """Bring the markers up to date before versions go, or on a full disk afterwards. `files` are all of the table's."""
     try:
-        update(job, files)
+        update(job, files, replaced)
     except (OSError, ValueError):
         yield
-        update(job, files)
+        update(job, files, replaced)
     else:
         yield
 
 
-def update(job: Job, files: list[str]) -> None:
-    present = {path for path in files if path.startswith(f"{FOLDER}/")}
-    wanted = set()
+def update(job: Job, files: Collection[str], replaced: int) -> None:
+    present = {path for path in files if path.startswith((OLDEST_READER, COLUMNS_REPLACED))}
+    wanted = {f"{COLUMNS_REPLACED}{replaced}"} if replaced else set()
     reader = compatibility.reader(job.request)
     if reader < compatibility.version(compatibility.pylance()):
-        wanted.add(f"{FOLDER}/lance-{reader[0]}.{reader[1]}")
+        wanted.add(f"{OLDEST_READER}lance-{reader[0]}.{reader[1]}")
     for path in wanted - present:
         job.table.files.write(path, b"")
     for path in present - wanted:

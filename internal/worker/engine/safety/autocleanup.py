@@ -10,13 +10,13 @@ import re
 from datetime import datetime, timedelta
 from typing import cast
 
-import lance
 from lance import LanceDataset, LanceOperation
 
 from engine.job import Job
-from engine.lancelib import history
+from engine.lancelib import errors, history, manifest
 from engine.outcome import Reason, Refusal
-from engine.safety.branches import spares_branches
+from engine.safety import links, liveness, orphans
+from engine.safety.liveness import Liveness
 
 PREFIX = "lance.auto_cleanup."
 SECONDS = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
@@ -24,6 +24,7 @@ SECONDS |= {"d": 86_400, "day": 86_400, "w": 604_800, "week": 604_800, "month": 
 # The writes of an application that is not idle remove a version soon after it has expired, at most this much later.
 OVERDUE = timedelta(days=1)
 THINNING = "2days"  # the age from which keep_one applies by default
+SWITCH_OFF = "switch its own cleanup off with pylance: dataset.optimize.disable_auto_cleanup()"
 
 
 def settings(ds: LanceDataset) -> dict[str, str]:
@@ -52,28 +53,54 @@ def least_age(found: dict[str, str]) -> timedelta:
     return min(map(duration, ages), default=timedelta(0))
 
 
-def check_branches(ds: LanceDataset, commits: int) -> None:
-    """Refuse any commit if this pylance's cleanup could take the files of a branch."""
-    if not commits or not interval(settings(ds)) or not ds.branches.list():
+def due(found: dict[str, str], version: int, commits: int) -> int:
+    """Count the next commits up to the last one that cleans up, or return 0 if none of them does."""
+    every = interval(found)
+    return max(commits - (version + commits) % every, 0) if every else 0
+
+
+def is_next(ds: LanceDataset) -> bool:
+    return bool(due(settings(ds), ds.version, 1))
+
+
+def settings_after(ds: LanceDataset, operation: LanceOperation.BaseOperation | None) -> dict[str, str]:
+    """A restore brings back the settings, too."""
+    return settings(ds.checkout_version(operation.version) if isinstance(operation, LanceOperation.Restore) else ds)
+
+
+def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.BaseOperation | None) -> None:
+    """Refuse the next commits if one of them would have Lance delete a file that is not proven dead."""
+    found = settings_after(ds, operation)
+    if not due(found, ds.version, commits):
         return
-    if not spares_branches(lambda ds: ds.cleanup_old_versions(timedelta(0))):
-        raise Refusal(
-            Reason.WORKER_OUTDATED,
-            f"the table has branches and cleans up within commits (lance.auto_cleanup), and pylance "
-            f"{lance.__version__} deleted the files of one in the self-test; install pylance 15.0.0 on this worker",
-        )
+    files = job.table.files.inventory(ds)
+    try:
+        doomed = [candidate.file for candidate in liveness.candidates(ds, files, least_age(found), None)]
+    except (OSError, ValueError) as error:
+        if errors.says(error, errors.UNDECODABLE):  # Lance's cleanup stops there as well
+            return
+        raise
+    if not doomed:
+        return
+    manifests = {file.path for file in doomed if re.fullmatch(r"_versions/\d+\.manifest", file.path)}
+    live = Liveness(job, files, set(map(manifest.version_of, manifests)))
+    links.check(job, live, doomed)
+    released, unnamed = live.dead()
+    dead = {*released, *orphans.expired(job, live, unnamed, timedelta(0))}
+    for file in doomed:
+        if file not in dead and file.path not in manifests:
+            raise Refusal(
+                Reason.AUTO_CLEANUP,
+                f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which deletes "
+                f"{file.path}, although a branch, a write or another program may need it; {SWITCH_OFF}",
+            )
 
 
 def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.BaseOperation | None) -> None:
     """Refuse the next commits if one of them could remove versions that the table's rule keeps."""
-    found = settings(ds)
-    if isinstance(operation, LanceOperation.Restore):  # it brings back the settings, too
-        found = settings(ds.checkout_version(operation.version))
-    every = interval(found)
-    if not every or "keep_since_ms" not in job.request:
-        return
-    ahead = commits - (ds.version + commits) % every  # the commits up to the last one that cleans up
-    if ahead <= 0:
+    found = settings_after(ds, operation)
+    ahead = due(found, ds.version, commits)
+    if not ahead or "keep_since_ms" not in job.request:
         return
     age = least_age(found)
     since = job.request["keep_since_ms"] / 1000
@@ -81,8 +108,7 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
     idle = history.written(ds, history.last_version(ds, but=history.OURS)) < expired
     until = expired if idle else expired - min(age, OVERDUE).total_seconds()
     versions = ds.versions()
-    kept = {tag["version"] for tag in ds.tags.list().values()}
-    kept.update(branch["parent_version"] for branch in ds.branches.list().values() if not branch["parent_branch"])
+    kept = liveness.pinned(ds)
     if (retained := number(found.get("retain_versions", "")) - ahead) > 0:
         kept.update(v["version"] for v in versions[-retained:])
     if ahead == 1:  # Lance spares the version that a commit is based on
@@ -93,7 +119,7 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
             Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
             "versions that its rule or an open handle still needs; give it a rule with a shorter --keep-versions and "
-            "--fresh-handles, or switch its own cleanup off with pylance: dataset.optimize.disable_auto_cleanup()",
+            f"--fresh-handles, or {SWITCH_OFF}",
         )
 
 

@@ -40,14 +40,24 @@ def adopted(uri: str, creates: bool) -> Iterator[None]:
         if os.geteuid() == 0:
             undo.callback(become, 0, os.getegid())
             impersonate(model)
-        if creates and model.st_uid not in (0, os.geteuid()) and not shared(table, model):
-            raise Refusal(
-                Reason.FILE_OWNER,
-                f"the table belongs to user {model.st_uid}, who could not use files of this worker (user "
-                f"{os.geteuid()}); run the worker as that user, or share the table through a group of both: "
-                "chgrp -R, then chmod g+rwxs on its folders",
-            )
+        if creates:
+            check_creates(uri)
         yield
+
+
+def check_creates(uri: str) -> None:
+    """Refuse to create files in a table whose owner could not use them."""
+    table = local(uri)
+    if table is None:
+        return
+    model = (table / "_versions").stat()
+    if model.st_uid not in (0, os.geteuid()) and not shared(table, model):
+        raise Refusal(
+            Reason.FILE_OWNER,
+            f"the table belongs to user {model.st_uid}, who could not use files of this worker (user "
+            f"{os.geteuid()}); run the worker as that user, or share the table through a group of both: "
+            "chgrp -R, then chmod g+rwxs on its folders",
+        )
 
 
 def check_links(table: Path) -> None:

@@ -15,7 +15,7 @@ from pathlib import Path
 from lance import LanceDataset
 
 from engine.lancelib import disk, history
-from engine.lancelib.files import DATA, INDEXES, Entry
+from engine.lancelib.files import DATA, INDEXES, Entry, LocalStore, birth_time
 from engine.lancelib.table import Table
 from engine.safety import diskwatch
 
@@ -30,9 +30,10 @@ class Writers:
 
     def __init__(self, table: Table) -> None:
         self.table = table
-        self.own: set[str] = set()  # paths that the job has written
+        self.own: set[str] = set()  # paths that the job has written, or knows to be committed
         self.waited = False  # the last check took time, so the table may have a newer version
         self._dead: set[Entry] = set()
+        self._settled: set[str] = set()  # data files that no sync is bringing
         self._next_listing = 0.0
 
     def at_work(self, ds: LanceDataset) -> str:
@@ -41,6 +42,8 @@ class Writers:
         began = time.monotonic()
         if began < self._next_listing:
             return ""
+        if copied := self._being_copied(ds):
+            return copied
         before = self._uncommitted(ds)
         if not disk.local(self.table.uri):
             self._next_listing = began + (1 + REST) * (time.monotonic() - began)
@@ -55,6 +58,20 @@ class Writers:
                 return file.path
         self._dead |= after
         return ""
+
+    def _being_copied(self, ds: LanceDataset) -> str:
+        """Return a file that a sync has brought ahead of its manifest. A commit would take that manifest's number."""
+        store = self.table.files
+        if not isinstance(store, LocalStore):
+            return ""
+        self._settled |= self.own | {f"data/{file.path}" for f in ds.get_fragments() for file in f.data_files()}
+        recent = time.time() - SILENCE
+        new = [file for file in store.listing(ds, DATA) if file.arrived > recent and file.path not in self._settled]
+        copied = {file.path for file in new if birth_time(store.folder / file.path) > file.modified}
+        for batch in ds.tracked_files() if copied else ():
+            copied.difference_update(batch["path"].to_pylist())
+        self._settled |= {file.path for file in new} - copied
+        return min(copied, default="")
 
     def _commits_rows(self, version: int, early: bool) -> bool:
         """Wait briefly, and say whether rows were committed meanwhile. With early, that ends the wait."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import time
 from datetime import timedelta
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import lance
 import pytest
+from lance.fragment import write_fragments
 
 from engine.outcome import Outcome
 from engine.safety import autocleanup
@@ -60,21 +62,24 @@ def test_a_branch_survives_each_job(uri, job):
     lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 3)
     clean_at(uri, 1)
     ended = JOBS[job](f"file://{uri}")
-    assert ended["outcome"] == Outcome.DONE or "self-test" in ended["message"], ended
+    assert ended["outcome"] == Outcome.DONE, ended
     assert lance.dataset(uri).checkout_version(("dev", None)).to_table().num_rows == ROWS + 10
 
 
-def test_a_pylance_that_fails_the_self_test_commits_nothing_beside_branches(uri, monkeypatch):
-    lance.dataset(uri).create_branch("dev")
-    before = clean_at(uri, 9)
-
-    def cleanup(ds, *_):
-        shutil.rmtree(Path(ds.uri.removeprefix("file://"), "data"))
-
-    monkeypatch.setattr(lance.LanceDataset, "cleanup_old_versions", cleanup)
-    for job in JOBS.values():
-        assert "self-test" in job(uri)["message"]
-    assert versions(uri) == before
+@pytest.mark.parametrize("job", JOBS)
+@pytest.mark.parametrize("user", ["a branch without its ref", "a sync"])
+@pytest.mark.sampled
+def test_no_job_has_lance_delete_what_is_not_proven_dead(uri, job, user):
+    if user == "a sync":
+        (fragment,) = write_fragments(rows(10), uri)
+        os.utime(Path(uri, "data", fragment.files[0].path), (0, 0))
+    else:
+        lance.dataset(uri).create_branch("dev")
+        lance.write_dataset(rows(ROWS), uri, mode="overwrite", max_rows_per_file=ROWS // 3)
+        shutil.rmtree(Path(uri, "_refs"))
+    before = clean_at(uri, 1)
+    ended = JOBS[job](uri)
+    assert (ended["outcome"] in (Outcome.REFUSED, Outcome.CONFLICT), versions(uri)) == (True, before), ended
 
 
 def test_a_compaction_keeps_the_version_that_it_starts_from(uri):

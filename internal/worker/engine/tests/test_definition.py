@@ -144,9 +144,11 @@ def test_the_largest_segment_says_what_the_graph_is(uri):
     assert described(uri)["hnsw"]["max_connections"] == 48
 
 
-@pytest.mark.parametrize("mutation", ["COMPACT", "CLEANUP"])
-def test_a_table_with_a_tantivy_index_is_left_alone(uri, mutation):
-    Path(uri, "_indices", "fts").mkdir(parents=True)
-    Path(uri, "_indices", "fts", "meta.json").write_text("{}")
-    ended = keep(uri, mutation)
+def test_a_tantivy_index_stops_a_compaction_and_outlasts_a_cleanup(uri):
+    index = Path(uri, "_indices", "fts", "meta.json")
+    index.parent.mkdir(parents=True)
+    index.write_text("{}")
+    ended = keep(uri, "COMPACT")
     assert (ended["outcome"], "Tantivy" in ended["message"], lance.dataset(uri).version) == (Outcome.REFUSED, True, 1)
+    lance.dataset(uri).update_config({"some": "change"})
+    assert (keep(uri, "CLEANUP", orphan_age_ms=0)["outcome"], index.exists()) == (Outcome.DONE, True)

@@ -13,11 +13,10 @@ import pyarrow as pa
 import pytest
 from lance.optimize import Compaction
 
-from engine import commit
 from engine.lancelib import durability
+from engine.lancelib.files import LocalStore
 from engine.lancelib.table import Table
 from engine.outcome import Outcome
-from engine.safety import branches
 from engine.tests.conftest import COMMIT, intercept_commits, rows
 from engine.tests.test_engine import append, request, run
 from engine.tests.test_maintenance import keep, versions
@@ -70,8 +69,13 @@ def around_changes(monkeypatch, before) -> None:
     intercept_commits(monkeypatch, preceded(COMMIT))
     monkeypatch.setattr(Compaction, "commit", preceded(Compaction.commit))
     monkeypatch.setattr(optimizer, "optimize_indices", preceded(optimizer.optimize_indices))
-    monkeypatch.setattr(branches, "spares_branches", lambda _: True)
-    monkeypatch.setattr(commit, "remove_versions", preceded(commit.remove_versions))
+    remove_all = LocalStore.remove_all
+
+    def delete(store, paths):
+        before(store.options)
+        return remove_all(store, paths)
+
+    monkeypatch.setattr(LocalStore, "remove_all", delete)
 
 
 @pytest.mark.parametrize("job", JOBS)

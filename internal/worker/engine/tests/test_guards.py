@@ -31,7 +31,7 @@ GUARDS = {
     Guard.STORE: (store, "check"),
     Guard.HIDDEN_SEGMENTS: (readers, "check_segments"),
     Guard.FOREIGN_INDEXES: (readers, "check_foreign_indexes"),
-    Guard.BRANCHES: (autocleanup, "check_branches"),
+    Guard.LIVE_FILES: (autocleanup, "check_files"),
     Guard.AUTO_CLEANUP: (autocleanup, "check"),
     Guard.DISK: (commit, "check_space"),
     Guard.MEMWAL: (memwal, "check"),

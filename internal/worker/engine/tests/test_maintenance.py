@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import shutil
+import time
 from datetime import timedelta
 from pathlib import Path
 
@@ -139,7 +139,7 @@ def test_compact_beside_others(uri):
     assert sorted(ids(uri), key=str) == sorted([i for i in before if i not in gone] + new, key=str)
 
 
-def test_cleanup_keeps_what_jobs_need(uri):
+def test_cleanup_keeps_what_jobs_need(uri, monkeypatch):
     for _ in range(5):
         append(uri)
     lance.dataset(uri).tags.create("first", 1)
@@ -151,8 +151,8 @@ def test_cleanup_keeps_what_jobs_need(uri):
     assert (ended["outcome"], " in 2 versions; spared 3 " in ended["message"]) == (Outcome.DONE, True), ended
     assert versions(uri) == [1, 4, 5, 6]
     assert set(Path(uri, "data").iterdir()) == written
-    for file in written:
-        os.utime(file, (0, 0))
+    later = time.time() + WEEK + 1
+    monkeypatch.setattr(time, "time", lambda: later)
     assert keep(uri, "CLEANUP", admitted_dataset_version=1, **week)["outcome"] == Outcome.DONE
     assert (len(set(Path(uri, "data").iterdir())), found(uri)) == (len(written) - 1, 6)
 
@@ -162,10 +162,11 @@ def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
         append(uri)
     ds = lance.dataset(uri)
     written = [v["timestamp"].astimezone() for v in ds.versions()]
-    assert cleanup.newest_at(ds, written[2]) == 3
-    assert cleanup.newest_at(ds, written[2] - timedelta(microseconds=1)) == 2
-    assert cleanup.newest_at(ds, written[0] - timedelta(days=1)) == 0
-    monkeypatch.setattr(cleanup, "newest_at", lambda ds, moment: 2)
+    expired = cleanup.expired_versions
+    assert expired(ds, written[2]) == {1, 2}
+    assert expired(ds, written[2] - timedelta(microseconds=1)) == {1}
+    assert expired(ds, written[0] - timedelta(days=1)) == set()
+    monkeypatch.setattr(cleanup, "expired_versions", lambda ds, _: expired(ds, written[1]))
     assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
     assert versions(uri) == [2, 3, 4]
 

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import time
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 import lance
 import pytest
 from lance.fragment import write_fragments
 
+from engine.lancelib.files import LocalStore
 from engine.outcome import Outcome
 from engine.tests.conftest import rows
 from engine.tests.test_engine import append
@@ -23,6 +26,19 @@ RECLAIM = {"orphan_age_ms": 1000 * DAY}
 
 def files(uri: str) -> set[Path]:
     return {path for path in Path(uri).rglob("*") if path.is_file()}
+
+
+@pytest.fixture(autouse=True)
+def settled(monkeypatch):
+    """Let the files have arrived when they were written. No call moves the time of their arrival."""
+    described = LocalStore._described
+
+    def on_arrival(store, paths):
+        return (replace(file, arrived=file.modified) for file in described(store, paths))
+
+    with monkeypatch.context() as patch:
+        patch.setattr(LocalStore, "_described", on_arrival)
+        yield patch
 
 
 def age(paths: Iterable[Path], days: float) -> None:
@@ -59,12 +75,33 @@ def test_a_long_write_keeps_its_old_files(uri):
     assert files(uri) & (dead | earlier | latest) == earlier | latest
 
 
-def test_a_file_that_is_open_for_writing_stays(uri):
-    (path,) = orphan(uri, 2)
+@pytest.mark.parametrize("days", [2, 9])
+def test_a_write_with_an_open_file_keeps_all_of_its_files(uri, days):
+    earlier, (path,) = orphan(uri, days), orphan(uri, days)
     with path.open("ab") as file, subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=file):
         file.close()
         keep(uri, "CLEANUP", **RECLAIM)
-    assert path.exists()
+    assert files(uri) >= {*earlier, path}
+
+
+@pytest.mark.parametrize("days", [2, 9])
+def test_a_sync_that_has_brought_only_the_data_loses_nothing(uri, tmp_path, settled, days):
+    settled.undo()
+    replica = str(shutil.copytree(uri, tmp_path / "replica"))
+    append(uri)
+    age(files(uri), days)
+    shutil.copytree(f"{uri}/data", f"{replica}/data", dirs_exist_ok=True)
+    keep(replica, "CLEANUP", reclaim=True, **RECLAIM)
+    assert keep(replica, "COMPACT", reclaim=True)["outcome"] == Outcome.CONFLICT
+    shutil.copytree(f"{uri}/_versions", f"{replica}/_versions", dirs_exist_ok=True)
+    assert lance.dataset(replica).to_table() == lance.dataset(uri).to_table()
+
+
+def test_a_whole_copy_with_its_file_times_is_compacted(uri, tmp_path, settled):
+    settled.undo()
+    lance.write_dataset(rows(100), uri, mode="overwrite", max_rows_per_file=10)
+    age(files(uri), 2)
+    assert keep(str(shutil.copytree(uri, tmp_path / "copy")), "COMPACT")["outcome"] == Outcome.DONE
 
 
 def test_all_that_any_version_names_stays(uri):

@@ -1,0 +1,50 @@
+package lance
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// links returns the subfolders of a dataset that are symbolic links.
+func (d dir) links() (subs []string) {
+	for _, sub := range []string{dataDir, deletionsDir, indicesDir, managedBlobsDir, transactionsDir, versionsDir + "/", branchesDir} {
+		if info, err := os.Lstat(filepath.Join(string(d), sub)); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			subs = append(subs, sub)
+		}
+	}
+	return subs
+}
+
+// linkedFolders returns where the links of a dataset lead.
+func linkedFolders(in folder) (targets []string) {
+	local, onDisk := in.(dir)
+	if !onDisk {
+		return nil
+	}
+	for _, sub := range local.links() {
+		if target, err := filepath.EvalSymlinks(filepath.Join(string(local), sub)); err == nil {
+			targets = append(targets, target)
+		}
+	}
+	return targets
+}
+
+// checkUnshared fails if another table links to a folder of this one, as a copy by `cp -r` does if that is a link itself.
+// The engine's safety/links.py looks for the signs of a table that is not known here.
+func checkUnshared(in folder, locator string, others []Clone) error {
+	local, onDisk := in.(dir)
+	for _, other := range others {
+		if !onDisk || len(other.links) == 0 || other.Locator == locator {
+			continue
+		}
+		for _, sub := range []string{dataDir, deletionsDir, indicesDir, managedBlobsDir} {
+			if own, err := filepath.EvalSymlinks(filepath.Join(string(local), sub)); err == nil && slices.Contains(other.links, own) {
+				return fmt.Errorf("the table %s uses the folder %s too, through a link; give each table its own copy of that folder", quote(other.Locator), quote(own))
+			}
+		}
+	}
+	return nil
+}

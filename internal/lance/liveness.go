@@ -1,0 +1,275 @@
+package lance
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// account is a Space while it is worked out. It predicts the engine's safety/liveness.py and safety/orphans.py, and
+// TestTheForecastIsWhatACleanupRemoves compares the two.
+type account struct {
+	inventory
+	holds    Holds
+	locator  string
+	space    Space
+	sizes    map[string]int64     // by unit
+	left     map[string]time.Time // the units that do not count yet, and when their last file arrived
+	alive    map[string]bool      // units
+	unpinned map[string]bool      // the units of the newest version that no kind pins
+	old      int64                // versions that the retention does not keep
+
+	branches        []manifest // of all branches
+	hint            entry
+	unlisted        bool // there are detached versions
+	columnsReplaced time.Time
+}
+
+// kind is the versions that one thing holds.
+type kind struct {
+	bytes    *int64
+	has      func(version int64) bool
+	pins     bool // it outlasts a reclaim
+	versions []manifest
+	others   []manifest // of branches
+}
+
+// ofLance matches the files that a cleanup can remove.
+var ofLance = regexp.MustCompile(`^(data/[^/]+\.lance|data/[^/]+/[^/]+\.blob|_deletions/[^/]+\.(arrow|bin)|_transactions/[^/]+\.txn|` +
+	`_indices/[0-9a-f-]{36}/.+|(data|data/[^/]+|_deletions|_transactions|_versions)/(\.tmp[^/]+|[^/]+#\d+))$`)
+
+// checkpointNote matches a note of a build's checkpoint. It has the folder of the notes, and that of a part.
+var checkpointNote = regexp.MustCompile(`^_indices/([0-9a-f-]{36})/checkpoint-[a-z]+-([0-9a-f-]{36})\.json$`)
+
+var detached = regexp.MustCompile(`^_versions/d\d+\.manifest$`)
+
+// count lists all files of a table, and counts each for the first thing that holds it.
+func count(ctx context.Context, in folder, locator string, h Holds) (*account, error) {
+	a := &account{holds: h, locator: locator, sizes: map[string]int64{}, left: map[string]time.Time{}, alive: map[string]bool{}}
+	if err := a.list(ctx, in); err != nil {
+		return nil, err
+	}
+	kinds, err := a.kinds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.addVersions(ctx, kinds); err != nil {
+		return nil, err
+	}
+	a.addUnnamed(a.unlisted || a.hinted(ctx) > a.newest())
+	return a, nil
+}
+
+func (a *account) newest() int64 { return a.manifests[len(a.manifests)-1].version }
+
+func (a *account) hinted(ctx context.Context) int64 {
+	var hint struct{ Version int64 }
+	if a.hint.size > 0 {
+		_ = readJSON(ctx, a.folder, a.hint, &hint) // Lance does without it, too
+	}
+	return hint.Version
+}
+
+func (a *account) list(ctx context.Context, in folder) error {
+	a.folder, a.there = in, map[string]bool{}
+	subs := []string{""}
+	if local, onDisk := in.(dir); onDisk {
+		subs = append(subs, local.links()...) // a walk follows only the link at which it starts
+	}
+	for _, sub := range subs {
+		if err := in.walk(ctx, sub, a.add); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(a.manifests, func(x, y manifest) int { return cmp.Compare(x.version, y.version) })
+	if len(a.manifests) == 0 {
+		return &Error{Code: DatasetMissing, Reason: "it has no version"}
+	}
+	return nil
+}
+
+func (a *account) add(f entry) bool {
+	m, isManifest := asManifest(f)
+	if isManifest && strings.HasPrefix(f.path, branchesDir) {
+		a.branches = append(a.branches, m)
+	}
+	if !measured(f.path) {
+		return true
+	}
+	a.space.Stored += f.size
+	switch u := unit(f.path); {
+	case isManifest && folderOf(f.path) == versionsDir+"/":
+		a.manifests = append(a.manifests, m)
+	case ofLance.MatchString(f.path):
+		a.files = append(a.files, f)
+		a.there[u] = true
+		a.sizes[u] += f.size
+		a.left[u] = times.Later(a.left[u], f.arrived)
+	default:
+		a.space.Live += f.size
+		a.unlisted = a.unlisted || detached.MatchString(f.path)
+		a.noteMarker(f.path)
+		if f.path == hintFile {
+			a.hint = f
+		}
+	}
+	return true
+}
+
+// kinds sorts the versions by what holds them, the strongest first.
+func (a *account) kinds(ctx context.Context) ([]kind, error) {
+	h, s := a.holds, &a.space
+	tagged, err1 := referenced(ctx, a.folder, "tags/")
+	forks, err2 := referenced(ctx, a.folder, "branches/")
+	lent, err3 := a.lent(ctx, a.locator, h.Clones, nil)
+	old, err4 := a.superseded(ctx, h.At.Add(-h.Keep))
+	handles, err5 := lastWritten(ctx, a.folder, a.manifests)
+	among := func(list []int64) func(int64) bool { return func(v int64) bool { return slices.Contains(list, v) } }
+	kinds := []kind{
+		{bytes: &s.Live, has: among([]int64{a.newest()})},
+		{bytes: &s.Tags, has: among(tagged), pins: true},
+		{bytes: &s.Branches, has: among(forks), pins: true, others: a.branches},
+		{bytes: &s.Clones, has: among(slices.Concat(lent, h.lent)), pins: true},
+		{bytes: &s.Jobs, has: func(v int64) bool { return h.JobsFrom > 0 && v >= h.JobsFrom }, pins: true},
+		{bytes: &s.Retention, has: func(v int64) bool { return v >= a.manifests[old].version }},
+		{bytes: &s.Handles, has: func(v int64) bool { return !h.FreshHandles && v >= handles.Version }},
+		{bytes: &s.Expired, has: func(int64) bool { return true }},
+	}
+	for _, m := range a.manifests {
+		k := &kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.has(m.version) })]
+		k.versions = append(k.versions, m)
+	}
+	a.old = int64(old)
+	return kinds, cmp.Or(err1, err2, err3, err4, err5)
+}
+
+// addVersions counts each file for the first kind of versions that names it.
+func (a *account) addVersions(ctx context.Context, kinds []kind) error {
+	expired := kinds[len(kinds)-1]
+	for _, k := range kinds[:len(kinds)-1] {
+		if err := a.addKind(ctx, k); err != nil {
+			return err
+		}
+	}
+	going, err := a.addWitnesses(ctx, expired.versions)
+	if err != nil {
+		return err
+	}
+	expired.versions = going
+	a.space.ExpiredVersions = int64(len(going))
+	return a.addKind(ctx, expired)
+}
+
+// addWitnesses counts the expired versions that stay for stale handles, and returns the others.
+func (a *account) addWitnesses(ctx context.Context, going []manifest) ([]manifest, error) {
+	newest, err := latestOutline(ctx, a.folder, true)
+	if err != nil || len(a.manifests) == 1 {
+		return going, err
+	}
+	commits, err1 := a.readCommits(ctx, newest.keyed)
+	replacement, err2 := a.lastReplacement(ctx, commits)
+	if err := cmp.Or(err1, err2); err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(a.manifests, func(m manifest) bool { return m.version == replacement }); i >= 0 {
+		staying := kind{bytes: &a.space.Handles, pins: true, others: a.manifests[i : i+1]}
+		if slices.Contains(going, a.manifests[i]) {
+			staying.versions = staying.others
+		}
+		if err := a.addKind(ctx, staying); err != nil {
+			return nil, err
+		}
+		going = without(going, staying.versions)
+	}
+	witnesses, err := a.witnesses(ctx, commits, going, newest.managedBlobs)
+	if err != nil {
+		return nil, err
+	}
+	return without(going, witnesses), a.addKind(ctx, kind{bytes: &a.space.Handles, versions: witnesses})
+}
+
+func without(list, some []manifest) []manifest {
+	return slices.DeleteFunc(slices.Clone(list), func(m manifest) bool { return slices.Contains(some, m) })
+}
+
+func (a *account) addKind(ctx context.Context, k kind) error {
+	units, err := a.unitsOf(ctx, k.versions, k.others)
+	if err != nil {
+		return err
+	}
+	for _, m := range k.versions {
+		*k.bytes += m.size
+	}
+	for u := range units {
+		a.take(u, k.bytes)
+		a.alive[u] = true
+	}
+	a.addPinned(k, units)
+	if len(k.versions) > expirySamples {
+		a.addSkipped(k)
+	}
+	return nil
+}
+
+// addPinned counts the data files and indexes of the newest version that a compaction would not release.
+func (a *account) addPinned(k kind, units map[string]bool) {
+	if k.bytes == &a.space.Live {
+		a.unpinned = units
+		return
+	}
+	all := k.has != nil && k.has(a.newest())
+	for u := range a.unpinned {
+		if k.pins && rewritable(u) && (units[u] || all) {
+			a.space.Pinned += a.sizes[u]
+			delete(a.unpinned, u)
+		}
+	}
+}
+
+// take counts a unit, unless that is done.
+func (a *account) take(unit string, bytes *int64) {
+	if _, left := a.left[unit]; left {
+		*bytes += a.sizes[unit]
+		delete(a.left, unit)
+	}
+}
+
+// addSkipped counts the files of versions that the sample has left out, by the time at which they were written.
+func (a *account) addSkipped(k kind) {
+	first, last := k.versions[0].modified, k.versions[len(k.versions)-1].modified
+	for _, f := range a.files {
+		if !f.modified.Before(first) && !f.modified.After(last) {
+			a.take(unit(f.path), k.bytes)
+		}
+	}
+}
+
+// addUnnamed counts the files that no version names. None goes if a version may be lost.
+func (a *account) addUnnamed(doubt bool) {
+	for _, f := range a.files {
+		note := checkpointNote.FindStringSubmatch(f.path)
+		for _, id := range note[min(len(note), 1):] {
+			a.take(indicesDir+id, &a.space.Jobs)
+		}
+	}
+	limit := a.holds.At.Add(-max(a.holds.Keep, OrphanAge))
+	quiet, writing := a.holds.At.Add(-a.holds.OrphanAge), a.holds.OrphanAge == 0
+	for u, arrived := range a.left {
+		writing = writing || folderOf(u) != transactionsDir && arrived.After(quiet)
+	}
+	if !writing {
+		limit = times.Later(limit, quiet)
+	}
+	for u, arrived := range a.left {
+		if doubt || arrived.After(limit) {
+			a.space.RecentOrphans += a.sizes[u]
+		} else {
+			a.space.Orphans += a.sizes[u]
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package lance
+
+import (
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/test/pylance"
+)
+
+// removed adds up the files of a listing that are gone. The markers and the version hint are no part of a forecast.
+func removed(table string, before []entry) (e Expiry) {
+	for _, f := range before {
+		if _, err := os.Stat(filepath.Join(table, f.path)); err == nil || f.path == hintFile {
+			continue
+		}
+		e.Bytes += f.size
+		if _, isManifest := asManifest(f); isManifest {
+			e.Versions++
+		}
+	}
+	return e
+}
+
+func TestTheForecastIsWhatACleanupRemoves(t *testing.T) {
+	folder, drawn := t.TempDir(), "100"
+	if testing.Short() {
+		drawn = "10"
+	}
+	pylance.Run(t, "testdata/cleanups.py", "write", folder, drawn)
+	tables, err := filepath.Glob(folder + "/*")
+	if err != nil || len(tables) == 0 {
+		t.Fatalf("there are no cases: %v", err)
+	}
+	for round := range 2 { // the second meets the barriers and the markers of the first
+		forecasts, listings := map[string]Expiry{}, map[string][]entry{}
+		for _, table := range tables {
+			forecast, err1 := new(Reader).Expiring(t.Context(), "file://"+table, nil, time.Now(), 0, job.Spared{From: math.MaxInt64})
+			files, err2 := listFiles(t.Context(), dir(table), "")
+			if err1 != nil || err2 != nil {
+				t.Fatal(table, err1, err2)
+			}
+			forecast.Spared = 0
+			forecasts[table], listings[table] = forecast, files
+		}
+		pylance.Run(t, "testdata/cleanups.py", "clean", folder)
+		for _, table := range tables {
+			if got := removed(table, listings[table]); got != forecasts[table] {
+				t.Errorf("cleanup %d of %s has removed %+v, and the forecast was %+v", round+1, filepath.Base(table), got, forecasts[table])
+			}
+		}
+	}
+}
+
+func TestATableThatSharesAFolderIsNotCleanedUp(t *testing.T) {
+	folder, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"own", "shared", "linking"} {
+		if err := os.CopyFS(folder+"/"+name+".lance", os.DirFS("../../testdata/lance/indexed.lance")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	link := folder + "/linking.lance/data"
+	if err := errors.Join(os.MkdirAll(folder+"/shared.lance/data", 0o755), os.RemoveAll(link), os.Symlink("../shared.lance/data", link)); err != nil {
+		t.Fatal(err)
+	}
+	r := new(Reader)
+	others := r.Clones(t.Context(), "file://"+folder, nil).Clones
+	if _, err := r.Pinned(t.Context(), "file://"+folder+"/own.lance", nil, others); err != nil {
+		t.Errorf("a table with its own files is refused: %v", err)
+	}
+	if _, err := r.Pinned(t.Context(), "file://"+folder+"/shared.lance", nil, others); err == nil || !strings.Contains(err.Error(), "linking.lance") {
+		t.Errorf("the table that links to the data is not named: %v", err)
+	}
+}

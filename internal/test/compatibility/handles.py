@@ -1,0 +1,140 @@
+"""Checks that after our cleanup, a write through a stale handle is right or fails, and an up-to-date one works."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import re
+import shutil
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+from unittest import mock
+
+import lance
+
+import flags
+import jobs
+from client import Client, Failed
+from engine.maintenance import witnesses
+from engine.safety import compatibility, writers
+
+# What another handle does meanwhile. To delete a fragment afterwards calls for a barrier.
+NEWER = [
+    ("delete", "append"),
+    ("delete", "delete a fragment", "append"),
+    ("upsert", "delete a fragment", "append"),
+    ("upsert a fragment", "delete a fragment", "append"),
+    ("append", "optimize", "delete a fragment"),
+    ("add a column", "delete a fragment"),
+    ("rename a column", "delete a fragment"),
+    ("replace the columns",),
+]
+STALE = ("append one", "delete one", "update one", "upsert one", "add another column", "drop a column", "optimize")
+JOBS = {"cleanup": ("cleanup", "cleanup"), "reclaim": ("cleanup", "compact", "cleanup", "cleanup")}
+REBASES = (0, 39)  # from this Lance on, a delete retries after a conflict
+Content = list[str] | None
+
+
+def is_selected(environment: Path, only: str) -> bool:
+    return re.search(only, f"{environment.name} handles") is not None
+
+
+def content(table: Path) -> Content:
+    """Return the rows, or None if they cannot be read."""
+    try:
+        return sorted(map(str, lance.dataset(table).to_table().to_pylist()))
+    except BaseException:  # a panic in Lance is no Exception
+        return None
+
+
+class Trials:
+    def __init__(self, holder: Client, other: Client, folder: Path) -> None:
+        self.holder = holder
+        self.other = other
+        self.tables = (folder / str(number) / "t.lance" for number in itertools.count())
+        self.model = next(self.tables)
+        self.model.parent.mkdir()
+        self.write(other, self.model, ["create", "fill", "index"])
+        self.lance = flags.writer(self.model)
+
+    def write(self, client: Client, table: Path, steps: Iterable[str]) -> bool:
+        try:
+            for step in steps:
+                client.call(step, table, "")
+        except Failed:
+            return False
+        return True
+
+    def copy(self, table: Path) -> Path:
+        return shutil.copytree(table, next(self.tables))
+
+    def maintain(self, table: Path, job: str) -> None:
+        for step in JOBS[job]:
+            jobs.guarded(table, step, self.lance)
+
+    def stale(self, newer: Iterable[str], job: str, write: str) -> str:
+        """Return what is wrong after a write through a stale handle. Its cache may spare it the deleted files."""
+        table = self.copy(self.model)
+        self.write(self.holder, table, ["open", "read"])
+        if not self.write(self.other, table, ["open", *newer]):
+            return ""  # the client has no such write
+        self.maintain(table, job)
+        before, fresh = content(table), self.copy(table)
+        if not self.write(self.holder, table, [write]):
+            return "" if content(table) == before else "it fails, and has changed the table"
+        self.write(self.other, fresh, ["open", write])
+        if content(table) == content(fresh):
+            return ""
+        twin = self.copy(self.model)
+        self.write(self.holder, twin, ["open", "read"])
+        self.write(self.other, twin, ["open", *newer])
+        alike = self.write(self.holder, twin, [write]) and content(table) == content(twin)
+        return "" if alike else "it succeeds, with wrong rows"
+
+    def is_failed(self, own: Iterable[str], write: str) -> bool:
+        """Say whether a cleanup fails a write through the handle that has written last."""
+        works = []
+        for cleaned in (True, False):
+            table = self.copy(self.model)
+            self.write(self.holder, table, ["open", *own])
+            if cleaned:
+                jobs.guarded(table, "cleanup", self.lance)
+            works.append(self.write(self.holder, table, [write]))
+        return works == [False, True]
+
+    def stale_handles(self) -> list[str]:
+        found = []
+        for newer, job, write in itertools.product(NEWER, JOBS, STALE):
+            if wrong := self.stale(newer, job, write):
+                found.append(f"{', '.join(newer)}, {job}, and through the stale handle {write}: {wrong}")
+        return found
+
+    def current_handles(self) -> list[str]:
+        """Without a barrier all writes must work, and with one those that retry."""
+        retries = STALE[:4] if compatibility.version(self.lance) >= REBASES else STALE[:1]
+        found = []
+        for own, writes in ((NEWER[0], STALE), (NEWER[1], retries), (NEWER[5], retries)):
+            for write in writes:
+                if self.is_failed(own, write):
+                    found.append(f"{', '.join(own)}, cleanup, and through the same handle {write}: it fails")
+        return found
+
+
+@mock.patch.object(writers, "PATIENCE", 0)
+def check(environment: Path) -> int:
+    """Return how many trials do harm. The stale handles of a release that cannot see a barrier are only counted."""
+    with (
+        tempfile.TemporaryDirectory(prefix="compatibility-") as folder,
+        contextlib.closing(Client(environment, "writer.py")) as holder,
+        contextlib.closing(Client(environment, "writer.py")) as other,
+    ):
+        trials = Trials(holder, other, Path(folder))
+        stale, harm = trials.stale_handles(), trials.current_handles()
+    limit = ""
+    if compatibility.version(trials.lance) < witnesses.SEES_BARRIERS:
+        limit = f", but it does not look past a removed version: {len(stale)} stale writes are wrong"
+    else:
+        harm += stale
+    print(f"{environment.name} handles: {'HARM' if harm else 'no harm'}{limit}", *harm, sep="\n    ", flush=True)
+    return len(harm)

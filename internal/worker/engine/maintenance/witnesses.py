@@ -1,0 +1,135 @@
+"""Keeps the conflicts of old versions visible to stale handles; see lancelib/conflicts.py.
+
+A witness is a version that would go, and whose conflicts no later version has. A barrier can replace all of them, but
+like a compaction it fails the next add_columns or optimize() of a handle that does not refresh. So a few witnesses stay
+instead, if they hold no files of their own. internal/lance/witnesses.go predicts the same.
+"""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass
+
+from engine import commit
+from engine.job import ROUNDS, Job
+from engine.lancelib import conflicts, manifest, transactions
+from engine.lancelib.conflicts import REPLACING, Conflicts
+from engine.lancelib.manifest import ManifestFile
+from engine.maintenance import marker
+from engine.outcome import Failure, Outcome, Refusal
+from engine.safety import compatibility
+from engine.safety.liveness import Liveness
+from engine.safety.writers import Writers
+
+MOST = 8  # witnesses that stay
+# An older Lance stops its check at the first version that is gone, and would not get to the barrier.
+SEES_BARRIERS = (0, 33)
+# An append with the old columns would make the table unreadable. Only an overwrite or a restore conflicts with it, and
+# as a barrier those would fail all appends. So the last one stays for so many seconds after the columns were replaced.
+NEW_COLUMNS = 31 * 86_400
+BATCH = 256  # transactions that are held at once
+
+
+@dataclass(frozen=True)
+class Commit:
+    version: int
+    operation: int
+    conflicts: Conflicts | None  # None: it may have any
+
+
+class Witnesses:
+    """Finds the witnesses of a cleanup, and takes those that stay out of its versions."""
+
+    def __init__(self, job: Job, live: Liveness) -> None:
+        self.job = job
+        self.live = live
+        self.commits = self._read_commits() if live.going else []
+        self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
+        if self.columns_replaced:
+            live.keep([c.version for c in self.commits if c.operation in REPLACING][:1])
+        self.versions = self._find()  # that need a barrier
+        if len(self.versions) <= MOST and all(map(live.holds_nothing, self.versions)):
+            self.keep()
+        elif compatibility.reader(job.request) < SEES_BARRIERS:
+            self.versions = []
+
+    def keep(self) -> None:
+        self.live.keep(self.versions)
+        self.versions = []
+
+    def _read_commits(self) -> list[Commit]:
+        """Read them from the newest on. No handle is older than the first version."""
+        keyed = self._manifest(self.live.ds.version).has_primary_key()
+        versions = sorted(self.live.manifests.keys() - {1}, reverse=True)
+        found = []
+        for start in range(0, len(versions), BATCH):
+            batch = versions[start : start + BATCH]
+            for version, content in zip(batch, self.job.table.files.each(batch, self._transaction), strict=True):
+                try:
+                    found.append(Commit(version, transactions.operation_of(content)[0], conflicts.of(content, keyed)))
+                except (LookupError, TypeError, ValueError):  # it is damaged
+                    found.append(Commit(version, 0, None))
+        return found
+
+    def _transaction(self, version: int) -> bytes:
+        file = self.live.files.get(self.live.transactions.get(version, ""))
+        try:
+            if file and file.size:
+                return self.job.table.files.read(file.path, 0, file.size)
+            stored = self._manifest(version)
+            named = f"_transactions/{stored.transaction_file}"  # it may have come after the listing
+            return (
+                stored.inline_transaction() or (stored.transaction_file and self.job.table.files.content(named)) or b""
+            )
+        except FileNotFoundError as error:
+            raise Failure(Outcome.CONFLICT, "somebody else is cleaning up the table", retry=True) from error
+
+    def _manifest(self, version: int) -> ManifestFile:
+        return manifest.stored(self.job.table, version)[1]
+
+    def _columns_replaced(self) -> int:
+        """Return when an overwrite or a restore last changed the columns. A marker outlasts the version before it."""
+        recent = time.time() - NEW_COLUMNS
+        last = marker.columns_replaced(self.live.files)
+        versions = sorted(self.live.manifests)
+        previous = dict(zip(versions[1:], versions, strict=False))
+        for version in (c.version for c in self.commits if c.operation in REPLACING and c.version in previous):
+            stored = self._manifest(version)
+            if stored.committed <= max(last, recent):
+                break
+            if stored.columns() != self._manifest(previous[version]).columns():
+                return int(stored.committed)
+        return last if last > recent else 0
+
+    def _find(self) -> list[int]:
+        found = []
+        later = Conflicts()
+        for one in self.commits:
+            if one.version in self.live.going:
+                if later.covers(one.conflicts or Conflicts(everything=True)):
+                    continue
+                found.append(one.version)
+            later.add(one.conflicts or Conflicts())
+        return found
+
+    def replace(self) -> str:
+        """Commit a barrier, or say why that has to wait.
+
+        It also stands for the versions that expire later, so that an idle table needs no second one.
+        """
+        if not self.versions:
+            return ""
+        combined = Conflicts()
+        for one in self.commits:
+            combined.add(one.conflicts or Conflicts(everything=True))
+        writers = Writers(self.job.table)
+        writers.own = self.live.files.keys() - {file.path for file in self.live.dead()[1]}
+        if file := writers.at_work(self.job.table.open()):
+            return f"somebody is preparing a commit with {file}"
+        try:
+            if not any(commit.barrier(self.job, self.job.table.open(), combined) for _ in range(ROUNDS)):
+                return f"others won the commit {ROUNDS} times"
+        except Refusal as refusal:
+            return str(refusal)
+        self.versions = []
+        return ""

@@ -1,0 +1,219 @@
+"""The one answer to which files of a table are alive. Each deletion is checked against it.
+
+A file is alive if a root names it: a version that stays, or any manifest of a branch. The master names the versions
+that hold the files of clones. internal/lance/liveness.go predicts the same.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+
+import lance
+import pyarrow as pa
+import pyarrow.compute as pc
+from lance import LanceDataset
+
+from engine.job import Job
+from engine.lancelib import manifest
+from engine.lancelib.files import Entry
+from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.table import Table
+from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.safety import compatibility
+
+# The files that manifests can name, and the temporary files that become such.
+OF_LANCE = re.compile(
+    r"""data/[^/]+\.lance | data/[^/]+/[^/]+\.blob | _deletions/[^/]+\.(arrow|bin) | _transactions/[^/]+\.txn
+    | _indices/[0-9a-f-]{36}/.+ | (data|data/[^/]+|_deletions|_transactions|_versions)/(\.tmp[^/]+ | [^/]+\#\d+)""",
+    re.VERBOSE,
+)
+# Lance alone knows which files are alive in any other folder, such as _blobs.
+KNOWN = re.compile(r"(data|_deletions|_transactions|_indices|_versions|_refs|_mem_wal|tree|_lancemaster\w*)/|[^/]*$")
+BRANCH_MANIFEST = re.compile(r"tree/.+/_versions/\d+\.manifest")
+CHUNK = 200_000  # rows of the list of tracked files that are held at once
+
+
+def unit(path: str) -> str:
+    """Name what a file is kept with: an index segment is one unit, and so are a data file and its blobs."""
+    if path.startswith("_indices/"):
+        return "/".join(path.split("/")[:2])
+    if path.endswith(".blob"):
+        return path.rpartition("/")[0]
+    return path.removesuffix(".lance")
+
+
+def pinned(ds: LanceDataset) -> set[int]:
+    """Return the versions that tags name, and those at which branches begin."""
+    return tagged(ds) | forks(ds)
+
+
+def tagged(ds: LanceDataset) -> set[int]:
+    return {tag["version"] for tag in ds.tags.list().values() if not tag.get("branch")}
+
+
+def forks(ds: LanceDataset) -> set[int]:
+    return {branch["parent_version"] for branch in ds.branches.list().values() if not branch["parent_branch"]}
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A file that Lance's own cleanup would delete."""
+
+    file: Entry
+    released: bool  # Lance has seen it in a version that goes
+
+
+class Liveness:
+    """Sorts the files of a table, given the versions that go. Where a file is does not count: its name is random."""
+
+    def __init__(self, job: Job, files: dict[str, Entry], going: Collection[int]) -> None:
+        """The files were listed before, so each version that can name one of them is seen here."""
+        self.table = job.table
+        self.files = files
+        self.going = set(going)
+        self.manifests: dict[int, str] = {}  # by version
+        self.transactions: dict[int, str] = {}
+        self._alive: set[str] = set()  # units
+        self._named: set[str] = set()
+        self._branch_manifests: set[str] = set()
+        self._managed_blobs = False
+        self.ds = self.catch_up()
+
+    def catch_up(self) -> LanceDataset:
+        """Take in the roots that have come since the last call, and return the newest version."""
+        self.ds = self.table.open()
+        check_flags(manifest.flags(self.ds))
+        self._managed_blobs |= bool(manifest.flags(self.ds).reader & manifest.MANAGED_BLOBS)
+        if self.ds.version not in self.manifests:
+            self._read_versions(max(self.manifests, default=0) + 1)
+        if self.ds.version not in self.manifests or self.ds.version in self.going:
+            raise Failure(Outcome.CONFLICT, "the table was replaced while its versions were read", retry=True)
+        self.going &= self.manifests.keys()
+        self.keep(pinned(self.ds) if self.going else ())
+        self._read_branches()
+        return self.ds
+
+    def _read_versions(self, first: int) -> None:
+        going = pa.array(sorted(self.going), pa.int64())
+        for rows in in_chunks(self.ds.tracked_files(min_version=first)):
+            self.manifests |= paths_by_version(rows, "manifest")
+            self.transactions |= paths_by_version(rows, "transaction file")
+            self._named |= tracked_units(rows)
+            self._alive |= tracked_units(rows.filter(pc.invert(pc.is_in(rows["version"], going))))
+
+    def _read_branches(self) -> None:
+        """Go by the folders. A branch has no file in _refs yet while it is created, and may have lost it."""
+        paths = set(filter(BRANCH_MANIFEST.fullmatch, self.table.files.under("tree"))) - self._branch_manifests
+        for units in self.table.files.each(sorted(paths), lambda path: stored_units(self.table, path)):
+            self._alive |= units
+        self._branch_manifests |= paths
+
+    def keep(self, versions: Iterable[int]) -> None:
+        """Let some of the versions stay after all."""
+        for version in self.going.intersection(versions):
+            self._alive |= stored_units(self.table, self.manifests[version])
+            self.going.remove(version)
+
+    def holds_nothing(self, version: int) -> bool:
+        """Say whether all rows and indexes of a version are in files that stay anyway."""
+        if self._managed_blobs:  # only its rows would tell
+            return False
+        own = stored_units(self.table, self.manifests[version]) - self._alive
+        return not any(name.startswith(("data/", "_indices/")) for name in own)
+
+    def is_alive(self, path: str) -> bool:
+        return unit(path) in self._alive and not self.is_left_to_lance(path)
+
+    def dead(self) -> tuple[list[Entry], list[Entry]]:
+        """Return the files that only the versions which go have named, and those that no version names."""
+        released, unnamed = [], []
+        for path, file in self.files.items():
+            if self.is_left_to_lance(path) or self.is_alive(path):
+                continue
+            if unit(path) in self._named and not path.endswith(".manifest"):
+                released.append(file)
+            elif OF_LANCE.fullmatch(path):
+                unnamed.append(file)
+        if any(map(self.is_left_to_lance, self.files)):
+            for found in candidates(self.ds, self.files, timedelta(0), [0, *self.going]):  # the list must not be empty
+                if self.is_left_to_lance(found.file.path):
+                    (released if found.released else unnamed).append(found.file)
+        return released, unnamed
+
+    def is_left_to_lance(self, path: str) -> bool:
+        """With managed blobs, the rows of any data file can refer to the blobs of another."""
+        return not KNOWN.match(path) or (self._managed_blobs and path.endswith(".blob"))
+
+
+def candidates(
+    ds: LanceDataset, files: dict[str, Entry], age: timedelta, versions: list[int] | None
+) -> list[Candidate]:
+    """Ask Lance which of the files its own cleanup would delete."""
+    explained = ds.explain_cleanup_old_versions(
+        age, versions=versions, error_if_tagged_old_versions=False, include_files=True, max_files=2**31
+    )
+    found = []
+    for candidate in explained.candidate_files:
+        parts = candidate.path.split("/")  # from the root of the store
+        ends = ("/".join(parts[start:]) for start in range(len(parts)))
+        if path := next((end for end in ends if end in files), None):
+            found.append(Candidate(files[path], released=not candidate.unverified))
+    return found
+
+
+def in_chunks(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
+    held, rows = [], 0
+    for batch in batches:
+        held.append(batch)
+        rows += len(batch)
+        if rows >= CHUNK:
+            yield pa.Table.from_batches(held)
+            held, rows = [], 0
+    if held:
+        yield pa.Table.from_batches(held)
+
+
+def paths_by_version(tracked: pa.Table, kind: str) -> dict[int, str]:
+    rows = tracked.filter(pc.equal(tracked["type"], kind))
+    return dict(zip(rows["version"].to_pylist(), rows["path"].to_pylist(), strict=True))
+
+
+def tracked_units(tracked: pa.Table) -> set[str]:
+    """A base that is no table has its data files at the top. It may be the table's own data folder."""
+    paths = tracked["path"].unique().to_pylist()
+    return {unit(path if "/" in path else f"data/{path}") for path in paths}
+
+
+def stored_units(table: Table, path: str) -> set[str]:
+    """Read what a manifest names. Lance would leave out a branch's inherited indexes, and needs its ref."""
+    content = table.files.content(path)
+    if content is None:
+        return set()
+    try:
+        if not manifest.format_of(content):
+            raise ValueError("it has no footer")
+        stored = ManifestFile(content)
+        units = set(map(unit, stored.paths()))
+    except (AttributeError, LookupError, TypeError, ValueError) as error:
+        why = f"nothing was removed: {table.uri}/{path} is damaged, so it is not known which files it needs"
+        raise Failure(Outcome.DAMAGED, f"{why}; see what can be done with: lancemaster repair") from error
+    check_manifest(path, stored)
+    return units
+
+
+def check_manifest(path: str, stored: ManifestFile) -> None:
+    check_flags(stored.flags)
+    if manifest.FRAGMENT_TREE in stored.fields:
+        raise Refusal(Reason.WORKER_OUTDATED, f"{path} lists its fragments in other files; upgrade lancemaster")
+
+
+def check_flags(flags: manifest.Flags) -> None:
+    if compatibility.unknown_flags({}, flags) != manifest.Flags():
+        raise Refusal(
+            Reason.WORKER_OUTDATED,
+            f"the table has features that pylance {lance.__version__} lacks, so it is not known which files it needs; "
+            "upgrade lancemaster and its pylance",
+        )

@@ -1,0 +1,169 @@
+"""A cleanup leaves each conflict that a stale handle would have met. `make compatibility` tries older clients."""
+
+from __future__ import annotations
+
+import errno
+import time
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pytest
+
+from engine.lancelib import history, manifest, transactions
+from engine.lancelib.files import LocalStore
+from engine.lancelib.table import Table
+from engine.maintenance import witnesses
+from engine.outcome import Outcome
+from engine.safety import writers
+from engine.tests.conftest import ROWS, rows
+from engine.tests.test_engine import append, compact
+from engine.tests.test_maintenance import keep, versions
+from engine.tests.test_writers import BETWEEN_FRAGMENTS, backfill
+
+OWN_FIELDS = {manifest.VERSION, manifest.TIMESTAMP, manifest.TRANSACTION_FILE, *manifest.TRANSACTION_SECTIONS}
+
+
+def newest(uri: str) -> lance.Transaction:
+    ds = lance.dataset(uri)
+    return ds.read_transaction(ds.version)
+
+
+def outdate(uri: str) -> None:
+    """Delete from fragment 0, in a version that alone has the files of fragment 2."""
+    lance.dataset(uri).delete("id < 5")
+    lance.dataset(uri).delete("_rowaddr >= 2 * 4294967296")
+    append(uri)
+
+
+def test_a_version_that_holds_no_files_stays_in_place_of_a_commit(uri):
+    lance.dataset(uri).delete("id < 5")
+    lance.dataset(uri).delete("id < 7")
+    append(uri)
+    append(uri)
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [3, 5]
+    assert lance.dataset(uri, 3).to_table().num_rows == ROWS - 7
+
+
+def test_a_barrier_changes_nothing_and_names_what_the_removed_versions_changed(uri):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    outdate(uri)
+    table = Table(uri, None)
+    _, before = manifest.stored(table, 5)
+    keep(uri, "CLEANUP")
+    _, after = manifest.stored(table, 6)
+    assert versions(uri) == [5, 6]
+    assert after.with_fields(dict.fromkeys(OWN_FIELDS)).content == before.with_fields(dict.fromkeys(OWN_FIELDS)).content
+    operation = newest(uri).operation
+    assert ([f.id for f in operation.updated_fragments], operation.deleted_fragment_ids) == ([0], [2])
+    assert history.last_version(lance.dataset(uri), but=history.OURS) == 5
+
+
+def test_an_idle_table_gets_one_barrier_while_its_versions_expire(uri):
+    for _ in range(4):
+        lance.dataset(uri).merge_insert("text").when_matched_update_all().execute(rows(ROWS).drop_null())
+    append(uri)
+    last = versions(uri)[-1]
+    for kept in range(3, last + 4):
+        keep(uri, "CLEANUP", keep_from_version=kept)
+    assert versions(uri) == [last + 1]
+
+
+def test_a_barrier_that_goes_passes_its_conflicts_on(uri):
+    outdate(uri)
+    keep(uri, "CLEANUP")
+    lance.dataset(uri).delete("_rowaddr >= 3 * 4294967296")
+    append(uri)
+    keep(uri, "CLEANUP")
+    operation = newest(uri).operation
+    assert ([f.id for f in operation.updated_fragments], operation.deleted_fragment_ids) == ([0], [2, 3])
+
+
+def test_a_barrier_for_columns_fails_no_append_or_delete(uri):
+    lance.dataset(uri).alter_columns({"path": "tags", "name": "labels"})
+    lance.dataset(uri).alter_columns({"path": "labels", "name": "tags"})
+    outdate(uri)
+    appender, deleter = lance.dataset(uri), lance.dataset(uri)
+    count = appender.count_rows()
+    keep(uri, "CLEANUP")
+    assert isinstance(newest(uri).operation, lance.LanceOperation.Merge)
+    appender.insert(rows(3, 5000))
+    deleter.delete("id = 10")
+    assert lance.dataset(uri).count_rows() == count + 2
+
+
+def test_a_barrier_waits_for_a_backfill(uri, monkeypatch):
+    monkeypatch.setattr(writers, "PATIENCE", 0.01)
+    lance.dataset(uri).delete("id < 5")
+    compact(uri)
+    append(uri)
+    compact(uri)
+    lance.write_dataset(rows(ROWS), uri, mode="append", max_rows_per_file=100)
+    lance.dataset(uri).delete("_rowaddr < 5 * 4294967296")
+    with backfill(uri, BETWEEN_FRAGMENTS) as process:
+        assert "somebody is preparing a commit" in keep(uri, "CLEANUP")["message"]
+        for version in versions(uri):
+            lance.dataset(uri, version).to_table()
+        process.communicate(b"\n")
+    assert process.returncode == 0
+
+
+def test_a_barrier_that_loses_its_race_overwrites_nothing(uri, monkeypatch):
+    outdate(uri)
+    count, create, rivals = lance.dataset(uri).count_rows(), LocalStore.create, [rows(1, 5000)]
+
+    def overtaken(store, path, content):
+        if rivals:
+            lance.dataset(uri).insert(rivals.pop())
+        create(store, path, content)
+
+    monkeypatch.setattr(LocalStore, "create", overtaken)
+    keep(uri, "CLEANUP")
+    assert (transactions.kind(newest(uri)), lance.dataset(uri).count_rows()) == ("Barrier", count + 1)
+    assert len(list(Path(uri, "_transactions").iterdir())) == len(versions(uri))
+
+
+def test_a_full_disk_gets_room_before_the_barrier(uri, monkeypatch):
+    outdate(uri)
+    data, write = len(list(Path(uri, "data").iterdir())), LocalStore.write
+
+    def unless_full(store, path, content):
+        if len(list(Path(uri, "data").iterdir())) == data:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        assert path.startswith("_lancemaster") or {2, 3} < set(versions(uri))
+        write(store, path, content)
+
+    monkeypatch.setattr(LocalStore, "write", unless_full)
+    assert keep(uri, "CLEANUP", oldest_reader="7.0.0")["outcome"] == Outcome.DONE
+    assert (versions(uri), transactions.kind(newest(uri))) == ([4, 5], "Barrier")
+
+
+def test_a_client_that_cannot_see_a_barrier_gets_none(uri):
+    outdate(uri)
+    keep(uri, "CLEANUP", oldest_reader="0.25.0")
+    assert versions(uri) == [4]
+
+
+@pytest.mark.parametrize(("new", "stays"), [(pa.table({"other": [1.5]}), True), (rows(1), False)])
+def test_an_overwrite_with_other_columns_stays_for_a_month(uri, monkeypatch, new, stays):
+    lance.write_dataset(new, uri, mode="overwrite")
+    keep(uri, "CLEANUP")
+    lance.dataset(uri).insert(new)
+    compact(uri)
+    keep(uri, "CLEANUP")
+    assert (2 in versions(uri)) == stays
+    later = time.time() + witnesses.NEW_COLUMNS + 1
+    monkeypatch.setattr(time, "time", lambda: later)
+    keep(uri, "CLEANUP")
+    assert (2 in versions(uri), list(Path(uri).glob("_lancemaster/*/*"))) == (False, [])
+
+
+def test_no_hint_stays_below_a_gap(uri):
+    lance.dataset(uri).delete("id < 5")
+    hint = Path(uri, manifest.HINT).read_bytes()
+    append(uri)
+    append(uri)
+    Path(uri, manifest.HINT).write_bytes(hint)  # older writers do not update it
+    keep(uri, "CLEANUP")
+    assert (versions(uri), Path(uri, manifest.HINT).exists()) == ([2, 4], False)
