@@ -9,7 +9,8 @@ import (
 )
 
 const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
-checkout_latest(). Stop or restart it, or give --keep-handles, which frees less.`
+checkout_latest(); before lancedb 0.24, its writes can undo those of others. Stop or restart it, or give --keep-handles,
+which frees less.`
 
 // cost says what the plan deletes.
 func (res *reclaimResult) cost() string {

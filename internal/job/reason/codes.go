@@ -64,8 +64,8 @@ var (
 		"switch lance.auto_cleanup off, or shorten --keep-versions")
 	MemWAL = define("MEM_WAL", "the change would break the writers of the table's MemWAL",
 		"keep the MemWAL and the indexes that it maintains as they are")
-	ForeignFiles = define("FOREIGN_FILES", "a cleanup would delete files that are not the table's",
-		"move them out of the table's folder")
+	ForeignFiles = define("FOREIGN_FILES", "the job would break files that are not the table's own",
+		"give the table folders that nothing else uses")
 	FileOwner = define("FILE_OWNER", "the table belongs to another user",
 		"run the worker as that user")
 	ManagedVersions = define("MANAGED_VERSIONS", "a REST catalog manages the table's versions",

@@ -23,7 +23,7 @@ from engine.safety.writers import Writers
 
 MOST = 8  # witnesses that stay
 # An older Lance stops its check at the first version that is gone, and would not get to the barrier.
-SEES_BARRIERS = (0, 33)
+SEES_BARRIERS = (0, 28)
 # An append with the old columns would make the table unreadable. Only an overwrite or a restore conflicts with it, and
 # as a barrier those would fail all appends. So the last one stays for so many seconds after the columns were replaced.
 NEW_COLUMNS = 31 * 86_400
