@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from lance import LanceOperation
+
 import checks
 import jobs
 import spared
 from model import Skip, Violation
-from table import DAY, Table
+from table import DAY, Table, of_kind
+
+WITNESSES = 8  # the most old versions that stay, so that a stale handle still sees their conflicts
 
 
 def maintain(table: Table, job: str) -> None:
@@ -29,7 +33,8 @@ def clean_up(table: Table, **fields: object) -> None:
     fields |= {"keep_from_version": newest, "keep_versions": keep, "admitted_dataset_version": min([newest, *keep])}
     jobs.run(table, "CLEANUP", older_than_ms=0, **fields)
     if leaves_no_doubt(table):
-        check_gone(table, expired, doomed)
+        check_versions_gone(table, expired)
+        check_files_gone(table, doomed)
 
 
 def reclaim(table: Table) -> None:
@@ -61,11 +66,31 @@ def files_of(table: Table, numbers: set[int]) -> set[str]:
     return files
 
 
-def check_gone(table: Table, expired: set[int], files: set[str]) -> None:
-    """Check that the expired versions are gone, and those of their files that no other version names."""
+def check_versions_gone(table: Table, expired: set[int]) -> None:
+    """Allow a few witnesses without data of their own, and the last overwrite or restore."""
+    kept = table.manifests().keys()
+    left = expired & kept
+    if not left or table.model.sync or not table.suits_pylance():  # the commit that replaces witnesses may have to wait
+        return
+    ds = table.open()
+    for number in sorted(left, reverse=True):
+        if isinstance(ds.read_transaction(number).operation, (LanceOperation.Overwrite, LanceOperation.Restore)):
+            left.remove(number)
+            break
+    if len(left) > WITNESSES or data_of(table, left) - data_of(table, kept - left):
+        raise Violation("a cleanup leaves versions that nothing needs", str(sorted(left)))
+
+
+def data_of(table: Table, numbers: set[int]) -> set[str]:
+    files = set()
+    for number in numbers:
+        files.update(of_kind(list(table.files_of(number)), "data"))
+    return files
+
+
+def check_files_gone(table: Table, files: set[str]) -> None:
+    """Check that those of some files are gone which no version names any more."""
     kept = table.manifests()
-    if expired & kept.keys():
-        raise Violation("a cleanup leaves versions that nothing needs", str(sorted(expired & kept.keys())))
     dead = files.difference(table.missing(files), table.transactions_of(kept))
     for number in kept:
         if dead:
