@@ -57,7 +57,7 @@ var _ = shared.GoUnusedProtection__
 //
 // admitted_dataset_version is the least of all these, so a worker that knows
 // neither field keeps them, too.
-//   - KeepVersions
+//   - KeepVersions: With VERIFY and REPAIR: the versions that other tables refer to.
 //   - OldestReader: The oldest Lance that uses the table, as "3.0.0". Absent: a current one.
 //   - UnreadableIndexTypes: Types of indexes that this job must not write, each with the newer Lance that it needs.
 //   - TextFormatVersion: The format of a new full-text index. Absent: that of the old index, or the default.

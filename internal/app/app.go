@@ -244,7 +244,7 @@ func (a *App) newServices(ctx context.Context, client *rpc.BackendClient, sends 
 		Proposer: a.journal, Reader: a.machine, Sender: sender{client}, Liveness: a.monitor, Term: a.node, Barrier: barrier{a},
 		Membership: a.members, ClockAgreement: a.members, Resolver: references, Unauthorized: a.unauthorized,
 		Refreshers: registry, Sends: sends, Logger: a.log.With("part", "dispatch"), Registerer: a.registry,
-		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: guard.Spare, ForWorker: a.tables.ForWorker,
+		Clock: a.bootClock(), WallOffset: a.wallOffset, Spare: guard.Spare, Referenced: guard.Referenced, ForWorker: a.tables.ForWorker,
 	})
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ type Invocation struct {
 	DeadlineAt       times.Millis
 	StorageOptions   map[string]string
 	Secret           string // 32 hexadecimal digits
-	Spared           Spared // by a CLEANUP
+	Spared           Spared // by a CLEANUP; a VERIFY and a REPAIR have only Versions
 }
 
 // String names the invocation without its secrets.

@@ -93,6 +93,7 @@ type Config struct {
 	Resolver       Resolver
 	Refreshers     *refresh.Registry
 	Spare          func(context.Context, *job.Record) (job.Spared, error) // what a cleanup must keep, or why it must not run
+	Referenced     func(context.Context, *job.Record) []int64             // the versions that a repair must not fill with other content
 	Sends          *Sends                                                 // the process's one table
 
 	// ForWorker completes a catalog's storage options for a worker, and ends within seconds; nil: they are sent as they are.
@@ -141,7 +142,7 @@ type Dispatcher struct {
 func New(cfg Config) (*Dispatcher, error) {
 	if cfg.Proposer == nil || cfg.Reader == nil || cfg.Sender == nil || cfg.Liveness == nil || cfg.Term == nil ||
 		cfg.Barrier == nil || cfg.Membership == nil || cfg.ClockAgreement == nil || cfg.Resolver == nil ||
-		cfg.Refreshers == nil || cfg.Sends == nil || cfg.Spare == nil {
+		cfg.Refreshers == nil || cfg.Sends == nil || cfg.Spare == nil || cfg.Referenced == nil {
 		return nil, errors.New("the dispatcher lacks a part that it cannot do without; see dispatch.Config")
 	}
 	if cfg.Clock == nil {

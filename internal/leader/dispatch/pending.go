@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -49,7 +48,7 @@ func (r *run) startDispatches(s *state) time.Time {
 const retried = "it is tried again after an error: "
 
 func preparing(rec *job.Record) hold {
-	if rec.Spec.Mutation == mutation.Cleanup {
+	if searchesClones(rec) {
 		return hold{HoldPreparing, "the catalogs are being searched for clones of its table"}
 	}
 	return hold{HoldPreparing, "its secrets are being resolved"}
@@ -83,7 +82,7 @@ func (r *run) consider(
 	if !ready {
 		st.prep = nil
 	}
-	prepares := !ready && (needsSecrets(catalog) || rec.Spec.Mutation == mutation.Cleanup)
+	prepares := !ready && (needsSecrets(catalog) || searchesClones(rec))
 	if prepares && r.preparing[laneOf(rec)] >= maxPreparing {
 		return nil, hold{HoldPreparing, "other jobs of its catalog are being prepared"}, time.Time{}
 	}

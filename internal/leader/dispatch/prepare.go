@@ -29,14 +29,23 @@ const (
 	maxPreparing = 64
 )
 
-// lane groups preparations that hang together: a catalog's secrets may not resolve, and its cleanups read its store.
+// lane groups preparations that hang together: a catalog's secrets may not resolve, and a search for clones reads its store.
 type lane struct {
-	catalog string
-	cleanup bool
+	catalog  string
+	searches bool
 }
 
 func laneOf(rec *job.Record) lane {
-	return lane{rec.Target.Catalog, rec.Spec.Mutation == mutation.Cleanup}
+	return lane{rec.Target.Catalog, searchesClones(rec)}
+}
+
+// searchesClones reports whether the preparation of a job reads the catalogs.
+func searchesClones(rec *job.Record) bool {
+	return rec.Spec.Mutation == mutation.Cleanup || plansRepair(rec)
+}
+
+func plansRepair(rec *job.Record) bool {
+	return rec.Spec.Mutation == mutation.Verify || rec.Spec.Mutation == mutation.Repair
 }
 
 // Bounds of one dispatch; a job over them can never be sent.
@@ -54,7 +63,7 @@ type preparation struct {
 	done            bool
 	doneAt          time.Time
 	options         map[string]string
-	spared          job.Spared // by a cleanup
+	spared          job.Spared // by a cleanup or a repair
 }
 
 // ready reports whether the preparation holds fresh options for the catalog as it
@@ -99,6 +108,9 @@ func (r *run) beginPreparing(rec *job.Record, st *jobState, catalog *catalog.Cat
 		var spared job.Spared
 		if err == nil && rec.Spec.Mutation == mutation.Cleanup {
 			spared, err = r.spare(rec)
+		}
+		if err == nil && plansRepair(rec) {
+			spared.Versions = r.d.cfg.Referenced(r.rounds, rec)
 		}
 		r.prepared(rec, p, options, spared, err)
 		r.wakeUp()

@@ -160,6 +160,7 @@ func (w *world) node(name string) *node {
 			Proposer: n, Reader: n, Sender: n, Liveness: n, Term: n, Barrier: n, Membership: n,
 			ClockAgreement: n, Resolver: n, Clock: n, Sends: n.sends,
 			Spare:      n.spare,
+			Referenced: func(context.Context, *job.Record) []int64 { return nil },
 			Refreshers: refresh.NewRegistry(map[string]refresh.Refresher{"http": n}),
 			Random:     rand.NewChaCha8(sha256.Sum256([]byte(name))),
 			Registerer: w.registerer,

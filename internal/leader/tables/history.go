@@ -108,6 +108,15 @@ func (r *Reader) Pinned(ctx context.Context, table job.Target, clones []lance.Cl
 	return r.whole.Pinned(ctx, table.Locator, options, clones)
 }
 
+// Referenced returns the versions that clones and permutations refer to; see [lance.Reader.Referenced].
+func (r *Reader) Referenced(ctx context.Context, table job.Target, clones []lance.Clone) ([]int64, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	return r.whole.Referenced(ctx, table.Locator, options, clones)
+}
+
 // Untagged returns the versions that clones need and no tag keeps; see [lance.Reader.Untagged].
 func (r *Reader) Untagged(ctx context.Context, table job.Target, clones []lance.Clone, newestStays bool) ([]int64, error) {
 	_, options, err := r.options(ctx, table)

@@ -213,8 +213,9 @@ func replyOf(s *shared.TStatus, clean func(string) string) job.Reply {
 
 // addGuards tells a worker what it must leave alone.
 func addGuards(d *backend.TLanceIndexJobDispatch, inv *job.Invocation) {
+	d.KeepVersions = inv.Spared.Versions
 	if spared := inv.Spared; spared.From > 0 {
-		d.KeepFromVersion, d.KeepVersions = &spared.From, spared.Versions
+		d.KeepFromVersion = &spared.From
 		d.AdmittedDatasetVersion = slices.Min(append([]int64{spared.From}, spared.Versions...))
 	}
 	spec := &inv.Record.Spec
