@@ -160,6 +160,7 @@ type bearer struct{ tokens oauth2.TokenSource } // nil: none
 
 // SignHTTP authorizes a request. A token server's error may hold anything, so it is not shown.
 func (b *bearer) SignHTTP(ctx context.Context, _ aws.Credentials, r *http.Request, _, _, _ string, _ time.Time, _ ...func(*v4.SignerOptions)) error {
+	asGoogleCondition(r)
 	if b.tokens == nil {
 		return nil
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/lancemaster/lancemaster/internal/job/storage"
-	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
 const (
@@ -42,7 +41,7 @@ func (r *Reader) Download(ctx context.Context, want ObjectVersion, options map[s
 	if err != nil || !isS3 {
 		return false, err
 	}
-	key := (uri.UnescapePath(at.Path) + "/" + want.File)[1:]
+	key := keyOf(at, want.File)
 	versions, err := inTime(ctx, storeTime, "", func(ctx context.Context) ([]types.ObjectVersion, error) { return store.noncurrent(ctx, key) })
 	if err != nil || want.Skip >= len(versions) {
 		return false, needing("s3:ListBucketVersions", err)

@@ -42,9 +42,10 @@ type event struct {
 
 	Need int64 // of "memory": bytes, about; 0 is not known
 
-	URI  string // of "object_version"
-	Skip int
-	To   string
+	URI    string // of "object_version" and "create_object"
+	Skip   int
+	To     string
+	Source string
 
 	Figures map[string]int64 // of "figures" and "result"
 

@@ -21,15 +21,8 @@ type versionReply struct {
 
 // objectVersion downloads an earlier version of a table's file for a child, which waits for the reply.
 func (t *task) objectVersion(c *child, e event) versionReply {
-	ctx, cancel := context.WithCancel(t.life)
+	ctx, cancel := t.whileAlive(c)
 	defer cancel()
-	go func() {
-		select {
-		case <-c.gone:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	found, err := t.download(ctx, c.temp, e)
 	if err != nil {
 		return versionReply{Error: safetext.SanitizeMessage(err.Error())}
@@ -37,16 +30,36 @@ func (t *task) objectVersion(c *child, e event) versionReply {
 	return versionReply{Found: found}
 }
 
+// whileAlive returns a context that ends with the task, or with its child.
+func (t *task) whileAlive(c *child) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(t.life)
+	go func() {
+		select {
+		case <-c.gone:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+// inTable splits the URI of a file into the job's table and the rest.
+func (t *task) inTable(uri string) (table, file string, _ error) {
+	table, _, _ = strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
+	for _, prefix := range []string{t.access.uri, table} {
+		if file, ok := strings.CutPrefix(uri, prefix+"/"); ok {
+			return table, file, nil
+		}
+	}
+	return "", "", errors.New("the file is not in the job's table")
+}
+
 func (t *task) download(ctx context.Context, temp string, e event) (bool, error) {
-	table, _, _ := strings.Cut(t.access.uri, "?") // the query names a DynamoDB table
-	file, inTable := strings.CutPrefix(e.URI, t.access.uri+"/")
-	if !inTable {
-		file, inTable = strings.CutPrefix(e.URI, table+"/")
+	table, file, err := t.inTable(e.URI)
+	if err != nil {
+		return false, err
 	}
-	if !inTable {
-		return false, errors.New("the file is not in the job's table")
-	}
-	out, err := openWithin(temp, e.To)
+	out, err := openWithin(temp, e.To, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return false, fmt.Errorf("the target is no file in the job's temporary folder: %w", err)
 	}
@@ -54,8 +67,8 @@ func (t *task) download(ctx context.Context, temp string, e event) (bool, error)
 	return found, errors.Join(err, out.Close())
 }
 
-// openWithin opens an existing file for writing, unless its path or a link leads out of a folder.
-func openWithin(dir, path string) (*os.File, error) {
+// openWithin opens an existing file, unless its path or a link leads out of a folder.
+func openWithin(dir, path string, flag int) (*os.File, error) {
 	name, err := filepath.Rel(dir, path)
 	if err != nil {
 		return nil, err
@@ -65,5 +78,5 @@ func openWithin(dir, path string) (*os.File, error) {
 		return nil, err
 	}
 	defer root.Close()
-	return root.OpenFile(name, os.O_WRONLY|os.O_TRUNC|syscall.O_NONBLOCK, 0)
+	return root.OpenFile(name, flag|syscall.O_NONBLOCK, 0)
 }

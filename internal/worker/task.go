@@ -206,6 +206,8 @@ func (t *task) follow(c *child) event {
 			}
 		case "object_version":
 			c.send(t.objectVersion(c, e))
+		case "create_object":
+			c.send(t.createObject(c, e))
 		case "again":
 			t.again()
 		case "result":

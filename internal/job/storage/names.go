@@ -28,6 +28,8 @@ const (
 	S3RequestPayer  = "aws_request_payer"
 	S3Encryption    = "aws_server_side_encryption"
 	S3CustomerKey   = "aws_sse_customer_key_base64"
+	S3KMSKey        = "aws_sse_kms_key_id"
+	S3BucketKey     = "aws_sse_bucket_key_enabled"
 
 	GoogleKey         = "google_service_account_key"
 	GoogleKeyFile     = "google_service_account"

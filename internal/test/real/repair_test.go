@@ -3,12 +3,15 @@
 package real
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
 
@@ -107,6 +110,44 @@ for name in "items", "shop/items":
 			tb.script(withFiles + `assert whole("shop/items") and not whole("items")`)
 		})
 	}
+}
+
+func TestRepairCreatesManifestsInABucket(t *testing.T) {
+	t.Parallel()
+	s3 := programs.LaunchS3(t)
+	tb, db := newFolder(t, s3)
+	tb.script(withFiles + `
+write("items")
+cut(files("items", "_versions", ".manifest")[0], 0)
+store.delete_file(files("items", "_transactions")[-1])`)
+	tb.ends(0, "repaired", "repair", db, "--yes")
+	tb.script(withFiles + `assert (lance.dataset(uri).version, lance.dataset(uri).count_rows()) == (3, 100)`)
+
+	options := map[string]string{}
+	for _, variable := range s3.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		options[strings.ToLower(name)] = value
+	}
+	late := lance.NewObject{Table: tb.address, File: "_versions/18446744073709551612.manifest", Content: []byte("late")}
+	if err := new(lance.Reader).Create(t.Context(), late, options); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("a second writer of version 3: %v", err)
+	}
+	tb.ends(0, "no damage found", "verify", db)
+}
+
+func TestRepairKnowsTheVersionsOfClones(t *testing.T) {
+	t.Parallel()
+	tb, db := newFolder(t, nil)
+	tb.script(withFiles + `
+write("items")
+lance.dataset(uri).shallow_clone(f"{db}/clone.lance", 2)
+lance.write_dataset(pa.table({"id": [7]}), uri, mode="overwrite")
+cut(files("items", "_versions", ".manifest")[1], 0)
+cut(files("items", "_transactions")[1], 0)`)
+	tb.ends(3, "lancemaster repair", "run", db, "--repair")
+	tb.ends(exitDamaged, "give that clone to --from", "verify", db)
+	tb.ends(0, "repaired", "repair", tb.address, "--from", db+"/clone.lance", "--yes")
+	tb.script(withFiles + `assert whole("clone") and lance.dataset(uri, 2).count_rows() == 200`)
 }
 
 func TestRepairOfAnEmptyFolder(t *testing.T) {

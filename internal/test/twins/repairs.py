@@ -13,6 +13,8 @@ from pathlib import Path
 import lancedb
 import numpy as np
 import pyarrow as pa
+from lancedb.embeddings import TextEmbeddingFunction, get_registry
+from lancedb.pydantic import LanceModel, Vector
 
 PATIENCE = 900  # seconds
 DAMAGE_FOUND = 6
@@ -80,6 +82,40 @@ def use(db: Path, name: str, plan: dict) -> None:
     }
 
 
+def keep_embedding_function(db: Path) -> None:
+    """Empty the manifest of each commit that has a schema. The table must still compute the vectors of new rows."""
+
+    @get_registry().register("lengths")
+    class Lengths(TextEmbeddingFunction):
+        def ndims(self) -> int:
+            return 2
+
+        def generate_embeddings(self, texts: list[str]) -> list[list[float]]:
+            return [[len(text), 1.0] for text in texts]
+
+    lengths = get_registry().get("lengths").create()
+
+    class Item(LanceModel):
+        text: str = lengths.SourceField()
+        vector: Vector(2) = lengths.VectorField()  # type: ignore[valid-type]
+        note: str | None = None
+
+    commits = {
+        "add": lambda table: table.add_columns({"size": "length(text)"}),
+        "drop": lambda table: table.drop_columns(["note"]),
+        "overwrite": lambda table: table.add([{"text": "b", "note": "n"}], mode="overwrite"),
+    }
+    for name, commit in commits.items():
+        table = lancedb.connect(db).create_table(name, schema=Item)
+        table.add([{"text": "a", "note": "n"}])
+        before = set(db.glob(f"{name}.lance/_versions/*.manifest"))
+        commit(table)
+        (set(db.glob(f"{name}.lance/_versions/*.manifest")) - before).pop().write_bytes(b"")
+    for name, repaired in ask(0, "repair", db, "--yes").items():
+        assert repaired["report"]["plan"]["automatic"], repaired
+        assert list(lancedb.connect(db).open_table(name).embedding_functions) == ["vector"]
+
+
 def main(db: Path) -> None:
     for case, files in write(db).items():
         for way in ("empty",) if case in ("manifest", "crash") else ("empty", "missing"):
@@ -104,3 +140,4 @@ with tempfile.TemporaryDirectory() as folder:
     os.environ.pop("LANCEMASTER_ADDR", None)
     os.environ["XDG_STATE_HOME"] = folder
     main(Path(folder, "db"))
+    keep_embedding_function(Path(folder, "embedded"))

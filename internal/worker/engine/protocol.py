@@ -4,7 +4,7 @@ Standard input carries a request, later perhaps a line that allows its commit, a
 When it closes, the worker is gone, and this process ends at once. Each line of standard output has an event: "memory"
 (the least that the build needs), "checkpoint" (the table has one for this build), "progress", "figures" (of what is
 committed so far), "ready" (asks to commit), "again" (nothing was committed, the job restarts), "object_version" (asks
-for a download, and gets a line in answer), and at last "result".
+for a download, and gets a line in answer), "create_object" (the same for an upload), and at last "result".
 """
 
 from __future__ import annotations
@@ -153,6 +153,11 @@ class Download(TypedDict, total=False):
     error: str
 
 
+class Upload(TypedDict, total=False):
+    created: bool  # false without an error: the object exists
+    error: str
+
+
 class Supervisor:
     """Hears how a job goes. This one ignores it, and allows every commit."""
 
@@ -166,6 +171,10 @@ class Supervisor:
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         """Download an earlier version of an object, after skipping so many newer ones. pylance cannot."""
         return {"found": False}
+
+    def create_object(self, uri: str, source: str) -> Upload:
+        """Upload a file with a conditional put. pylance cannot."""
+        return {"error": "only a worker has a conditional put"}
 
 
 class Pipes(Supervisor):
@@ -220,3 +229,7 @@ class Pipes(Supervisor):
     def object_version(self, uri: str, skip: int, to: str) -> Download:
         self._tell("object_version", uri=uri, skip=skip, to=to)
         return cast(Download, json.loads(self._lines.get()))
+
+    def create_object(self, uri: str, source: str) -> Upload:
+        self._tell("create_object", uri=uri, source=source)
+        return cast(Upload, json.loads(self._lines.get()))

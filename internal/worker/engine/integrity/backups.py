@@ -15,13 +15,15 @@ from pathlib import Path
 from engine.damage.structure import CorruptError, File, decoding
 from engine.damage.versions import History, manifests_in
 from engine.job import Job
-from engine.lancelib import disk
+from engine.lancelib import disk, transactions
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import LATEST, ManifestFile
 from engine.lancelib.table import Table
 from engine.outcome import Reason, Refusal
+from engine.report import counted
 
 OBJECT_VERSIONS = "an earlier object version"
+OF_COMMITS = (".lance", ".txn", ".arrow", ".bin")  # the endings of data, transaction and deletion files
 TRIES = 4  # versions of one object
 
 
@@ -39,7 +41,7 @@ class Backups:
         self._versioned = not disk.local(job.table.uri)
         self.copy: Store | None = None
         self.vouched: set[File] = set()  # manifests that need no other proof of being this table's
-        self.doubts: dict[File, str] = {}  # of manifests that may not be the table's newest
+        self.doubts: dict[File, str] = {}  # of a manifest that would be the newest, and may not have been
         if copy:
             table = Table(copy, job.table.options)
             if not table.bounded(lambda: table.files.under("_versions")):
@@ -66,9 +68,13 @@ class Backups:
             if not is_part_of(own, self.copy, history.prefix):
                 return {}
             self.vouched.update(found.values())
-            return found
-        known = [number for number, file in found.items() if has_transaction(own, self.copy, history.prefix, file)]
-        return {number: file for number, file in found.items() if number <= max(known, default=0)}
+        else:
+            known = [number for number, file in found.items() if has_transaction(own, self.copy, history.prefix, file)]
+            found = {number: file for number, file in found.items() if number <= max(known, default=0)}
+        newest = max(found, default=0)
+        if newest > history.hint and (doubt := doubt_of_end(own, self.copy, history.prefix, found[newest], newest)):
+            self.doubts[found[newest]] = f"the table goes on from version {newest} of the copy, but {doubt}"
+        return found
 
     def of(self, file: File) -> Iterator[Backup]:
         """Yield the candidates. None of them is checked."""
@@ -93,10 +99,20 @@ class Backups:
             yield Backup(OBJECT_VERSIONS, open_store(self._downloads, None), target.name)
 
 
+def doubt_of_end(table: Store, copy: Store, prefix: str, manifest: File, number: int) -> str:
+    """Say why the table may have had later versions than the last one that a copy gives."""
+    if not has_transaction(table, copy, prefix, manifest):
+        return "nothing shows whether it had later ones"
+    names = filter(None, map(transactions.parse_name, table.under(f"{prefix}_transactions")))
+    if later := sum(read >= number for read, _ in names):
+        return f"it has {counted(later, 'later transaction')}, whose changes are lost if they were committed"
+    return ""
+
+
 def is_part_of(table: Store, copy: Store, prefix: str) -> bool:
-    """Say whether the copy has each data and transaction file of the table. Their names are random."""
-    folders = (f"{prefix}data", f"{prefix}_transactions")
-    own = {path for folder in folders for path in table.under(folder) if path.endswith((".lance", ".txn"))}
+    """Say whether the copy has each file that the table's commits have written. Their names are random."""
+    folders = (f"{prefix}data", f"{prefix}_transactions", f"{prefix}_deletions")
+    own = {path for folder in folders for path in table.under(folder) if path.endswith(OF_COMMITS)}
     return bool(own) and own <= {path for folder in folders for path in copy.under(folder)}
 
 

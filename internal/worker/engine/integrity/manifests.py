@@ -21,7 +21,7 @@ from engine.integrity.orphans import Orphan, Orphans
 from engine.integrity.relatives import Relatives
 from engine.integrity.replay import Replay, Witness, has_columns_of, own_files
 from engine.job import Job
-from engine.lancelib import manifest, protobuf, staging, transactions
+from engine.lancelib import manifest, staging, transactions
 from engine.lancelib.history import LOOK_BACK, OURS
 from engine.lancelib.manifest import HINT, ManifestFile
 from engine.lancelib.transactions import Operation
@@ -166,20 +166,15 @@ class Manifests:
     def _replay(
         self, number: int, previous: Version | None, orphan: Orphan, later: Witness | None, remains: bytes
     ) -> bool:
-        """Commit a transaction again. After a lost commit, only an append still means the same."""
-        kind, operation = transactions.operation_of(orphan.content)
-        newest = number > self.last_whole
-        if not kind or self._is_in_dynamodb():
-            return False
+        """Commit a transaction again, and say whether that was possible."""
         with contextlib.suppress(CorruptError), decoding():
-            if not self._rows_known and not (
-                kind == Operation.APPEND and previous and newest and has_columns_of(previous, operation)
-            ):
+            if not self._may_replay(number, previous, orphan):
                 return False
-            written = application(previous) or previous if previous else None
-            model = written.manifest if written else later.manifest if later else None
+            model = (application(previous) or previous).manifest if previous else later.manifest if later else None
             replay = Replay(self.history, previous, orphan.content, model.writer if model else "", later)
             replay.complete(remains)
+            if replay.doubts and not previous and number < self.last_whole:
+                return False  # nothing is older, so it goes as in a cleanup
             committed = max(orphan.modified, previous.manifest.committed if previous else 0)
             made = staging.relabelled(replay.manifest, number, orphan.name, committed)
             if model:
@@ -188,25 +183,35 @@ class Manifests:
                 made = made.without_flags(flags.needless(self.job, previous.manifest.flags))
                 if flags.lockout(self.job, made.flags - previous.manifest.flags):
                     return False
-            elif replay.doubts and not newest:
-                return False  # nothing is older, so it goes as in a cleanup
-            doubts = list(replay.doubts)
-            if not self._rows_known:
-                doubts.append("it appends rows that a lost commit may have deleted, which are then there twice")
-            restored = dict(protobuf.fields(operation)).get(1, 0) if kind == Operation.RESTORE else number - 1
-            exact = not doubts and self.is_exact(restored)
-            if not self.is_exact(restored) and kind == Operation.RESTORE:
-                doubts.append(f"it restores version {restored}, which may not be as it was")
-            if newest and not self.store.contains(self.history.manifests[number].path):
-                doubts.append("somebody may have removed that version on purpose")
-            doubt = f"version {number} may not be as it was: {'; '.join(doubts)}" if doubts else ""
-            self.adopt(Rewritten(made, "its transaction", doubt))
-            if not exact:
+            self.adopt(Rewritten(made, "its transaction", self._doubt(number, replay)))
+            if replay.doubts or not self._rows_known or not self.is_exact(replay.base):
                 self.related.inexact.add((self.history.branch, number))
-            if newest:
+            if number > self.last_whole:
                 self.emptied |= replay.emptied
             return True
         return False
+
+    def _may_replay(self, number: int, previous: Version | None, orphan: Orphan) -> bool:
+        """After a lost commit, only an append still means the same."""
+        kind, operation = transactions.operation_of(orphan.content)
+        if not kind or self._is_in_dynamodb():
+            return False
+        if self._rows_known:
+            return True
+        if kind != Operation.APPEND or not previous or number < self.last_whole:
+            return False
+        return has_columns_of(previous, operation)
+
+    def _doubt(self, number: int, replay: Replay) -> str:
+        """Say what a person has to accept. A doubt about the version before has a step of its own."""
+        doubts = list(replay.doubts)
+        if not self._rows_known:
+            doubts.append("it appends rows that a lost commit may have deleted, which are then there twice")
+        if replay.base != number - 1 and not self.is_exact(replay.base):
+            doubts.append(f"it restores version {replay.base}, which is in doubt itself")
+        if number > self.last_whole and not self.store.contains(self.history.manifests[number].path):
+            doubts.append("somebody may have removed that version on purpose")
+        return f"version {number} may not be as it was: {'; '.join(doubts)}" if doubts else ""
 
     def adopt(self, new: Rewritten) -> Rewritten:
         transaction = new.transaction
@@ -243,7 +248,7 @@ class Manifests:
             if damage and damage.problem != "missing" and (damage.decoded or inspect(self.store, file)):
                 self.store.write(path, new.manifest.content)
             else:
-                self.store.create(path, new.manifest.content)
+                self.store.create(path, new.manifest.content, self.job.supervisor.create_object)
         except FileExistsError:
             raise Failure(Outcome.CONFLICT, f"somebody has written {path} meanwhile", retry=True) from None
 

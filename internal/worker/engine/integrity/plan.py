@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from engine.damage.structure import File, inspect, unchecked
 from engine.damage.versions import History, Version
-from engine.integrity import crash, rebuild, replacements
+from engine.integrity import crash, rebuild, replacements, steps
 from engine.integrity.manifests import Manifests
 from engine.integrity.orphans import SLACK
-from engine.integrity.relatives import CLONE
-from engine.integrity.rows import Rows, Way
+from engine.integrity.rows import TAKE_BACK, Rows, Way
+from engine.integrity.steps import Step, versions
 from engine.integrity.survey import Survey, of
 from engine.lancelib.descriptions import is_filter
 from engine.lancelib.files import DATA, LocalStore
@@ -24,15 +24,6 @@ from engine.safety.readers import foreign_indexes
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
 KEEPS_REMOVED_ROWS = 3  # the Lance whose optimize leaves a removed fragment in a text index, so that searches fail
-
-
-@dataclass(frozen=True)
-class Step:
-    action: str
-    text: str
-    risk: bool = False  # it loses something, so it is a part of what a person accepts
-    automatic: bool = True
-    goal: str = ""  # what is accepted, if the text changes while the step is carried out
 
 
 class Plan:
@@ -54,6 +45,7 @@ class Plan:
         self.crashed: list[str] = []
         self.abandoned: list[str] = []
         self.tags: dict[str, int] = {}
+        self.foreign: list[str] = []  # folders of indexes that Lance does not know, whose files are set aside
         self.moves_folder = False
         self.filled: list[Manifests] = []  # with placeholders to write, or numbers to vacate
         self._past = survey.past
@@ -105,7 +97,7 @@ class Plan:
                 raise unchecked(self.survey.roots.name(file), damage.detail)
 
     def _restores(self) -> list[Step]:
-        steps = []
+        found = []
         by_origin = defaultdict(list)
         for file, replacement in self.replacements.items():
             by_origin[replacement.origin, "" if self._is_taken_back(file) else replacement.doubt].append(file.path)
@@ -114,12 +106,12 @@ class Plan:
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
             text += f"; {doubt}" if doubt else ""
-            steps.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
+            found.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
         copy = self.survey.backups.copy
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
             why = "they are missing or damaged there too, or of another history of the table"
             self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")
-        return steps
+        return found
 
     def _is_taken_back(self, file: File) -> bool:
         """Say whether a rollback undoes all of a replayed manifest, so that no doubt about it matters."""
@@ -167,27 +159,9 @@ class Plan:
             text = f"set aside {versions(others)}{of(history)}; such a version then repeats the one before it, if any"
             self.steps.append(Step("set_aside", text))
         if newest:
+            self._set_foreign_indexes_aside(history)
             self._give_up_commits(new, newest)
-        for number in new.vacated:
-            self._vacate(new, number)
-
-    def _vacate(self, new: Manifests, number: int) -> None:
-        history, related = new.history, self.survey.relatives
-        text = (
-            f"leave version {number}{of(history)} without a manifest: {some(related.referrers(history, number))} "
-            "refers to it, and nothing proves what it was"
-        )
-        rewritten = new.rewritten.get(number)
-        replayed = rewritten is not None and not rewritten.transaction
-        if rewritten and replayed and number > new.last_whole:
-            text += f"; a new version gets its rows, so applications must open the table again; {rewritten.doubt}"
-        forks = related.forks_at(history, number)
-        if forks:
-            text += f"; a cleanup may then delete files that only {some(forks)} still needs, so copy its rows first"
-        if CLONE in forks:
-            text += ", or give that clone to --from, whose first manifest restores the version"
-        loses = replayed or bool(forks)  # a tag has its own step
-        self.steps.append(Step("set_aside", text.rstrip("; "), risk=loses, automatic=not loses))
+        self.steps += [steps.vacating(new, number) for number in new.vacated]
 
     def _set_tags_aside(self, head: Version) -> None:
         history = head.history
@@ -201,6 +175,16 @@ class Plan:
             self.aside.append(file.path)
             crashed = cause is not None and crash.explains(self.survey, history, [cause])
             self.steps.append(Step("set_aside", text, automatic=crashed))
+
+    def _set_foreign_indexes_aside(self, history: History) -> None:
+        """A Tantivy index finds rows by their positions. Once those change, it would silently return other rows."""
+        for name in foreign_indexes(history.table):
+            folder = history.prefix + name
+            if folder in self.foreign:
+                continue
+            self.foreign.append(folder)
+            self.aside += sorted(self.survey.roots.own.under(folder))
+            self.steps.append(steps.without_foreign_index(folder))
 
     def _give_up_branch(self, history: History, damaged: list[File]) -> None:
         """Remove a table or a branch of which no row has reached the disk."""
@@ -276,11 +260,8 @@ class Plan:
             return None
         harmless = not (way.loss.readable_rows_lost or way.settled_rows)
         automatic = not way.needs_consent and (not way.strategy or (harmless and rows.crashed))
-        if way.strategy and (outside := foreign_indexes(head.history.table)):
-            self.survey.notes.append(
-                f"the repair moves rows, so build {some(outside)} again, which Lance does not know"
-            )
-            automatic = False
+        if way.strategy or way.needs_consent:
+            self._set_foreign_indexes_aside(head.history)
         self.dropped += [file.path for file in rows.lost_files]
         self.crashed += [file.path for file in rows.lost_files if rows.crashed]
         self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
@@ -336,7 +317,7 @@ class Plan:
             "id": self.id,
             "automatic": self.automatic,
             "loss": self.loss.report(),
-            "strategy": next((way.strategy for _, way in self.ways if way.strategy), ""),
+            "strategy": next((way.strategy for _, way in self.ways if way.strategy not in ("", TAKE_BACK)), ""),
             "steps": [{"action": step.action, "text": step.text} for step in self.steps[:MOST]],
             "alternatives": [
                 {"strategy": way.strategy, "text": way.steps[-1][1], "loss": way.loss.report()}
@@ -347,8 +328,3 @@ class Plan:
             "obstacle": "; ".join(self.obstacles[:2]),
         }
         return {key: value for key, value in found.items() if value or key == "automatic"}
-
-
-def versions(numbers: list[int]) -> str:
-    listed = some([str(number) for number in sorted(numbers)], 8)
-    return f"the manifest of version {listed}" if len(numbers) == 1 else f"the manifests of versions {listed}"

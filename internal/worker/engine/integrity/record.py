@@ -25,6 +25,7 @@ class Record:
     accepted     the losses that it may cause
     set_aside    for each file that was removed or replaced, its name in this folder
     restored     files that were written under the names of damaged ones
+    foreign      folders of indexes that Lance does not know, whose files are among those set aside
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
     closed       the branch, the version after the placeholders of its newest manifests, and the whole one before
 

@@ -165,6 +165,15 @@ def columns_of(version: Version, fragment: FragmentMetadata) -> tuple[object, ..
     return version.ds.lance_schema, version.data_files(fragment)
 
 
+def selected(version: Version, fragment: FragmentMetadata, predicate: str) -> list[int]:
+    """Return the offsets of the rows that match, or raise CorruptError."""
+    with decoding():
+        batches = reading.Reader(version).batches(
+            [fragment], columns=[], with_row_address=True, filter=predicate, use_scalar_index=False
+        )
+        return [row & reading.ROW_IN_FRAGMENT for batch in batches for row in batch["_rowaddr"].to_pylist()]
+
+
 def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, mended: set[File]) -> Deleted | None:
     predicates: list[str] = []
     version, then = head, fragment
@@ -187,11 +196,7 @@ def repeated_deletes(survey: Survey, head: Version, fragment: FragmentMetadata, 
     if re.search(VOLATILE, predicate) or not survey.is_sound(version, [then], mended):
         return None
     try:
-        with decoding():
-            selected = reading.Reader(version).batches(
-                [then], columns=[], with_row_address=True, filter=predicate, use_scalar_index=False
-            )
-            offsets = [row & reading.ROW_IN_FRAGMENT for batch in selected for row in batch["_rowaddr"].to_pylist()]
+        offsets = selected(version, then, predicate)
     except CorruptError:
         return None
     as_many = then.num_deletions + len(offsets) == fragment.num_deletions

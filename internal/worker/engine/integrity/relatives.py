@@ -58,11 +58,12 @@ class Relatives:
         parent = self._histories.get(branch)
         if number != first or not parent or (branch, number) in self.inexact:
             return None
-        version = parent.at(number)
-        if not version or staging.is_placeholder(version.manifest):
+        staged = parent.staged.get(number)
+        source = staged.manifest if staged else whole_manifest(parent.roots.own, parent.prefix, number)
+        if not source or staging.is_placeholder(source):
             return None
         with contextlib.suppress(CorruptError), decoding():
-            return forks.forked(version.manifest, parent.table.uri, branch, history.branch)
+            return forks.forked(source, parent.table.uri, branch, history.branch)
         return None
 
     def from_source(self, history: History, number: int, transaction: bytes) -> tuple[ManifestFile, str] | None:

@@ -178,7 +178,7 @@ def mend_rows(job: Job, plan: Plan, record: Record, head: Version, way: Way) -> 
         job,
         tested.Planned(head, way.operation(), rows, indexed, sorted(whole), readable=not plan.obstacles),
         record.commit(head.history.branch, head.number),
-        exempt=[commit.Guard.FOREIGN_INDEXES],  # the plan has named them, and a person has confirmed it
+        exempt=[commit.Guard.FOREIGN_INDEXES],  # the plan has set them aside, unless the rows keep their places
         rebuild=lambda name: record.add(wrong=[s.id for s in indexed.segments if s.name == name]),
     )()
     job.count(rows_lost=way.loss.rows_lost, rows_returned=way.loss.rows_returned)
@@ -202,7 +202,7 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
         file.path for file in placeholders
     ]
     record.keep(restored + plan.aside + [file.path for file in vacated])
-    record.add(restored=restored, tags=map(list, plan.tags.items()), emptied=survey.emptied)
+    record.add(restored=restored, tags=map(list, plan.tags.items()), emptied=survey.emptied, foreign=plan.foreign)
     for path in plan.leftovers:  # any cleanup would delete them
         own.duplicate(path, record.kept_as(path, ".leftover"))
     manifests = {
@@ -214,6 +214,8 @@ def mend_files(job: Job, plan: Plan, record: Record) -> None:
     for path in plan.aside:
         if own.contains(path):
             own.remove(path)
+    for folder in plan.foreign:  # LanceDB takes an empty one for an index
+        own.discard(folder)
     writes = {file: replacement.put for file, replacement in plan.replacements.items()} | placeholders
     for file in [file for file in writes if file.kind != "manifest"]:
         writes.pop(file)()

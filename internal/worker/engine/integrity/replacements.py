@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from engine.damage import refs
 from engine.damage.reading import check_file
 from engine.damage.structure import File, inspect
 from engine.integrity.backups import Backup
+from engine.integrity.relatives import whole_manifest
 from engine.integrity.survey import Survey
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, format_of
@@ -35,8 +36,15 @@ def find(survey: Survey) -> dict[File, Replacement]:
             replacement = of_manifest(survey, file)
         elif file.kind == "index" and file.path.split("/")[-2] == "_indices":
             replacement = of_segment(survey, file)
+        elif file.kind == "tag":
+            replacement = of_tag(survey, file)
+        elif file.kind == "branch":
+            replacement = of_branch(survey, file)
+        elif file.kind == "transaction":
+            replacement = from_manifest(survey, file) or from_backup(survey, file)
         else:
-            replacement = from_backup(survey, file) or from_table(survey, file)
+            replacement = from_backup(survey, file)
+        replacement = replacement or without_padding(survey.roots.own, file)
         if replacement:
             found[file] = replacement
     return found
@@ -73,19 +81,15 @@ def take(backup: Backup, table: Store, path: str) -> None:
 
 def from_backup(survey: Survey, file: File) -> Replacement | None:
     backup = next((backup for backup in survey.backups.of(file) if fits(survey, backup, file)), None)
-    if not backup:
-        return None
-    doubt = "the tag may have been moved since" if file.kind == "tag" else ""
+    return taking(survey, backup, file) if backup else None
+
+
+def taking(survey: Survey, backup: Backup, file: File, doubt: str = "") -> Replacement:
     return Replacement(backup.origin, [file.path], lambda: take(backup, survey.roots.own, file.path), doubt)
 
 
 def fits(survey: Survey, backup: Backup, file: File) -> bool:
-    """Check a backup. Lance gives each file a random name and never changes it, but for tags and branches."""
-    if file.kind in ("tag", "branch"):
-        ref = refs.parse(file.root, file.path, backup.store.content(backup.path))
-        if not ref or ref.damage or not survey.uses[file].history.manifests:
-            return False
-        return file.kind == "branch" or survey.has_version(*ref.target)
+    """Check the backup of a file that has a random name, and that Lance never changes."""
     other = replace(file, root=backup.store.uri, path=backup.path)
     if inspect(backup.store, other) or check_file(survey.roots, other):
         return False
@@ -101,15 +105,66 @@ def alike(one: Backup, other: Store, path: str, step: int = 16 << 20) -> bool:
     )
 
 
-def from_table(survey: Survey, file: File) -> Replacement | None:
-    use, content = survey.uses[file], None
-    if file.kind == "transaction" and (version := use.history.at(use.version)):
-        content = version.manifest.inline_transaction()
-    elif file.kind == "branch":
-        content = refs.of_branch(use.history, survey.refs)
+def from_manifest(survey: Survey, transaction: File) -> Replacement | None:
+    use = survey.uses[transaction]
+    version = use.history.at(use.version)
+    return writing(survey, transaction, version.manifest.inline_transaction() if version else None)
+
+
+def writing(survey: Survey, file: File, content: bytes | None) -> Replacement | None:
     if not content:
-        return without_padding(survey.roots.own, file)
+        return None
     return Replacement("the table's manifests", [file.path], lambda: survey.roots.own.write(file.path, content))
+
+
+def earlier_refs(survey: Survey, file: File) -> Iterator[tuple[Backup, refs.Ref]]:
+    """Yield the whole backups of a tag or a branch. It may have been moved, or deleted and created again, since."""
+    for backup in survey.backups.of(file) if survey.uses[file].history.manifests else []:
+        ref = refs.parse(file.root, file.path, backup.store.content(backup.path))
+        if ref and not ref.damage:
+            yield backup, ref
+
+
+def of_tag(survey: Survey, file: File) -> Replacement | None:
+    """Nothing in a table confirms a tag, so a person has to accept the version that it gets."""
+    for backup, ref in earlier_refs(survey, file):
+        if not survey.has_version(*ref.target) or shares_version(survey, backup, *ref.target) is False:
+            continue
+        doubt = f"the tag {ref.name} then names {version_name(*ref.target)}, and may have been moved since that backup"
+        return taking(survey, backup, file, doubt)
+    return None
+
+
+def of_branch(survey: Survey, file: File) -> Replacement | None:
+    """Prefer a backup that has the same branch, then the branch's first manifest, then a backup that may be older."""
+    history = survey.uses[file].history
+    found = list(earlier_refs(survey, file))
+    for backup, _ in found:
+        if shares_version(survey, backup, history.branch, min(history.manifests)):
+            return taking(survey, backup, file)
+    if own := writing(survey, file, refs.of_branch(history, survey.refs)):
+        return own
+    for backup, ref in found:
+        if ref.parent[1] <= min(history.manifests):
+            doubt = (
+                f"the branch {ref.name} then forks at {version_name(*ref.parent)}, which nothing confirms; if it was "
+                "created again since that backup, a cleanup may delete its files"
+            )
+            return taking(survey, backup, file, doubt)
+    return None
+
+
+def shares_version(survey: Survey, backup: Backup, branch: str, number: int) -> bool | None:
+    """Say whether the same commit made a version in the table and in its copy, or None if one of them lacks it."""
+    prefix = f"tree/{branch}/" if branch else ""
+    ours, theirs = (whole_manifest(store, prefix, number) for store in (survey.roots.own, backup.store))
+    if not ours or not theirs or not ours.transaction_file:
+        return None
+    return ours.transaction_file == theirs.transaction_file
+
+
+def version_name(branch: str, number: int) -> str:
+    return f"version {number} of the branch {branch}" if branch else f"version {number}"
 
 
 def without_padding(table: Store, file: File) -> Replacement | None:

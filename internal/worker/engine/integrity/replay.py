@@ -53,9 +53,11 @@ class Replay:
         self._witnesses = [later] if later else []
         self.doubts: list[str] = []  # what may differ from the lost manifest
         self.emptied: set[str] = set()  # indexes that no longer cover the rows which they had
+        self.base = previous.number if previous else 0  # the version whose content it builds on
         restored = None
         if self._kind == Operation.RESTORE:
-            restored = history.at(dict(protobuf.fields(self._operation)).get(1, 0))
+            self.base = dict(protobuf.fields(self._operation)).get(1, 0)
+            restored = history.at(self.base)
         major = int(writer.partition(".")[0] or 0)
         settings = self._witness(keeps_schema_metadata)
         self.manifest = recommitted(
@@ -77,8 +79,8 @@ class Replay:
             self._witnesses.insert(0, Witness(own, []))
         if self._kind not in TESTED:
             self.doubts.append("its operation may have changed more than its transaction tells")
-        elif self._kind == Operation.REWRITE:
-            self._complete_indexes()
+        elif self._kind == Operation.REWRITE and self._previous:
+            self._complete_indexes(self._previous)
         elif self._kind in (Operation.OVERWRITE, Operation.MERGE, Operation.PROJECT):
             self._complete_schema()
 
@@ -123,7 +125,7 @@ class Replay:
                     return dict(store.reader(path).metadata().schema.metadata or {})
         return None
 
-    def _complete_indexes(self) -> None:
+    def _complete_indexes(self, previous: Version) -> None:
         """A compaction that leaves an index behind may have deferred its remap."""
         if witness := self._witness(keeps_reuse_index):
             others = [entry for entry in self.manifest.index_entries() if not is_reuse_index(entry)]
@@ -131,9 +133,9 @@ class Replay:
                 [*others, *filter(is_reuse_index, witness.index_entries())]
             )
             return
-        removed = set(self._previous.fragments if self._previous else ()) - self.manifest.fragment_ids()
-        added = self.manifest.fragment_ids() - set(self._previous.fragments if self._previous else ())
-        had = {s.name for s in self._previous.segments if s.fragments & removed} if self._previous else set()
+        removed = previous.fragments.keys() - self.manifest.fragment_ids()
+        added = self.manifest.fragment_ids() - previous.fragments.keys()
+        had = {s.name for s in previous.segments if s.fragments & removed}
         self.emptied = had - {s.name for s in self.manifest.segments() if s.fragments & added} - {reuse.NAME}
         if self.emptied:
             self.doubts.append(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from lance import LanceOperation
@@ -11,11 +11,12 @@ from lance.fragment import FragmentMetadata
 
 from engine.damage.structure import File
 from engine.damage.versions import Version
-from engine.integrity import crash, recovery
+from engine.integrity import crash, recovery, takeback
 from engine.integrity.lineage import shared_rows
 from engine.integrity.recovery import Recovery
 from engine.integrity.survey import Survey, of
 from engine.integrity.swap import Swap, towards
+from engine.integrity.takeback import Write
 from engine.lancelib import transactions
 from engine.lancelib.history import SAME_ROWS
 from engine.lancelib.staging import is_placeholder
@@ -23,6 +24,7 @@ from engine.report import Loss, counted, some
 from engine.safety import compatibility
 
 ROLLBACK, DROP = "rollback", "drop-fragments"
+TAKE_BACK = "take-back"  # has no name for users: it is chosen where it loses least, unless they ask for another
 TRIES = 64  # older versions, each without the damage that is known so far
 SETTLED_WEIGHT = 100  # rows of the last writes before a crash that one older row is worth
 
@@ -83,7 +85,41 @@ class Rows:
                 harm = min(way.loss.readable_rows_lost, max(lost, 0)) * (SETTLED_WEIGHT if far_back else 1)
             return harm if after_crash else 0, lost, way.settled_rows
 
-        return sorted(found, key=cost)
+        found.sort(key=cost)
+        # A rollback that gives up only damaged commits does the same, and leaves the rows in their indexes.
+        if found[0].strategy == ROLLBACK and not found[0].needs_consent:
+            return found
+        writes = self._writes() if not self.survey.options.get("strategy") else []
+        return [self._take_back(base, writes), *found] if writes else found
+
+    def _writes(self) -> list[Write]:
+        """Find the updates whose lost files cost fewer rows if they are taken back."""
+        writes: list[Write] = []
+        covered: set[int] = set()
+        for fragment in self.lost:
+            file = self.damage[fragment.id][0]
+            if fragment.id in covered or file.kind != "data":
+                continue
+            write = takeback.find(self.survey, self.head, fragment, file, self.mended)
+            if not write or fragment.id not in write.removed or write.removed & (covered | self.recoveries.keys()):
+                continue
+            loss = write.loss(self.head, set())
+            if loss.rows_lost - loss.rows_returned < sum(f.num_rows for f in self.lost if f.id in write.removed):
+                writes.append(write)
+                covered |= write.removed
+        return writes
+
+    def _take_back(self, base: Version | None, writes: list[Write]) -> Way:
+        way = self._drop(base, writes)
+        way.strategy = TAKE_BACK
+        way.needs_consent = True
+        unreadable = {f.id for f in self.lost if not self._readable(f)}
+        for write in writes:
+            loss = write.loss(self.head, unreadable)
+            way.steps.append((ROLLBACK, write.text(self.head, loss)))
+            way.loss += loss
+            way.removed += sorted(write.removed)
+        return way
 
     def _has_gap(self, base: Version) -> bool:
         later = self.head.history.since(base.number, self.head.number)
@@ -152,8 +188,10 @@ class Rows:
         # If the manifest that brought the file is gone, this is a later commit.
         return any(f.files[0].path == fragment.files[0].path for f in getattr(tx.operation, "fragments", []))
 
-    def _drop(self, base: Version | None) -> Way:
-        way = Way(DROP if self.lost else "", self._without, [])
+    def _drop(self, base: Version | None, writes: Sequence[Write] = ()) -> Way:
+        """Drop the lost fragments, but for those of some writes, which are taken back."""
+        lost = [f for f in self.lost if not any(f.id in write.removed for write in writes)]
+        way = Way(DROP if lost else "", lambda: self._without(lost, writes), [])
         if self.recoveries:
             sources = sorted({found.source.number for ways in self.recoveries.values() for found in ways})
             what = f"{fragments(list(self.recoveries))}{of(self.head.history)}"
@@ -165,7 +203,7 @@ class Rows:
                 text += f"; that is not proven: {doubt}"
                 way.needs_consent = True
             way.steps.append(("recover_rows", text))
-        for fragment in self.lost:
+        for fragment in lost:
             only = self._only_rows(fragment)
             rows = fragment.num_rows if only is None else len(only)
             way.loss += Loss(rows, rows if self._readable(fragment) else 0)
@@ -173,20 +211,23 @@ class Rows:
                 way.removed.append(fragment.id)
             if not self._is_append(fragment) or (base and fragment.id in base.fragments):
                 way.settled_rows += rows
-        if self.lost:
-            partly = any(self._only_rows(f) is not None for f in self.lost)
-            what = f"{'the damaged rows of ' if partly else ''}{fragments([f.id for f in self.lost])}"
+        if lost:
+            partly = any(self._only_rows(f) is not None for f in lost)
+            what = f"{'the damaged rows of ' if partly else ''}{fragments([f.id for f in lost])}"
             way.steps.append(("drop_fragments", f"drop {what}{of(self.head.history)}, which {way.loss}"))
         return way
 
-    def _without(self) -> LanceOperation.BaseOperation:
+    def _without(self, lost: list[FragmentMetadata], writes: Sequence[Write]) -> LanceOperation.BaseOperation:
         swap = Swap()
         for number, ways in self.recoveries.items():
             fragment = self.head.fragments[number]
             for found in ways:
                 fragment = found.apply(fragment)
             swap.changed.append(fragment)
-        for fragment in self.lost:
+        for write in writes:
+            swap.removed += sorted(write.removed)
+            swap.written += write.copy(self.head)
+        for fragment in lost:
             only, opened = self._only_rows(fragment), self.head.ds.get_fragment(fragment.id)
             if only and opened and (rest := opened.delete_rows(sorted(only))):
                 swap.changed.append(rest)

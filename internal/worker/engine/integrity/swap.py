@@ -20,13 +20,14 @@ class Swap:
     removed: list[int] = field(default_factory=list)
     changed: list[FragmentMetadata] = field(default_factory=list)
     added: list[tuple[Version, FragmentMetadata]] = field(default_factory=list)
+    written: list[FragmentMetadata] = field(default_factory=list)  # new ones, which Lance numbers
 
     def operation(self, head: Version) -> LanceOperation.BaseOperation:
         first = head.manifest.fields.get(manifest.LAST_FRAGMENT, 0) + HEADROOM
         added = [renumbered(version, fragment, first + i) for i, (version, fragment) in enumerate(self.added)]
         if head.segments:  # an index may still have the stable ids of these rows, and would find each twice
             added = [replace(fragment, row_id_meta=None) for fragment in added]
-        return LanceOperation.Update(self.removed, self.changed, added)
+        return LanceOperation.Update(self.removed, self.changed, added + self.written)
 
 
 def towards(target: Version, start: Version, indexed_alike: bool) -> Swap:

@@ -22,7 +22,7 @@ from engine.lancelib.files import LocalStore, sync
 from engine.lancelib.history import OURS, SAME_ROWS
 from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
-from engine.report import Undone
+from engine.report import Undone, some
 from engine.safety import store
 
 
@@ -42,26 +42,43 @@ def take_back(job: Job, repair: str) -> str:
             if not record.get("closed"):
                 check_predecessor(History(roots), record)
             store.check(job)
-            own = {}
-            for branch, first, base in record.get("closed"):
-                own[branch] = versions_to_void(History(roots, branch), first, base, record)
-            entries = [entry for entry in reversed(record.get("commits")) if not own.get(entry["branch"])]
-            for entry in entries:  # any refusal comes before the first change
-                prepare(job, roots, entry, record)
-            for entry in entries:
-                if send := prepare(job, roots, entry, record):
-                    send()
-            voided = [path for paths in own.values() for path in paths]
-            record.add(undoing=[job.request["job_uuid"]], voided=voided)  # from here on the table may not open
+            take_back_commits(job, roots, record)
         with commit.replacing_files(job):
             put_back(record)
         record.add(undone=[job.request["job_uuid"]])
     done = "the table has its damage again, unless those files were restored since"
     if len(record.get("voided")) > len(record.get("closed")):
         done += "; what was indexed or compacted since is taken back, too"
+    if outdated := record.get("outdated"):
+        done += f"; {some(outdated)} stays aside, since the rows are in another order now"
     if record.get("dropped"):
         return f"{done}; if the application has written lost rows again, they are now in it twice"
     return done
+
+
+def take_back_commits(job: Job, roots: Roots, record: Record) -> None:
+    own = {}
+    for branch, first, base in record.get("closed"):
+        own[branch] = versions_to_void(History(roots, branch), first, base, record)
+    entries = [entry for entry in reversed(record.get("commits")) if not own.get(entry["branch"])]
+    for entry in entries:  # any refusal comes before the first change
+        prepare(job, roots, entry, record)
+    for entry in entries:
+        if send := prepare(job, roots, entry, record):
+            send()
+    voided = [path for paths in own.values() for path in paths]
+    if not all(has_rows_in_place(roots, entry) for entry in entries):
+        record.add(outdated=record.get("foreign"))
+    record.add(undoing=[job.request["job_uuid"]], voided=voided)  # from here on the table may not open
+
+
+def has_rows_in_place(roots: Roots, entry: dict[str, Any]) -> bool:
+    """Say whether the rows have the positions again that they had before a commit."""
+    history = History(roots, entry["branch"])
+    before = history.at(entry["after"])
+    if not before:
+        return False
+    return list(history.newest().fragments.values())[: len(before.fragments)] == list(before.fragments.values())
 
 
 def move_back(job: Job, table: LocalStore, repair: str) -> str:
@@ -228,7 +245,8 @@ def reverse(
         raise refused("the columns of the table have changed since")
     change = swap.towards(before, after, indexed_alike=indexed_alike(before, head, record))
     renamed = any(fragment.deletion_file or fragment.row_id_meta for _, fragment in change.added)
-    if (renamed or (change.added and head.segments)) and only_own_commits(after, head, record):
+    indexed = head.segments or record.get("foreign")
+    if (renamed or (change.added and indexed)) and only_own_commits(after, head, record):
         # Rows keep their ids and their places in the indexes, and files the names that a backup has.
         return LanceOperation.Restore(before.number)
     for changed in (*change.removed, *(fragment.id for fragment in change.changed)):
@@ -256,6 +274,7 @@ def indexed_alike(before: Version, head: Version, record: Record) -> bool:
 def put_back(record: Record) -> None:
     """Put the damaged files in their places again. What the repair had restored there is kept."""
     table, kept = record.table, [entry["file"] for entry in record.get("set_aside")]
+    kept = [path for path in kept if not path.startswith(tuple(f"{folder}/" for folder in record.get("outdated")))]
     restored = record.get("restored")
     for path in [*record.get("voided"), *restored]:
         if table.contains(path) and not table.contains(record.kept_as(path, ".restored")):

@@ -15,7 +15,7 @@ import stat
 import struct
 import tempfile
 import uuid
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
@@ -44,6 +44,7 @@ STATX = struct.Struct("=I76xqI164x")  # the mask and the birth time
 
 T = TypeVar("T")
 R = TypeVar("R")
+ConditionalPut = Callable[[str, str], Mapping[str, object]]  # Supervisor.create_object
 
 
 @dataclass(frozen=True)
@@ -181,11 +182,16 @@ class Store:
             file.flush()
             self.put(path, Path(file.name))
 
-    def create(self, path: str, content: bytes) -> None:
-        """Write a new file, or raise FileExistsError. pylance has no conditional put, so this takes two requests."""
-        if self.contains(path):
+    def create(self, path: str, content: bytes, upload: ConditionalPut) -> None:
+        """Write a new file, or raise FileExistsError. The worker sends the conditional put, which pylance lacks."""
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(content)
+            file.flush()
+            answer = upload(f"{self.uri}/{path}", file.name)
+        if error := answer.get("error"):
+            raise Failure(Outcome.UNREACHABLE, f"{path} could not be written: {error}", retry=True)
+        if not answer.get("created"):
             raise FileExistsError(path)
-        self.write(path, content)
 
     def duplicate(self, path: str, to: str) -> None:
         with self.fetched(path) as file:
@@ -307,13 +313,14 @@ class LocalStore(Store):
         with self._replacing(path) as temporary:
             temporary.write_bytes(content)
 
-    def create(self, path: str, content: bytes) -> None:
+    def create(self, path: str, content: bytes, upload: ConditionalPut) -> None:
         temporary = str(Path(path).with_name(f".tmp{uuid.uuid4().hex}"))
         self.write(temporary, content)
         try:
             os.link(self.folder / temporary, self.folder / path)
         except OSError:  # it exists, or the file system has no hard links
-            super().create(path, content)
+            os.close(os.open(self.folder / path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666))  # this takes the name
+            (self.folder / temporary).replace(self.folder / path)
         finally:
             self.remove(temporary)
 

@@ -343,15 +343,15 @@ def beginning_of(remains: bytes, like: ManifestFile) -> ManifestFile | None:
     start = 0
     for _ in range(SECTIONS):
         end = start + LENGTH + int.from_bytes(remains[start : start + LENGTH], "little")
-        message = b""
+        parts: list[bytes] = []
         with contextlib.suppress(IndexError, KeyError, TypeError, ValueError):
             for number, value in fields(remains[start + LENGTH : end]):
                 if number == TIMESTAMP:
-                    found = assembled(remains[:start], message, like.content[-8:])
+                    found = assembled(remains[:start], b"".join(parts), like.content[-8:])
                     if (found.version, found.fragment_ids()) == (like.version, like.fragment_ids()):
                         found.segments()  # they must decode
                         return found
-                message += replaced(b"", {number: value})
+                parts.append(replaced(b"", {number: value}))
         start = end
     return None
 

@@ -248,7 +248,7 @@ def test_many_whole_rows_are_not_given_up_for_a_few_older_ones(uri):
     unsynced = data_file(uri)
     append(uri, 1000, 5000)
     harm(unsynced, "empty")
-    assert (loss(verify(uri)), unasked(uri)) == ((5, 0), Outcome.DAMAGED)
+    assert (loss(verify(uri)), unasked(uri)) == ((5, 5), Outcome.DAMAGED)
 
 
 def test_an_old_tag_is_no_better_than_to_drop_the_last_upsert(uri):
@@ -279,7 +279,9 @@ def test_a_restore_takes_back_no_config_unasked(tmp_path):
     lance.dataset(uri).update_config({"owner": "search"})
     append(uri, 1000)
     harm(data_file(uri), "empty")
-    assert ("config and metadata" in verify(uri)["plan"]["steps"][0]["text"], unasked(uri)) == (True, Outcome.DAMAGED)
+    plan = verify(uri, strategy="rollback")["plan"]
+    assert ("config and metadata" in plan["steps"][0]["text"], plan["automatic"]) == (True, False)
+    assert unasked(uri) == Outcome.DAMAGED
 
 
 def test_deletes_are_not_repeated_across_a_renamed_column(uri):

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
 
 from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
+from engine.protocol import Supervisor, Upload
 from engine.tests.test_engine import request, run
 
 LISTING = (
@@ -77,3 +80,30 @@ def test_403_for_a_missing_key_is_no_denial(store):
 def test_a_denied_delete_is_seen_inside_a_200_answer(store, entry, denied):
     table = Table("s3://lake/t", store(POST=(200, f"<DeleteResult>{entry}</DeleteResult>")))
     assert denies_deletes(table, "data") == denied
+
+
+def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store):
+    def put(uri: str, source: str) -> Upload:
+        content = Path(source).read_bytes()
+        return {"created": objects.setdefault(uri, content) == content}
+
+    objects: dict[str, bytes] = {}
+    files = Table("s3://lake/t", store(HEAD=(404, ""))).files  # a check would find the key free each time
+    files.create("_versions/2.manifest", b"first", put)
+    with pytest.raises(FileExistsError):
+        files.create("_versions/2.manifest", b"second", put)
+    assert objects == {"s3://lake/t/_versions/2.manifest": b"first"}
+
+
+def test_without_hard_links_a_racing_file_is_kept(tmp_path, monkeypatch):
+    def link(_source: Path, target: Path) -> None:
+        if target.name == "taken":
+            target.write_bytes(b"theirs")
+        raise PermissionError
+
+    monkeypatch.setattr(os, "link", link)
+    files = Table(str(tmp_path), None).files
+    files.create("free", b"ours", Supervisor().create_object)
+    with pytest.raises(FileExistsError):
+        files.create("taken", b"ours", Supervisor().create_object)
+    assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == {"free": b"ours", "taken": b"theirs"}

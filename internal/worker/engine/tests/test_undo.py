@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import shutil
 from datetime import timedelta
+from pathlib import Path
 
 import lance
 import pytest
 
 from engine.outcome import Outcome
 from engine.tests.damages import (
+    actions,
     append,
     content,
     data_file,
@@ -227,3 +229,25 @@ def test_a_copy_that_comes_after_a_loss_points_to_the_undo(uri, tmp_path):
     assert verify(uri)["notes"][0].endswith("these tags: first")
     assert "job 7 has dropped come back only when you then undo" in repair(uri, copy=copy)["message"]
     assert (undo(ended)["outcome"], content(uri)) == (Outcome.DONE, content(copy))
+
+
+@pytest.mark.parametrize("damage", ["fragment", "fragment, and a write after the repair", "commit"])
+def test_a_tantivy_index_is_set_aside_while_its_rows_are_elsewhere(tmp_path, damage):
+    uri = str(tmp_path)
+    plain(uri)
+    append(uri, 1000)
+    meta = Path(uri, "_indices/fts/meta.json")
+    meta.parent.mkdir(parents=True)
+    meta.write_text("{}")
+    if damage == "commit":
+        lose(manifests(uri)[0])
+    else:
+        harm(data_file(uri, 0))
+    assert ("drop_index" in actions(verify(uri)), run(job(uri, "REPAIR"))["outcome"]) == (True, Outcome.DAMAGED)
+    ended = repair(uri)
+    assert not meta.parent.exists()
+    if "write" in damage:
+        append(uri, 2000)
+    undone = undo(ended)
+    assert (undone["outcome"], meta.exists()) == (Outcome.DONE, "write" not in damage)
+    assert ("stays aside" in undone["message"]) != meta.exists()

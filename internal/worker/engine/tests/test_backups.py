@@ -1,0 +1,103 @@
+"""A copy can be older than the table in any file. A repair takes what the table confirms, or shows what it gets."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import lance
+import pytest
+
+from engine.outcome import Outcome
+from engine.tests.damages import (
+    accepted,
+    actions,
+    append,
+    content,
+    harm,
+    job,
+    manifests,
+    plain,
+    repair,
+    rows,
+    run,
+    verify,
+)
+from engine.tests.test_replay import texts
+
+
+@pytest.fixture
+def uri(tmp_path) -> str:
+    path = str(tmp_path / "table.lance")
+    plain(path)
+    return path
+
+
+def copied(uri: str) -> str:
+    return str(shutil.copytree(uri, f"{uri}-copy"))
+
+
+def unasked(uri: str, copy: str) -> str:
+    return run(job(uri, "REPAIR", integrity_json=json.dumps({"copy": copy})))["outcome"]
+
+
+def test_the_version_that_a_tag_gets_is_a_part_of_what_is_accepted(uri):
+    append(uri, 1000).tags.create("live", 1)
+    copy = copied(uri)
+    append(uri, 2000).tags.update("live", 3)
+    harm(Path(uri, "_refs/tags/live.json"))
+    assert ("live then names version 1" in texts(uri, copy=copy), unasked(uri, copy)) == (True, Outcome.DAMAGED)
+    asked = accepted(uri, copy=copy)
+    lance.dataset(copy).tags.update("live", 2)
+    assert run(asked)["outcome"] == Outcome.STALE
+
+
+def test_a_tag_of_another_history_is_not_taken(uri):
+    copy = copied(uri)
+    append(copy, 5000).tags.create("live", 2)
+    append(uri, 1000).tags.create("live", 1)
+    harm(Path(uri, "_refs/tags/live.json"))
+    assert actions(verify(uri, copy=copy)) == ["set_aside"]
+
+
+@pytest.mark.parametrize("again", [False, True])
+def test_a_branch_keeps_the_version_at_which_it_forks(uri, again):
+    lance.dataset(uri).create_branch("side")
+    copy, file = copied(uri), Path(uri, "_refs/branches/side.json")
+    if again:
+        lance.dataset(uri).branches.delete("side")
+        lance.write_dataset(rows(7, 5), uri, mode="overwrite").create_branch("side")
+    harm(file)
+    assert (unasked(uri, copy), json.loads(file.read_text())["parentVersion"]) == (Outcome.DONE, 1 + again)
+    assert (file.read_bytes() == Path(copy, "_refs/branches/side.json").read_bytes()) != again
+
+
+def test_a_manifest_is_not_taken_if_the_remains_name_another_commit(uri):
+    copy = copied(uri)
+    append(copy, 5000)
+    append(uri, 1000)
+    whole = content(uri)
+    shutil.copytree(f"{copy}/_transactions", f"{uri}/_transactions", dirs_exist_ok=True)  # a sync in both directions
+    manifests(uri)[0].write_bytes(manifests(uri)[0].read_bytes()[:-20])
+    assert (unasked(uri, copy), content(uri)) == (Outcome.DONE, whole)
+
+
+def test_a_copy_that_ends_before_the_table_says_so(uri):
+    append(uri, 1000)
+    copy = copied(uri)
+    lance.dataset(uri).delete("id < 5")
+    for file in [*manifests(uri)[:2], *Path(uri).glob("_versions/*hint*")]:
+        file.unlink()
+    assert ("1 later transaction" in texts(uri, copy=copy), unasked(uri, copy)) == (True, Outcome.DAMAGED)
+    repair(uri, copy=copy)
+
+
+def test_a_copy_gives_no_manifests_to_a_table_with_later_deletes(uri):
+    copy = copied(uri)
+    lance.dataset(uri).delete("id < 5")
+    for folder in ("_versions", "_transactions"):
+        shutil.rmtree(Path(uri, folder))
+    assert "no manifest is whole" in verify(uri, copy=copy)["plan"]["obstacle"]
+    shutil.rmtree(Path(uri, "_deletions"))
+    assert ("whether it had later ones" in texts(uri, copy=copy), unasked(uri, copy)) == (True, Outcome.DAMAGED)
