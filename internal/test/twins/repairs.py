@@ -103,7 +103,9 @@ def keep_embedding_function(db: Path) -> None:
     commits = {
         "add": lambda table: table.add_columns({"size": "length(text)"}),
         "drop": lambda table: table.drop_columns(["note"]),
-        "overwrite": lambda table: table.add([{"text": "b", "note": "n"}], mode="overwrite"),
+        "overwrite": lambda table: lancedb.connect(db).create_table(
+            table.name, [{"text": "b", "note": "n"}], schema=Item, mode="overwrite"
+        ),
     }
     for name, commit in commits.items():
         table = lancedb.connect(db).create_table(name, schema=Item)

@@ -102,17 +102,15 @@ class Replay:
         if self._kind == Operation.PROJECT:
             return before
         written = self._written_metadata()
+        best = before | (written or {}) if self._kind == Operation.MERGE or written is None else written
         # A distributed writer may give the metadata only to its commit, so files without any prove no removal.
-        if written or (written is not None and not before):
-            return before | written if self._kind == Operation.MERGE else written
-        if self._previous:
+        if written is None or (before and not written):
+            gets = f"that of version {self.base}" if best else "none"
             self.doubts.append(
-                "its schema metadata, such as LanceDB's embedding functions, may be lost or outdated: no file confirms "
-                f"it, so it gets that of version {self._previous.number}; check it before the application writes"
+                "its schema metadata, such as LanceDB's embedding functions, may be lost or outdated: no file proves "
+                f"it, and it gets {gets}; check it before the application writes"
             )
-        else:
-            self.doubts.append("its schema metadata, such as LanceDB's embedding functions, is lost; set it again")
-        return before
+        return best
 
     def _written_metadata(self) -> dict[bytes, bytes] | None:
         """Read the schema metadata from a data file of this commit. Lance's writers put the table's into each."""

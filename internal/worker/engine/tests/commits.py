@@ -84,6 +84,7 @@ COMMITS: dict[str, Callable[[Any], object]] = {
     "overwrite with other metadata": lambda ds: overwrite(ds, rows(7, 5, {"other": "value"})),
     "overwrite in another format": lambda ds: overwrite(ds, rows(7, 5), data_storage_version="2.0"),
     "overwrite without rows": lambda ds: overwrite(ds, rows(0, 0)),
+    "overwrite without metadata": lambda ds: overwrite(ds, rows(7, 5, {})),
     "overwrite in parts": overwrite_in_parts,
     "delete": lambda ds: ds.delete("id < 120"),
     "delete of nothing": lambda ds: ds.delete("false"),

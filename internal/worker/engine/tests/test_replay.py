@@ -30,7 +30,8 @@ from engine.tests.test_repair import unasked
 # What the plan must name if the manifest is the newest, and empty.
 UNPROVEN = {
     "overwrite without rows": "schema metadata",
-    "overwrite in parts": "schema metadata",
+    "overwrite without metadata": "it gets none",
+    "overwrite in parts": "it gets none",  # its files are like those of the one before
     "add empty columns": "schema metadata",
     "add null columns": "schema metadata",
     "deferred compaction": "fragment reuse index",
@@ -69,7 +70,7 @@ def test_the_newest_manifest_is_equal_or_its_loss_is_announced(uri, kind, stable
     assert (UNPROVEN[kind] in texts(uri), unasked(uri)) == (True, Outcome.DAMAGED)
     repair(uri)
     ds = lance.dataset(uri)
-    assert (ds.to_table(), ds.schema_metadata) == (whole, METADATA)
+    assert (ds.to_table(), ds.schema_metadata) == (whole, {} if "none" in UNPROVEN[kind] else METADATA)
     assert all(ds.stats.index_stats(found.name)["num_unindexed_rows"] == 0 for found in reuse.indexes(ds))
 
 
