@@ -23,7 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
-// NewObject is a file that a repair adds to a table in an object store.
+// NewObject is a file that a job adds to a table in an object store.
 type NewObject struct {
 	Table   string // its locator
 	File    string // the rest of the key, not escaped

@@ -1,5 +1,5 @@
 // Package lance reads what a master must know of a Lance table, and finds the tables below a folder. Its only write is
-// [Reader.Create], which a worker calls for a repair.
+// [Reader.Create], with which a worker adds a manifest.
 //
 // The latest version, the fields, the indexes and the fragments are all in the newest manifest under _versions/. Beside
 // manifests it reads only metadata: tags and branches, the end of an index file for a definition that the manifest lacks,

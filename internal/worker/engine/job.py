@@ -28,7 +28,7 @@ class Cluster(Protocol):
 class Job:
     def __init__(self, request: Request, supervisor: Supervisor, cluster: Cluster | None = None) -> None:
         self.request, self.supervisor, self.cluster = request, supervisor, cluster
-        self.table = Table(request["dataset_uri"], request.get("storage_options"))
+        self.table = Table(request["dataset_uri"], request.get("storage_options"), supervisor.create_object)
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
         self.figures: dict[str, int] = {}
         self.warnings: list[str] = []  # for the measurement of the index that is being built

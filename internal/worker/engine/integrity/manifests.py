@@ -248,7 +248,7 @@ class Manifests:
             if damage and damage.problem != "missing" and (damage.decoded or inspect(self.store, file)):
                 self.store.write(path, new.manifest.content)
             else:
-                self.store.create(path, new.manifest.content, self.job.supervisor.create_object)
+                self.store.create(path, new.manifest.content)
         except FileExistsError:
             raise Failure(Outcome.CONFLICT, f"somebody has written {path} meanwhile", retry=True) from None
 

@@ -55,9 +55,9 @@ class Entry:
     arrived: float  # here, at the latest; a copy can backdate only the other time
 
 
-def open_store(uri: str, options: dict[str, str] | None) -> Store:
+def open_store(uri: str, options: dict[str, str] | None, upload: ConditionalPut | None = None) -> Store:
     folder = disk.local(uri)
-    return LocalStore(uri, options, folder) if folder else Store(uri, options)
+    return LocalStore(uri, options, folder) if folder else Store(uri, options, upload)
 
 
 @functools.lru_cache(maxsize=8)
@@ -69,9 +69,10 @@ def client(folder: str, options: tuple[tuple[str, str], ...]) -> LanceFileSessio
 class Store:
     """A prefix in an object store, where each write is atomic and durable."""
 
-    def __init__(self, uri: str, options: dict[str, str] | None) -> None:
+    def __init__(self, uri: str, options: dict[str, str] | None, upload: ConditionalPut | None = None) -> None:
         self.uri = uri
         self.options = options
+        self._upload = upload
 
     def _at(self, path: str) -> tuple[LanceFileSession, str]:
         """Return a client, and the path below it. Lance takes a URI as it is, but escapes a path again."""
@@ -182,12 +183,14 @@ class Store:
             file.flush()
             self.put(path, Path(file.name))
 
-    def create(self, path: str, content: bytes, upload: ConditionalPut) -> None:
+    def create(self, path: str, content: bytes) -> None:
         """Write a new file, or raise FileExistsError. The worker sends the conditional put, which pylance lacks."""
+        if not self._upload:
+            raise NotImplementedError("only the table of a job has a conditional put")
         with tempfile.NamedTemporaryFile() as file:
             file.write(content)
             file.flush()
-            answer = upload(f"{self.uri}/{path}", file.name)
+            answer = self._upload(f"{self.uri}/{path}", file.name)
         if error := answer.get("error"):
             raise Failure(Outcome.UNREACHABLE, f"{path} could not be written: {error}", retry=True)
         if not answer.get("created"):
@@ -313,7 +316,7 @@ class LocalStore(Store):
         with self._replacing(path) as temporary:
             temporary.write_bytes(content)
 
-    def create(self, path: str, content: bytes, upload: ConditionalPut) -> None:
+    def create(self, path: str, content: bytes) -> None:
         temporary = str(Path(path).with_name(f".tmp{uuid.uuid4().hex}"))
         self.write(temporary, content)
         try:

@@ -16,7 +16,7 @@ from lance import LanceDataset
 from engine import budget
 from engine.lancelib import disk, durability, errors
 from engine.lancelib.errors import brief
-from engine.lancelib.files import Store, open_store
+from engine.lancelib.files import ConditionalPut, Store, open_store
 from engine.outcome import Failure, Outcome
 
 OPEN_TIMEOUT = 60  # seconds; Lance itself would ask a silent store for a quarter of an hour
@@ -57,10 +57,11 @@ SESSIONS = Sessions()
 
 
 class Table:
-    def __init__(self, address: str, options: dict[str, str] | None) -> None:
+    def __init__(self, address: str, options: dict[str, str] | None, upload: ConditionalPut | None = None) -> None:
         self.address = address.rstrip("/")  # to open and commit
         self.uri = plain(self.address)  # of its files
         self.options = options
+        self._upload = upload
         self._session: lance.Session | None = None
         self._syncer: durability.Syncer | None = None
 
@@ -117,7 +118,7 @@ class Table:
     def branch(self, name: str) -> Table:
         """Return a branch as a table of its own. Lance finds it by its unescaped name."""
         address, mark, query = self.address.partition("?")
-        branch = Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options)
+        branch = Table(f"{disk.local(address) or address}/tree/{name}{mark}{query}", self.options, self._upload)
         branch._syncer = self._syncer
         return branch
 
@@ -144,7 +145,7 @@ class Table:
 
     @functools.cached_property
     def files(self) -> Store:
-        return open_store(self.uri, self.options)
+        return open_store(self.uri, self.options, self._upload)
 
 
 def listable(path: Path) -> bool:

@@ -12,7 +12,7 @@ import pytest
 from engine.lancelib.table import Table
 from engine.maintenance.cleanup import denies_deletes
 from engine.outcome import Outcome
-from engine.protocol import Supervisor, Upload
+from engine.protocol import Upload
 from engine.tests.test_engine import request, run
 
 LISTING = (
@@ -88,10 +88,10 @@ def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store):
         return {"created": objects.setdefault(uri, content) == content}
 
     objects: dict[str, bytes] = {}
-    files = Table("s3://lake/t", store(HEAD=(404, ""))).files  # a check would find the key free each time
-    files.create("_versions/2.manifest", b"first", put)
+    files = Table("s3://lake/t", store(HEAD=(404, "")), put).files  # a check would find the key free each time
+    files.create("_versions/2.manifest", b"first")
     with pytest.raises(FileExistsError):
-        files.create("_versions/2.manifest", b"second", put)
+        files.create("_versions/2.manifest", b"second")
     assert objects == {"s3://lake/t/_versions/2.manifest": b"first"}
 
 
@@ -103,7 +103,7 @@ def test_without_hard_links_a_racing_file_is_kept(tmp_path, monkeypatch):
 
     monkeypatch.setattr(os, "link", link)
     files = Table(str(tmp_path), None).files
-    files.create("free", b"ours", Supervisor().create_object)
+    files.create("free", b"ours")
     with pytest.raises(FileExistsError):
-        files.create("taken", b"ours", Supervisor().create_object)
+        files.create("taken", b"ours")
     assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == {"free": b"ours", "taken": b"theirs"}
