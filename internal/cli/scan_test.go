@@ -50,8 +50,13 @@ func copyWhole(t testing.TB, fixture, to string) {
 
 func runScan(t testing.TB, errs *screen, args ...string) (status int, out string) {
 	t.Helper()
+	return runScanAt(t, time.Now, errs, args...)
+}
+
+func runScanAt(t testing.TB, now func() time.Time, errs *screen, args ...string) (status int, out string) {
+	t.Helper()
 	var stdout bytes.Buffer
-	a := &cli{Streams: Streams{In: strings.NewReader(""), Out: &stdout, Err: errs}, now: time.Now}
+	a := &cli{Streams: Streams{In: strings.NewReader(""), Out: &stdout, Err: errs}, now: now}
 	return a.run(t.Context(), append([]string{"scan"}, args...)), stdout.String()
 }
 
@@ -229,8 +234,8 @@ func TestScanListing(t *testing.T) {
 	if status != exitOK || !strings.Contains(out, "3.1 GB in uncommitted files") || !strings.Contains(out, "lancemaster reclaim "+root) {
 		t.Errorf("without a listing: exit %d\n%s", status, out)
 	}
-	ok(t, os.Chtimes(unused.Name(), time.Time{}, time.Unix(0, 0)))
-	if _, out = runScan(t, &screen{}, root); !strings.Contains(out, "3.1 GB in orphaned files\n  to free about 3.1 GB now") {
+	nextMonth := func() time.Time { return time.Now().AddDate(0, 1, 0) }
+	if _, out = runScanAt(t, nextMonth, &screen{}, root); !strings.Contains(out, "3.1 GB in orphaned files\n  to free about 3.1 GB now") {
 		t.Errorf("of an old file:\n%s", out)
 	}
 }

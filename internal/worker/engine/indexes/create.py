@@ -15,13 +15,13 @@ from engine.indexes.parameters import column_of
 from engine.indexes.verified import Verifier
 from engine.job import ROUNDS, Job
 from engine.lancelib.descriptions import is_vector
-from engine.lancelib.transactions import added, removed, stub
+from engine.lancelib.transactions import added, kind, removed, stub
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Measurement, Result
 from engine.quality import vectors
 
 # A finished index can be committed after these. After others it could give wrong answers.
-HARMLESS = (LanceOperation.Append, LanceOperation.Delete, LanceOperation.CreateIndex)
+HARMLESS = {"Append", "Delete", "CreateIndex", "Barrier"}
 FINAL = (Outcome.REJECTED, Outcome.UNSUPPORTED, Outcome.REFUSED)
 SHORT, LONG = 10, 300  # seconds
 
@@ -102,7 +102,7 @@ def fits(attempts: Attempts, ds: LanceDataset, built: int) -> bool:
     commits = attempts.commits(ds, built)
     for tx in commits.values():
         dropped = {index.name for index in removed(tx)} - {index.name for index in added(tx)}
-        if not isinstance(tx.operation, HARMLESS) or attempts.job.index in dropped:
+        if kind(tx) not in HARMLESS or attempts.job.index in dropped:
             return False
     return len(commits) == ds.version - built  # or one of them cannot be read
 

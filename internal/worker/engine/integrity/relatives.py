@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from engine.damage import refs
 from engine.damage.structure import CorruptError, File, decoding, inspect
 from engine.damage.versions import History, manifests_in
-from engine.lancelib import forks, manifest, protobuf, staging, transactions
+from engine.lancelib import forks, protobuf, staging, transactions
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import ManifestFile
 
@@ -102,5 +102,5 @@ def source_of(history: History, number: int, store: Store, prefix: str) -> Manif
         path = dict(protobuf.fields(operation))[transactions.CLONE_PATH].decode()
         base = max(base for base, named in forks.bases(first).items() if named == path)
         source = forks.unforked(first, base, history.branch)
-        return source.with_fields(dict.fromkeys((manifest.TRANSACTION_FILE, *manifest.TRANSACTION_SECTIONS)))
+        return source.without_transaction()
     return None

@@ -49,7 +49,7 @@ class Replay:
     ) -> None:
         self._history = history
         self._previous = previous
-        self._kind, self._operation = transactions.operation_of(transaction)
+        self._kind, self._operation = transactions.effect_of(transaction)
         self._witnesses = [later] if later else []
         self.doubts: list[str] = []  # what may differ from the lost manifest
         self.emptied: set[str] = set()  # indexes that no longer cover the rows which they had
@@ -142,14 +142,14 @@ class Replay:
 
 
 def keeps_schema_metadata(transaction: bytes) -> bool:
-    kind, operation = transactions.operation_of(transaction)
+    kind, operation = transactions.effect_of(transaction)
     if kind == Operation.UPDATE_CONFIG:
         return SCHEMA_METADATA_UPDATES.isdisjoint(dict(protobuf.fields(operation)))
     return kind in NEUTRAL or kind in (Operation.CREATE_INDEX, Operation.REWRITE)
 
 
 def keeps_reuse_index(transaction: bytes) -> bool:
-    kind, _ = transactions.operation_of(transaction)
+    kind, _ = transactions.effect_of(transaction)
     return kind in NEUTRAL or kind in (Operation.UPDATE_CONFIG, Operation.MERGE)
 
 

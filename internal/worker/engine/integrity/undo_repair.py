@@ -258,11 +258,12 @@ def reverse(
 
 
 def only_own_commits(after: Version, head: Version, record: Record) -> bool:
-    """Say whether nothing was committed since but the repair's work on indexes, and the undo of that."""
+    """Say whether nothing was committed since but the repair's work on indexes, the undo of that, and barriers."""
     ids = [entry["transaction"] for entry in record.get("commits")]
     own = {*ids, *(derive(uid, "undo") for uid in ids)}
     later = head.history.since(after.number, head.number)
-    return later is not None and all((tx := version.transaction()) and tx.uuid in own for version in later)
+    made = [version.transaction() for version in later or []]
+    return later is not None and all(tx and (tx.uuid in own or transactions.kind(tx) == "Barrier") for tx in made)
 
 
 def indexed_alike(before: Version, head: Version, record: Record) -> bool:

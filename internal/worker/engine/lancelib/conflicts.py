@@ -99,9 +99,8 @@ def barrier(head: ManifestFile, conflicts: Conflicts) -> tuple[ManifestFile, byt
     The manifest is a copy. A commit by pylance would derive its feature flags again, and set off an auto-cleanup.
     """
     uid = transactions.derive(str(uuid.uuid4()), "barrier")
-    key, value = transactions.BARRIER
     transaction = numeric(transactions.READ_VERSION, head.version) + delimited(transactions.ID, uid.encode())
-    transaction += delimited(transactions.PROPERTIES, delimited(1, key.encode()) + delimited(2, value.encode()))
+    transaction += delimited(transactions.PROPERTIES, transactions.barrier_property())
     if conflicts.everything or conflicts.columns or len(conflicts.fragments) > MOST_FRAGMENTS:
         transaction += delimited(Operation.MERGE, merge_of_nothing(head))
     else:

@@ -288,6 +288,15 @@ class ManifestFile:
     def with_fields(self, values: Mapping[int, int | bytes | None]) -> ManifestFile:
         return self.with_message(replaced(self.message, values))
 
+    def without_transaction(self) -> ManifestFile:
+        """Remove the bytes of its copy too. In the remains of a damaged manifest, they would name the wrong commit."""
+        sections = self.content[: self._start]
+        if copy := self.inline_transaction():
+            before, _, after = sections.rpartition(len(copy).to_bytes(LENGTH, "little") + copy)
+            sections = before + bytes(LENGTH + len(copy)) + after if after else before
+        message = replaced(self.message, dict.fromkeys((TRANSACTION_FILE, *TRANSACTION_SECTIONS)))
+        return assembled(sections, message, self.content[-8:])
+
     def with_schema_metadata(self, metadata: Mapping[bytes, bytes]) -> ManifestFile:
         message = replaced(self.message, {SCHEMA_METADATA: None})
         for key, value in metadata.items():

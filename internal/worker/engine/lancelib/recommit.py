@@ -33,7 +33,7 @@ def recommitted(
 
     `restored` is the version that it names, if it is a restore. `stable_row_ids` counts for a new table only.
     """
-    kind, operation = transactions.operation_of(transaction)
+    kind, operation = transactions.effect_of(transaction)
     if not previous:
         return by_lance(None, transaction, None, stable_row_ids)
     if kind == Operation.RESERVE_FRAGMENTS:  # pylance can commit neither this nor the next

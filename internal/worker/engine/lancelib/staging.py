@@ -58,17 +58,13 @@ def relabelled(stored: ManifestFile, version: int, transaction_file: str, commit
         stored = stored.with_fields(
             {manifest.TIMESTAMP: protobuf.numeric(1, seconds) + protobuf.numeric(2, nanoseconds)}
         )
-    return stored.with_fields(
-        {
-            manifest.VERSION: version,
-            manifest.TRANSACTION_FILE: transaction_file.encode() or None,
-            **dict.fromkeys(manifest.TRANSACTION_SECTIONS),
-        }
+    return stored.without_transaction().with_fields(
+        {manifest.VERSION: version, manifest.TRANSACTION_FILE: transaction_file.encode() or None}
     )
 
 
 def reserving(stored: ManifestFile, ids: int) -> ManifestFile:
-    return stored.with_fields({manifest.LAST_FRAGMENT: last_fragment(stored) + ids})
+    return stored.with_fields({manifest.LAST_FRAGMENT: last_fragment(stored) + ids}) if ids else stored
 
 
 def last_fragment(stored: ManifestFile) -> int:

@@ -85,6 +85,18 @@ def operation_of(content: bytes) -> tuple[int, bytes]:
     return next(((n, value) for n, value in protobuf.fields(content) if n >= FIRST_OPERATION), (0, b""))
 
 
+def effect_of(content: bytes) -> tuple[int, bytes]:
+    """Return an operation that does what a transaction file did. For a barrier, that is to reserve no fragment ids."""
+    if barrier_property() in protobuf.repeated(content, PROPERTIES):
+        return Operation.RESERVE_FRAGMENTS, b""
+    return operation_of(content)
+
+
+def barrier_property() -> bytes:
+    key, value = BARRIER
+    return protobuf.replaced(b"", {1: key.encode(), 2: value.encode()})
+
+
 def is_clone(content: bytes) -> bool:
     return operation_of(content)[0] == Operation.CLONE
 

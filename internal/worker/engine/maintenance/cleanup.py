@@ -76,7 +76,7 @@ class Run:
     def replace_witnesses(self) -> None:
         try:
             self.postponed = self.witnesses.replace()
-        except (OSError, ValueError) as error:
+        except (Failure, OSError, ValueError) as error:
             if not errors.is_full(str(error)):
                 raise
             self.remove_all_but(set(self.witnesses.versions))  # to make room

@@ -17,11 +17,13 @@ from engine.maintenance import witnesses
 from engine.outcome import Outcome
 from engine.safety import writers
 from engine.tests.conftest import ROWS, rows
+from engine.tests.damages import manifests
 from engine.tests.test_engine import append, compact
 from engine.tests.test_maintenance import keep, versions
+from engine.tests.test_replay import check_restored
 from engine.tests.test_writers import BETWEEN_FRAGMENTS, backfill
 
-OWN_FIELDS = {manifest.VERSION, manifest.TIMESTAMP, manifest.TRANSACTION_FILE, *manifest.TRANSACTION_SECTIONS}
+PLACE = dict.fromkeys((manifest.VERSION, manifest.TIMESTAMP))
 
 
 def newest(uri: str) -> lance.Transaction:
@@ -54,7 +56,10 @@ def test_a_barrier_changes_nothing_and_names_what_the_removed_versions_changed(u
     keep(uri, "CLEANUP")
     _, after = manifest.stored(table, 6)
     assert versions(uri) == [5, 6]
-    assert after.with_fields(dict.fromkeys(OWN_FIELDS)).content == before.with_fields(dict.fromkeys(OWN_FIELDS)).content
+    assert (
+        after.without_transaction().with_fields(PLACE).content
+        == before.without_transaction().with_fields(PLACE).content
+    )
     operation = newest(uri).operation
     assert ([f.id for f in operation.updated_fragments], operation.deleted_fragment_ids) == ([0], [2])
     assert history.last_version(lance.dataset(uri), but=history.OURS) == 5
@@ -137,6 +142,21 @@ def test_a_full_disk_gets_room_before_the_barrier(uri, monkeypatch):
     monkeypatch.setattr(LocalStore, "write", unless_full)
     assert keep(uri, "CLEANUP", oldest_reader="7.0.0")["outcome"] == Outcome.DONE
     assert (versions(uri), transactions.kind(newest(uri))) == ([4, 5], "Barrier")
+
+
+@pytest.mark.parametrize("way", ["empty", "truncated"])
+@pytest.mark.parametrize("operation", [lance.LanceOperation.Delete, lance.LanceOperation.Merge])
+def test_a_damaged_barrier_is_repaired_without_a_question(uri, operation, way):
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    if operation is lance.LanceOperation.Merge:
+        lance.dataset(uri).alter_columns({"path": "tags", "name": "labels"})
+        lance.dataset(uri).alter_columns({"path": "labels", "name": "tags"})
+    lance.dataset(uri).update_schema_metadata({"embedding_functions": "[]"})
+    outdate(uri)
+    keep(uri, "CLEANUP")
+    assert isinstance(newest(uri).operation, operation)
+    check_restored(uri, manifests(uri)[0], way)
+    assert transactions.kind(newest(uri)) == "Barrier"
 
 
 def test_a_client_that_cannot_see_a_barrier_gets_none(uri):
