@@ -12,6 +12,7 @@ type conflicts struct {
 	rows       bool            // those that write all rows again
 	fragments  map[uint64]bool // those that change one of these
 	columns    bool            // those that drop or rename a column
+	keys       bool            // upserts by a primary key
 	everything bool
 	unknown    bool // it may have any, and is not known to have one
 }
@@ -19,6 +20,7 @@ type conflicts struct {
 func (c *conflicts) add(other conflicts) {
 	c.rows = c.rows || other.rows
 	c.columns = c.columns || other.columns
+	c.keys = c.keys || other.keys
 	c.everything = c.everything || other.everything
 	maps.Copy(c.fragments, other.fragments)
 }
@@ -32,7 +34,7 @@ func (c *conflicts) covers(other conflicts) bool {
 			return false
 		}
 	}
-	return (c.rows || !other.rows) && (c.columns || !other.columns)
+	return (c.rows || !other.rows) && (c.columns || !other.columns) && (c.keys || !other.keys)
 }
 
 // conflictsOf reads an operation. keyed says that the table has a primary key. The numbers are those of the fields in
@@ -47,14 +49,16 @@ func conflictsOf(operation int32, message value, keyed bool) conflicts {
 		}
 	}
 	switch operation {
-	case opCreateIndex, opReserveFragments, opUpdateConfig, opUpdateMemWAL, opClone, opUpdateBases:
+	case opCreateIndex, opReserveFragments, opUpdateMemWAL, opClone, opUpdateBases:
 		return conflicts{}
 	case opMerge, opOverwrite, opRestore:
 		return conflicts{everything: true}
 	case opProject:
 		c.columns = true
+	case opUpdateConfig:
+		c.rows = len(f[3])+len(f[4])+len(f[8])+len(f[9]) > 0
 	case opAppend:
-		c.unknown = keyed
+		c.keys = keyed
 	case opDelete:
 		addFragments(f[1])
 		c.addIDs(f.last(2).bytes)
@@ -76,6 +80,12 @@ func conflictsOf(operation int32, message value, keyed bool) conflicts {
 		return conflicts{unknown: true}
 	}
 	return c
+}
+
+// mayRequireValues reports whether a change of columns conflicts with appends from Lance 11 on.
+func mayRequireValues(operation int32, message value) bool {
+	preservesNullability, changesColumns := map[int32]int32{opMerge: 4, opProject: 2}[operation]
+	return changesColumns && new(outliner).fields(message).number(preservesNullability) == 0
 }
 
 func (c *conflicts) addIDs(packed []byte) {

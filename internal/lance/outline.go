@@ -30,7 +30,7 @@ type outline struct {
 	partial      bool // the fragments are listed elsewhere
 	managedBlobs bool
 	metadata     map[string]string // of the schema
-	columns      []byte            // their names, ids, parents and types; read with the refs
+	columns      []byte            // their names, ids, parents, types and nullability; read with the refs
 	keyed        bool              // one of them is a primary key
 
 	segments       []segment // of all indexes
@@ -176,7 +176,7 @@ func (o *outliner) field(field int32, v value) bool {
 	switch field {
 	case 1:
 		f := o.fields(v)
-		o.columns = fmt.Appendf(o.columns, "%q %d %d %q\n", f.text(2), f.number(3), f.number(4), f.text(5))
+		o.columns = fmt.Appendf(o.columns, "%q %d %d %q %d\n", f.text(2), f.number(3), f.number(4), f.text(5), f.number(6))
 		o.keyed = o.keyed || f.number(12) != 0
 	case 2:
 		o.fragment(o.fields(v))

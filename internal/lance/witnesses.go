@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
 // A cleanup keeps some old versions, so that stale handles still meet their conflicts. The engine's
@@ -19,18 +22,27 @@ const (
 	columnsReplaced = "_lancemaster/columns-replaced/"
 )
 
+var (
+	checksNullability = readers.Lance(11, 0)
+	seesGaps          = readers.Lance(15, 0)
+)
+
 // commit is a version with its transaction.
 type commit struct {
 	*outline
 	conflicts
+	requiresValues bool
 }
 
 func (c commit) replaces() bool { return c.operation == opOverwrite || c.operation == opRestore }
 
-// readCommits reads the newest versions, from the newest on. No handle is older than the first version.
+// readCommits reads a sample of the versions, from the newest on. No handle is older than the first version.
 func (a *account) readCommits(ctx context.Context, keyed bool) ([]commit, error) {
+	sample, err1 := a.sampleCommits(ctx)
+	oldest, err2 := markedReader(ctx, a.folder)
 	var commits []commit
-	err := eachOutline(ctx, a.folder, a.manifests[max(len(a.manifests)-expirySamples, 0):], false, func(o *outline) {
+	err3 := eachOutline(ctx, a.folder, sample, false, func(o *outline) {
+		oldest = readers.Older(oldest, o.writer)
 		if o.version > 1 {
 			commits = append(commits, commit{outline: o})
 		}
@@ -40,36 +52,62 @@ func (a *account) readCommits(ctx context.Context, keyed bool) ([]commit, error)
 	reading.SetLimit(manifestsAtOnce)
 	for i := range commits {
 		reading.Go(func() error {
-			commits[i].conflicts = a.readConflicts(ctx, commits[i].outline, keyed)
+			c := &commits[i]
+			a.readTransaction(ctx, c, keyed)
+			c.requiresValues = c.requiresValues && c.writer >= checksNullability && oldest.Before(seesGaps)
 			return ctx.Err()
 		})
 	}
-	return commits, cmp.Or(err, reading.Wait())
+	return commits, cmp.Or(err1, err2, err3, reading.Wait())
 }
 
-// readConflicts reads the transaction file of a version, unless its manifest tells enough.
-func (a *account) readConflicts(ctx context.Context, o *outline, keyed bool) conflicts {
-	if !slices.Contains([]int32{0, opDelete, opUpdate, opRewrite, opDataReplacement}, o.operation) {
-		return conflictsOf(o.operation, value{}, keyed)
+// sampleCommits returns the newest versions. Of the others it adds the oldest, which an earlier cleanup may have kept,
+// and the one that brought the columns of the first of the newest.
+func (a *account) sampleCommits(ctx context.Context) ([]manifest, error) {
+	start := len(a.manifests) - expirySamples
+	if start <= mostWitnesses {
+		return a.manifests, nil
 	}
-	found := conflicts{unknown: true}
-	content, err := readSmall(ctx, a.folder, entry{path: o.transaction, size: a.sizes[unit(o.transaction)]})
+	wanted, err := a.columnsAt(ctx, start)
+	brought := sort.Search(start, func(i int) bool {
+		columns, failed := a.columnsAt(ctx, i)
+		err = cmp.Or(err, failed)
+		return columns == wanted
+	})
+	sample := slices.Concat(a.manifests[:mostWitnesses], a.manifests[start:])
+	if !slices.Contains(sample, a.manifests[brought]) {
+		sample = append(sample, a.manifests[brought])
+	}
+	return sample, err
+}
+
+func (a *account) columnsAt(ctx context.Context, i int) (columns string, _ error) {
+	err := eachOutline(ctx, a.folder, a.manifests[i:i+1], true, func(o *outline) { columns = string(o.columns) })
+	return columns, err
+}
+
+// readTransaction reads the transaction file of a version, unless its manifest tells enough.
+func (a *account) readTransaction(ctx context.Context, c *commit, keyed bool) {
+	if slices.Contains([]int32{opAppend, opOverwrite, opRestore, opCreateIndex, opReserveFragments}, c.operation) {
+		c.conflicts = conflictsOf(c.operation, value{}, keyed)
+		return
+	}
+	c.conflicts = conflicts{unknown: true}
+	content, err := readSmall(ctx, a.folder, entry{path: c.transaction, size: a.sizes[unit(c.transaction)]})
 	if err != nil {
-		return found
+		return
 	}
 	_ = walkMessage(content, func(field int32, v value) error { // a damaged one stays unknown
 		if field >= opFirst {
-			o.operation = field
-			found = conflictsOf(field, v, keyed)
+			c.operation, c.conflicts, c.requiresValues = field, conflictsOf(field, v, keyed), mayRequireValues(field, v)
 		}
 		return nil
 	})
-	return found
 }
 
-// lastReplacement returns the last overwrite or restore if the columns were replaced lately, or else 0.
+// lastReplacement returns the last commit that fails appends if the columns were replaced lately, or else 0.
 func (a *account) lastReplacement(ctx context.Context, commits []commit) (int64, error) {
-	replacing := slices.DeleteFunc(slices.Clone(commits), func(c commit) bool { return !c.replaces() })
+	replacing := slices.DeleteFunc(slices.Clone(commits), func(c commit) bool { return !c.replaces() && !c.requiresValues })
 	recent := a.holds.At.Add(-newColumns)
 	for _, c := range replacing {
 		if a.columnsReplaced.After(recent) {
@@ -79,12 +117,10 @@ func (a *account) lastReplacement(ctx context.Context, commits []commit) (int64,
 		if i < 1 || !c.at.After(recent) {
 			break
 		}
-		columns := map[string]bool{}
-		if err := eachOutline(ctx, a.folder, a.manifests[i-1:i+1], true, func(o *outline) { columns[string(o.columns)] = true }); err != nil {
-			return 0, err
-		}
-		if len(columns) > 1 {
-			return replacing[0].version, nil
+		before, err1 := a.columnsAt(ctx, i-1)
+		after, err2 := a.columnsAt(ctx, i)
+		if err := cmp.Or(err1, err2); err != nil || before != after {
+			return replacing[0].version, err
 		}
 	}
 	return 0, nil
@@ -98,9 +134,31 @@ func (a *account) noteMarker(path string) {
 	}
 }
 
-// witnesses returns the versions that would go, and whose conflicts no later one has. There are none if a barrier
-// replaces them.
+// witnesses returns the versions that would go, and stay since no later one has their conflicts. A barrier replaces
+// them if they are many or hold files.
 func (a *account) witnesses(ctx context.Context, commits []commit, going []manifest, managedBlobs bool) ([]manifest, error) {
+	if managedBlobs {
+		return nil, nil
+	}
+	overwrite, err1 := a.ifFree(ctx, a.lastOverwrite(commits, going))
+	found, err2 := a.ifFree(ctx, uncovered(commits, without(going, overwrite)))
+	return slices.Concat(overwrite, found), cmp.Or(err1, err2)
+}
+
+// lastOverwrite returns the last overwrite or restore, if it would go and an older version stays.
+func (a *account) lastOverwrite(commits []commit, going []manifest) []manifest {
+	last := slices.IndexFunc(commits, commit.replaces)
+	if last < 0 {
+		return nil
+	}
+	is := func(m manifest) bool { return m.version == commits[last].version }
+	if i := slices.IndexFunc(going, is); i >= 0 && i < slices.IndexFunc(a.manifests, is) {
+		return going[i : i+1]
+	}
+	return nil
+}
+
+func uncovered(commits []commit, going []manifest) []manifest {
 	var found []manifest
 	later := conflicts{fragments: map[uint64]bool{}}
 	for _, c := range commits {
@@ -112,14 +170,19 @@ func (a *account) witnesses(ctx context.Context, commits []commit, going []manif
 		}
 		later.add(c.conflicts)
 	}
-	if len(found) > mostWitnesses || managedBlobs {
+	return found
+}
+
+// ifFree returns the versions if they are few, and hold no data or index files of their own.
+func (a *account) ifFree(ctx context.Context, versions []manifest) ([]manifest, error) {
+	if len(versions) > mostWitnesses {
 		return nil, nil
 	}
-	units, err := a.unitsOf(ctx, found)
+	units, err := a.unitsOf(ctx, versions)
 	for u := range units {
 		if rewritable(u) && !a.alive[u] {
 			return nil, err
 		}
 	}
-	return found, err
+	return versions, err
 }

@@ -29,6 +29,7 @@ STEPS = {
     "index": lambda ds: ds.create_scalar_index("id", "BTREE", replace=True),
     "widen": lambda ds: ds.add_columns({f"c{ds.version}": "id"}),
     "rename": lambda ds: ds.alter_columns({"path": ds.schema.names[1], "name": f"r{ds.version}"}),
+    "describe": lambda ds: ds.update_schema_metadata({"version": str(ds.version)}),
     "overwrite": lambda ds: ds.insert(rows(ds, 0), mode="overwrite"),
     "replace": lambda ds: ds.insert(pa.table({"id": range(20), f"n{ds.version}": range(20)}), mode="overwrite"),
     "restore": lambda ds: ds.checkout_version(ds.version_refs()[0]["version"]).restore(),
@@ -43,6 +44,7 @@ EVENTS = {
     "lose-refs": lambda ds: shutil.rmtree(Path(ds.uri, "_refs")),
     "renew": lambda ds: set_times(ds, time.time()),
     "backdate": lambda ds: set_times(ds, 0),
+    "older-reader": lambda ds: clean(Path(ds.uri), "11.0"),
     "key": lambda ds: ds.update_field_metadata({"id": {"lance-schema:unenforced-primary-key": "true"}}),
 }
 CASES = [
@@ -54,7 +56,12 @@ CASES = [
     "replace clean append compact",
     "overwrite clean append compact",
     "append " + "append delete widen " * 3,
+    "append older-reader widen append compact",
+    "widen append compact",
+    "tag overwrite append widen append",
+    "describe index",
     "key append append",
+    "key append upsert append",
     "key " + "append " * 10,
 ]
 
@@ -75,7 +82,8 @@ def write(table: Path, steps: list[str]) -> None:
         (STEPS | EVENTS)[step](lance.dataset(table))
 
 
-def clean(table: Path) -> None:
+def clean(table: Path, reader: str = "") -> None:
+    marked = (file.name for file in table.glob("_lancemaster/oldest-reader/*"))
     request: Request = {
         "mutation_type": "CLEANUP",
         "dataset_uri": str(table),
@@ -83,6 +91,7 @@ def clean(table: Path) -> None:
         "admitted_dataset_version": lance.dataset(table).version,
         "index_name": "",
         "older_than_ms": 0,
+        "oldest_reader": next(marked, reader),
     }
     result = operations.run(request, Supervisor())
     assert result["outcome"] in ("done", "nothing_to_do"), (table, result)

@@ -27,6 +27,7 @@ NEWER = [
     ("upsert a fragment", "delete a fragment", "append"),
     ("append", "optimize", "delete a fragment"),
     ("add a column", "delete a fragment"),
+    ("add a required column", "add a column", "delete a fragment"),
     ("rename a column", "delete a fragment"),
     ("replace the columns",),
 ]

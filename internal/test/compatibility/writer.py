@@ -32,6 +32,7 @@ WRITES: dict[str, Callable[[Any], object]] = {
     "upsert": lambda table: upsert(table, rows(0, 50, 1)),
     "upsert a fragment": lambda table: upsert(table, rows(0, 100, 1)),
     "add a column": lambda table: table.add_columns({"twice": "id * 2"}),
+    "add a required column": lambda table: table.add_columns({"one": "1"}),
     "rename a column": lambda table: table.alter_columns({"path": "note", "rename": "remark"}),
     "optimize": lambda table: table.optimize(),
     "append one": lambda table: table.add(rows(500, 1)),

@@ -17,10 +17,11 @@ from engine.lancelib.transactions import Operation
 
 MOST_FRAGMENTS = 100_000  # that a barrier lists; ids of removed fragments add up over a table's life
 REPLACING = (Operation.OVERWRITE, Operation.RESTORE)
+PRESERVES_NULLABILITY: dict[int, int] = {Operation.MERGE: 4, Operation.PROJECT: 2}  # their fields
+METADATA_UPDATES = {3, 4, 8, 9}  # fields of UpdateConfig for the schema and the columns, in its old and its new form
 HARMLESS = (
     Operation.CREATE_INDEX,
     Operation.RESERVE_FRAGMENTS,
-    Operation.UPDATE_CONFIG,
     Operation.UPDATE_MEM_WAL,
     Operation.CLONE,
     Operation.UPDATE_BASES,
@@ -34,24 +35,27 @@ class Conflicts:
     rows: bool = False  # those that write all rows again, as add_columns does
     fragments: set[int] = field(default_factory=set)  # those that change or compact one of these
     columns: bool = False  # those that drop or rename a column
+    keys: bool = False  # upserts by a primary key, which an append may have inserted
     everything: bool = False  # all of the above
 
     def add(self, other: Conflicts) -> None:
         self.rows |= other.rows
         self.fragments |= other.fragments
         self.columns |= other.columns
+        self.keys |= other.keys
         self.everything |= other.everything
 
     def covers(self, other: Conflicts) -> bool:
         if self.everything or other.everything:
             return self.everything
-        return self.rows >= other.rows and self.columns >= other.columns and self.fragments >= other.fragments
+        kinds = self.rows >= other.rows and self.columns >= other.columns and self.keys >= other.keys
+        return kinds and self.fragments >= other.fragments
 
 
 def of(transaction: bytes, keyed: bool) -> Conflicts | None:
     """Return None if no other transaction can be shown to have the same conflicts.
 
-    With a primary key, an upsert also conflicts with each write that may have inserted one of its keys.
+    With a primary key, an upsert conflicts with another one by a filter of their keys, which is not read here.
     """
     number, operation = transactions.operation_of(transaction)
     if number in HARMLESS:
@@ -60,16 +64,22 @@ def of(transaction: bytes, keyed: bool) -> Conflicts | None:
         return Conflicts(everything=True)
     if number == Operation.PROJECT:
         return Conflicts(rows=True, columns=True)
-    if keyed and number in (Operation.APPEND, Operation.UPDATE):
-        return None
-    changed = changed_fragments(number, operation)
+    if number == Operation.UPDATE_CONFIG:  # add_columns would write the old metadata back
+        return Conflicts(rows=not METADATA_UPDATES.isdisjoint(dict(protobuf.fields(operation))))
+    if number == Operation.APPEND:
+        return Conflicts(rows=True, keys=keyed)
+    changed = None if keyed and number == Operation.UPDATE else changed_fragments(number, operation)
     return None if changed is None else Conflicts(rows=True, fragments=changed)
+
+
+def may_require_values(transaction: bytes) -> bool:
+    """Say whether a change of columns conflicts with appends from Lance 11 on, as one to a non-nullable column does."""
+    number, operation = transactions.operation_of(transaction)
+    return number in PRESERVES_NULLABILITY and not dict(protobuf.fields(operation)).get(PRESERVES_NULLABILITY[number])
 
 
 def changed_fragments(number: int, operation: bytes) -> set[int] | None:
     """The numbers are those of the fields in Lance's transaction.proto."""
-    if number == Operation.APPEND:
-        return set()
     if number == Operation.DELETE:
         return ids_in(operation, 1) | listed_ids(operation, 2)
     if number == Operation.UPDATE:
@@ -101,7 +111,7 @@ def barrier(head: ManifestFile, conflicts: Conflicts) -> tuple[ManifestFile, byt
     uid = transactions.derive(str(uuid.uuid4()), "barrier")
     transaction = numeric(transactions.READ_VERSION, head.version) + delimited(transactions.ID, uid.encode())
     transaction += delimited(transactions.PROPERTIES, transactions.barrier_property())
-    if conflicts.everything or conflicts.columns or len(conflicts.fragments) > MOST_FRAGMENTS:
+    if conflicts.everything or conflicts.columns or conflicts.keys or len(conflicts.fragments) > MOST_FRAGMENTS:
         transaction += delimited(Operation.MERGE, merge_of_nothing(head))
     else:
         transaction += delimited(Operation.DELETE, delete_of_nothing(head, conflicts.fragments))
@@ -119,5 +129,5 @@ def merge_of_nothing(head: ManifestFile) -> bytes:
     fragments = b"".join(delimited(1, fragment) for fragment in head.fragments())
     schema = b"".join(delimited(2, column) for column in repeated(head.message, manifest.SCHEMA))
     metadata = b"".join(delimited(3, entry) for entry in repeated(head.message, manifest.SCHEMA_METADATA))
-    preserves_nullability = numeric(4, 1)  # or else it would fail appends
-    return fragments + schema + metadata + preserves_nullability
+    passes_appends = numeric(PRESERVES_NULLABILITY[Operation.MERGE], 1)
+    return fragments + schema + metadata + passes_appends

@@ -193,7 +193,7 @@ class Store:
             answer = self._upload(f"{self.uri}/{path}", file.name)
         if error := answer.get("error"):
             raise Failure(Outcome.UNREACHABLE, f"{path} could not be written: {error}", retry=True)
-        if not answer.get("created"):
+        if not answer.get("created") and self.content(path) != content:  # a put is repeated if its answer is lost
             raise FileExistsError(path)
 
     def duplicate(self, path: str, to: str) -> None:

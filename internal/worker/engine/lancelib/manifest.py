@@ -55,7 +55,7 @@ DELETIONS_READ_VERSION = 2
 DELETIONS_ID = 3
 DELETIONS_PATH = 5
 # Of Field.
-COLUMN = (2, 3, 4, 5)  # its name, id, parent and type
+COLUMN = (2, 3, 4, 5, 6)  # its name, id, parent, type and nullability
 PRIMARY_KEY = 12
 # Of IndexMetadata.
 SEGMENT_ID = 1
@@ -267,13 +267,9 @@ class ManifestFile:
     def segments(self) -> list[StoredSegment]:
         return [StoredSegment.parse(entry) for entry in self.index_entries()]
 
-    def paths(self) -> list[str]:
-        """Return the files and index folders that it names, in whichever base they are."""
-        paths = [f"_indices/{segment.id}" for segment in self.segments()]
-        paths.append(f"_transactions/{self.transaction_file}")
-        for fragment in self.fragments():
-            paths += paths_of(fragment)
-        return paths
+    def own_paths(self) -> list[str]:
+        """Return what it names beside the files of its fragments, in whichever base that is."""
+        return [f"_transactions/{self.transaction_file}", *(f"_indices/{segment.id}" for segment in self.segments())]
 
     def columns(self) -> list[tuple[Any, ...]]:
         """Return what gives the columns of a data file their meaning."""

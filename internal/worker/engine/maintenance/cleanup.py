@@ -74,14 +74,21 @@ class Run:
             self.done.insert(0, f"freed {size(self.freed - before)} in {self.versions:,} versions")
 
     def replace_witnesses(self) -> None:
-        try:
+        """On a full disk, make room for the barrier: with all else that goes, and at last with the witnesses."""
+        full = False
+        for staying in (set(self.witnesses.versions), set()):
+            try:
+                self.postponed = self.witnesses.replace()
+                break
+            except (Failure, OSError, ValueError) as error:
+                if not errors.is_full(str(error)):
+                    raise
+            full = True
+            self.remove_all_but(staying)
+        else:
             self.postponed = self.witnesses.replace()
-        except (Failure, OSError, ValueError) as error:
-            if not errors.is_full(str(error)):
-                raise
-            self.remove_all_but(set(self.witnesses.versions))  # to make room
-            if waits := self.witnesses.replace():
-                raise Failure(Outcome.CONFLICT, f"the cleanup is not finished: {waits}", retry=True) from error
+        if self.postponed and full:  # the witnesses cannot stay without their files
+            raise Failure(Outcome.CONFLICT, f"the cleanup is not finished: {self.postponed}", retry=True)
         self.witnesses.keep()
 
     def remove_all_but(self, witnesses: set[int]) -> None:

@@ -14,7 +14,9 @@ from engine import commit
 from engine.job import ROUNDS, Job
 from engine.lancelib import conflicts, manifest, transactions
 from engine.lancelib.conflicts import REPLACING, Conflicts
+from engine.lancelib.history import LOOK_BACK
 from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.transactions import Operation
 from engine.maintenance import marker
 from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import compatibility
@@ -24,9 +26,12 @@ from engine.safety.writers import Writers
 MOST = 8  # witnesses that stay
 # An older Lance stops its check at the first version that is gone, and would not get to the barrier.
 SEES_BARRIERS = (0, 28)
-# An append with the old columns would make the table unreadable. Only an overwrite or a restore conflicts with it, and
-# as a barrier those would fail all appends. So the last one stays for so many seconds after the columns were replaced.
+# An append with the old columns would make the table unreadable. A commit that conflicts with it would fail all appends
+# as a barrier. So the last such one stays for so many seconds after the columns were replaced.
 NEW_COLUMNS = 31 * 86_400
+CHECKS_NULLABILITY = (11, 0)  # from this Lance on, to require values in a column is such a commit
+SEES_GAPS = (15, 0)  # from this one on, an append fails if a later version is gone
+WRITES = (Operation.APPEND, Operation.DELETE, Operation.UPDATE, Operation.OVERWRITE, Operation.MERGE)
 BATCH = 256  # transactions that are held at once
 
 
@@ -35,6 +40,11 @@ class Commit:
     version: int
     operation: int
     conflicts: Conflicts | None  # None: it may have any
+    fails_appends: bool = False
+
+
+def writer(stored: ManifestFile) -> compatibility.Version:
+    return compatibility.version(stored.writer or "0.0")
 
 
 class Witnesses:
@@ -46,16 +56,31 @@ class Witnesses:
         self.commits = self._read_commits() if live.going else []
         self.columns_replaced = self._columns_replaced()  # when, or 0 if that was long ago
         if self.columns_replaced:
-            live.keep([c.version for c in self.commits if c.operation in REPLACING][:1])
+            live.keep([c.version for c in self.commits if c.fails_appends][:1])
+        self._keep_overwrite()
         self.versions = self._find()  # that need a barrier
         if len(self.versions) <= MOST and all(map(live.holds_nothing, self.versions)):
             self.keep()
-        elif compatibility.reader(job.request) < SEES_BARRIERS:
+        elif not self._is_barrier_seen():
             self.versions = []
 
     def keep(self) -> None:
         self.live.keep(self.versions)
         self.versions = []
+
+    def _keep_overwrite(self) -> None:
+        """Only an overwrite or a restore fails an index that a stale handle builds on a version which stays."""
+        live = self.live
+        last = next((c.version for c in self.commits if c.operation in REPLACING), 0)
+        if last in live.going and min(live.manifests.keys() - live.going) < last and live.holds_nothing(last):
+            live.keep([last])
+
+    def _is_barrier_seen(self) -> bool:
+        """Say whether a barrier can protect one of the table's writers."""
+        if compatibility.reader(self.job.request) >= SEES_BARRIERS:
+            return True
+        recent = (self._manifest(c.version) for c in self.commits[:LOOK_BACK] if c.operation in WRITES)
+        return any(writer(one) >= SEES_BARRIERS for one in recent if not transactions.is_ours(one.transaction_file))
 
     def _read_commits(self) -> list[Commit]:
         """Read them from the newest on. No handle is older than the first version."""
@@ -66,10 +91,17 @@ class Witnesses:
             batch = versions[start : start + BATCH]
             for version, content in zip(batch, self.job.table.files.each(batch, self._transaction), strict=True):
                 try:
-                    found.append(Commit(version, transactions.operation_of(content)[0], conflicts.of(content, keyed)))
+                    found.append(self._commit(version, content, keyed))
                 except (LookupError, TypeError, ValueError):  # it is damaged
                     found.append(Commit(version, 0, None))
         return found
+
+    def _commit(self, version: int, transaction: bytes, keyed: bool) -> Commit:
+        operation, _ = transactions.operation_of(transaction)
+        fails_appends = operation in REPLACING
+        if compatibility.reader(self.job.request) < SEES_GAPS and conflicts.may_require_values(transaction):
+            fails_appends = writer(self._manifest(version)) >= CHECKS_NULLABILITY  # an older one does not say
+        return Commit(version, operation, conflicts.of(transaction, keyed), fails_appends)
 
     def _transaction(self, version: int) -> bytes:
         file = self.live.files.get(self.live.transactions.get(version, ""))
@@ -88,12 +120,12 @@ class Witnesses:
         return manifest.stored(self.job.table, version)[1]
 
     def _columns_replaced(self) -> int:
-        """Return when an overwrite or a restore last changed the columns. A marker outlasts the version before it."""
+        """Return when a commit that fails appends last changed the columns. A marker outlasts the version before it."""
         recent = time.time() - NEW_COLUMNS
         last = marker.columns_replaced(self.live.files)
         versions = sorted(self.live.manifests)
         previous = dict(zip(versions[1:], versions, strict=False))
-        for version in (c.version for c in self.commits if c.operation in REPLACING and c.version in previous):
+        for version in (c.version for c in self.commits if c.fails_appends and c.version in previous):
             stored = self._manifest(version)
             if stored.committed <= max(last, recent):
                 break

@@ -6,6 +6,7 @@ that hold the files of clones. internal/lance/liveness.go predicts the same.
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
@@ -196,12 +197,18 @@ def stored_units(table: Table, path: str) -> set[str]:
         if not manifest.format_of(content):
             raise ValueError("it has no footer")
         stored = ManifestFile(content)
-        units = set(map(unit, stored.paths()))
+        units = set(map(unit, stored.own_paths())).union(*map(fragment_units, stored.fragments()))
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         why = f"nothing was removed: {table.uri}/{path} is damaged, so it is not known which files it needs"
         raise Failure(Outcome.DAMAGED, f"{why}; see what can be done with: lancemaster repair") from error
     check_manifest(path, stored)
     return units
+
+
+@functools.lru_cache(maxsize=1 << 14)
+def fragment_units(fragment: bytes) -> tuple[str, ...]:
+    """Most fragments are the same in many manifests."""
+    return tuple(map(unit, manifest.paths_of(fragment)))
 
 
 def check_manifest(path: str, stored: ManifestFile) -> None:

@@ -95,6 +95,14 @@ def test_an_object_is_created_only_by_the_conditional_put_of_the_worker(store):
     assert objects == {"s3://lake/t/_versions/2.manifest": b"first"}
 
 
+def test_a_put_that_is_repeated_and_finds_its_own_object_has_won(store, monkeypatch):
+    files = Table("s3://lake/t", store(), lambda _uri, _source: {"created": False}).files
+    monkeypatch.setattr(files, "content", lambda _path: b"first")
+    files.create("_versions/2.manifest", b"first")
+    with pytest.raises(FileExistsError):
+        files.create("_versions/2.manifest", b"second")
+
+
 def test_without_hard_links_a_racing_file_is_kept(tmp_path, monkeypatch):
     def link(_source: Path, target: Path) -> None:
         if target.name == "taken":

@@ -10,7 +10,7 @@ import lance
 import pyarrow as pa
 import pytest
 
-from engine.lancelib import history, manifest, transactions
+from engine.lancelib import history, manifest, protobuf, transactions
 from engine.lancelib.files import LocalStore
 from engine.lancelib.table import Table
 from engine.maintenance import witnesses
@@ -144,6 +144,20 @@ def test_a_full_disk_gets_room_before_the_barrier(uri, monkeypatch):
     assert (versions(uri), transactions.kind(newest(uri))) == ([4, 5], "Barrier")
 
 
+def test_the_witnesses_make_room_if_nothing_else_does(uri, monkeypatch):
+    outdate(uri)
+    write = LocalStore.write
+
+    def unless_full(store, path, content):
+        if len(versions(uri)) > 1 and path.startswith("_versions"):
+            raise OSError(errno.ENOSPC, "No space left on device")
+        write(store, path, content)
+
+    monkeypatch.setattr(LocalStore, "write", unless_full)
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert (versions(uri), newest(uri).operation.deleted_fragment_ids) == ([4, 5], [2])
+
+
 @pytest.mark.parametrize("way", ["empty", "truncated"])
 @pytest.mark.parametrize("operation", [lance.LanceOperation.Delete, lance.LanceOperation.Merge])
 def test_a_damaged_barrier_is_repaired_without_a_question(uri, operation, way):
@@ -159,10 +173,54 @@ def test_a_damaged_barrier_is_repaired_without_a_question(uri, operation, way):
     assert transactions.kind(newest(uri)) == "Barrier"
 
 
-def test_a_client_that_cannot_see_a_barrier_gets_none(uri):
+@pytest.mark.parametrize(("last_writer", "left"), [("0.25.0", [4]), ("7.0.0", [4, 5])])
+def test_there_is_a_barrier_if_one_of_the_writers_can_see_it(uri, last_writer, left):
     outdate(uri)
+    table = Table(uri, None)
+    for version in versions(uri):
+        path, stored = manifest.stored(table, version)
+        writer = protobuf.replaced(b"", {1: b"lance", 2: (last_writer if version == 4 else "0.25.0").encode()})
+        table.files.write(path, stored.with_fields({manifest.WRITER: writer}).content)
     keep(uri, "CLEANUP", oldest_reader="0.25.0")
-    assert versions(uri) == [4]
+    assert versions(uri) == left
+
+
+@pytest.mark.parametrize(("value", "reader", "stays"), [("1", "11", True), ("1", "15", False), ("text", "11", False)])
+def test_a_column_that_requires_values_stays_for_the_clients_that_check_it(uri, value, reader, stays):
+    lance.dataset(uri).add_columns({"new": value})
+    lance.dataset(uri).add_columns({"newer": "text"})
+    compact(uri)
+    keep(uri, "CLEANUP", oldest_reader=f"{reader}.0")
+    keep(uri, "CLEANUP", oldest_reader=f"{reader}.0")
+    assert (2 in versions(uri)) == stays
+
+
+def test_an_overwrite_stays_while_an_index_can_be_built_on_a_version_before_it(uri):
+    lance.dataset(uri).tags.create("before", 1)
+    lance.write_dataset(rows(10), uri, mode="overwrite")
+    lance.dataset(uri).add_columns({"new": "text"})
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [1, 2, 3]
+    lance.dataset(uri).tags.delete("before")
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [3]
+
+
+def test_a_change_of_metadata_is_a_witness_and_one_of_settings_is_none(uri):
+    lance.dataset(uri).update_schema_metadata({"embedding_functions": "[]"})
+    lance.dataset(uri).update_config({"note": "one"})
+    lance.dataset(uri).create_scalar_index("id", "BTREE")
+    keep(uri, "CLEANUP")
+    assert versions(uri) == [2, 4]
+
+
+def test_with_a_primary_key_the_last_append_stands_for_all(uri):
+    schema = pa.schema([pa.field("id", pa.int64(), False, {"lance-schema:unenforced-primary-key": "true"})])
+    for number in range(witnesses.MOST + 3):
+        lance.write_dataset(pa.table({"id": [number]}, schema), f"{uri}.keyed", mode="append")
+    lance.dataset(f"{uri}.keyed").delete("id = 100")
+    keep(f"{uri}.keyed", "CLEANUP")
+    assert versions(f"{uri}.keyed") == [witnesses.MOST + 3, witnesses.MOST + 4]
 
 
 @pytest.mark.parametrize(("new", "stays"), [(pa.table({"other": [1.5]}), True), (rows(1), False)])
