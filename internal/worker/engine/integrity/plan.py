@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
+from collections.abc import Collection
 from dataclasses import replace
 
 from engine.damage.structure import File, inspect, unchecked
@@ -27,10 +28,14 @@ KEEPS_REMOVED_ROWS = 3  # the Lance whose optimize leaves a removed fragment in 
 
 
 class Plan:
-    """The steps, in the order of their stages: files, rows, indexes, and the record of what stays lost."""
+    """The steps, in the order of their stages: files, rows, indexes, and the record of what stays lost.
 
-    def __init__(self, survey: Survey) -> None:
+    `accepted` are the losses of a repair that is under way. Its own changes must not make it prefer another strategy.
+    """
+
+    def __init__(self, survey: Survey, accepted: Collection[str] = ()) -> None:
         self.survey = survey
+        self._accepted = accepted
         self.steps: list[Step] = []
         self.loss = Loss()
         self.others: list[Way] = []
@@ -249,7 +254,7 @@ class Plan:
             return None
         if foreign := {file.root for files in rows.damage.values() for file in files} - {self.survey.roots.own.uri}:
             self.survey.notes.append(f"some damaged files are in {min(foreign)}; restore them there to lose nothing")
-        ways = rows.ways()
+        ways = sorted(rows.ways(), key=lambda way: not all(text in self._accepted for text in way.losses))
         way = next((way for way in ways if not wanted or way.strategy in ("", wanted)), None)
         self.others += [other for other in ways if other is not way]
         if not way:
@@ -264,7 +269,7 @@ class Plan:
             self._set_foreign_indexes_aside(head.history)
         self.dropped += [file.path for file in rows.lost_files]
         self.crashed += [file.path for file in rows.lost_files if rows.crashed]
-        self.steps += [Step(action, text, action != "recover_rows", automatic) for action, text in way.steps]
+        self.steps += [Step(action, text, text in way.losses, automatic) for action, text in way.steps]
         self.ways.append((head, way))
         self.loss += way.loss
         return way.restores or head

@@ -35,7 +35,8 @@ LOCK_WAIT = 60  # seconds
 def repair(job: Job) -> Result:
     table, options = job.table.files, options_of(job)
     with locked(table), sandbox.used():
-        record, plan = Record(table, job.request["job_uuid"]), examine(job, options)
+        record = Record(table, job.request["job_uuid"])
+        plan = examine(job, options, record.get("accepted"))
         found = report(plan)
         if not plan.needed and not record.content:
             return {"outcome": Outcome.NOTHING_TO_DO, "message": summary(plan), "integrity": found}
@@ -123,7 +124,7 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         if not plan.survey.heads and not plan.replacements:  # there is no table any more
             return {"outcome": Outcome.DONE, "message": "; ".join(record.get("steps")), "integrity": found}
         again = Options(read_share=0, read_bytes=0, suspects=sorted(suspects))
-        plan = Plan(Survey(job, options | again).run(known=plan.survey.damages))
+        plan = Plan(Survey(job, options | again).run(known=plan.survey.damages), record.get("accepted"))
     else:
         raise Failure(Outcome.CONFLICT, f"others changed the table during each of {ROUNDS} tries", retry=True)
     update_latest(job, plan, record)

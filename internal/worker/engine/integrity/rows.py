@@ -43,6 +43,11 @@ class Way:
     restores: Version | None = None  # the same, if it comes back with its indexes
     removed: list[int] = field(default_factory=list)  # fragments whose rows the indexes still have
 
+    @property
+    def losses(self) -> list[str]:
+        """Return the texts of the steps that lose something."""
+        return [text for action, text in self.steps if action != "recover_rows"]
+
 
 class Rows:
     def __init__(self, survey: Survey, head: Version, mended: set[File]) -> None:
@@ -126,9 +131,10 @@ class Rows:
         return later is None or any(is_placeholder(v.manifest) or not v.transaction() for v in later)
 
     def _all_gone(self) -> bool:
-        """Without any data file, a disk is more likely to be missing than the rows."""
+        """Without any data file, a disk is more likely to be missing than the rows. A restored file counts."""
         files = [file for f in self.head.fragments.values() for file in self.head.data_files(f)]
-        return all(file in self.survey.damages and self.survey.damages[file].problem == "missing" for file in files)
+        missing = {file for file in self.survey.damaged(files) if self.survey.damages[file].problem == "missing"}
+        return set(files) <= missing - self.mended
 
     def _unsynced(self) -> bool:
         return crash.explains(self.survey, self.head.history, self.lost_files)

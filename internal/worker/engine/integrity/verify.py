@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 from collections import defaultdict
+from collections.abc import Collection
 from typing import cast
 
 from engine.damage import sandbox
@@ -35,9 +36,9 @@ def verify(job: Job) -> Result:
     return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": report(plan)}
 
 
-def examine(job: Job, options: Options) -> Plan:
+def examine(job: Job, options: Options, accepted: Collection[str] = ()) -> Plan:
     survey = Survey(job, options).run()
-    plan = Plan(survey)
+    plan = Plan(survey, accepted)
     job.count(
         versions=sum(len(history.manifests) for history in survey.histories),
         files=len(survey.uses),

@@ -101,3 +101,12 @@ def test_a_copy_gives_no_manifests_to_a_table_with_later_deletes(uri):
     assert "no manifest is whole" in verify(uri, copy=copy)["plan"]["obstacle"]
     shutil.rmtree(Path(uri, "_deletions"))
     assert ("whether it had later ones" in texts(uri, copy=copy), unasked(uri, copy)) == (True, Outcome.DAMAGED)
+
+
+@pytest.mark.parametrize("strategy", ["", "rollback", "drop-fragments"])
+def test_a_copy_with_some_of_the_missing_files_is_used_as_planned(uri, strategy):
+    copy, older = copied(uri), content(uri)
+    append(uri, 1000)
+    shutil.rmtree(Path(uri, "data"))
+    repair(uri, copy=copy, strategy=strategy)
+    assert content(uri) == older
