@@ -132,9 +132,9 @@ class Manifests:
             return None
         stored, origin, doubt = self.related.from_parent(history, number), "the version at which the branch forks", ""
         if not stored and (found := self.related.from_branch(history, number)):
-            stored, origin = found[0], f"the first manifest of the branch {found[1]}"
+            stored, origin = self._with_own_flags(found[0]), f"the first manifest of the branch {found[1]}"
         if not stored and copy and (source := relatives.source_of(history, number, copy, "")) and self._has(source):
-            stored, origin = source, copy.uri
+            stored, origin = self._with_own_flags(source), copy.uri
         if not stored and maker and (found := self.related.from_source(history, number, maker.content)):
             stored, origin = found
             doubt = f"its version {number} is another one if that table was created again since it was cloned"
@@ -144,6 +144,18 @@ class Manifests:
             stored = staging.relabelled(stored, number, maker.name if maker else "", None)
             return self.adopt(Rewritten(stored, origin, doubt))
         return None
+
+    def _with_own_flags(self, source: ManifestFile) -> ManifestFile:
+        """Clear the flag that pylance has derived for a fork, and that would lock the source's application out.
+
+        A fork keeps the writer of its source. If that one knows the flag, a neighbouring version tells.
+        """
+        if source.writer_major < manifest.SETS_ROW_ADDRESS_INDEXES:
+            return source.with_flags(source.flags - manifest.ROW_ADDRESS_INDEXES)
+        later = [number for number in self.history.whole if number > source.version]
+        neighbour = next(self.history.before(source.version), None) or (self.history.at(later[0]) if later else None)
+        needless = flags.needless(self.job, neighbour.manifest.flags if neighbour else manifest.Flags())
+        return source.with_flags(source.flags - needless)
 
     def _has(self, stored: ManifestFile) -> bool:
         """Say whether a manifest is of this table. The names of data files are random."""
@@ -171,7 +183,7 @@ class Manifests:
             if not self._may_replay(number, previous, orphan):
                 return False
             model = (application(previous) or previous).manifest if previous else later.manifest if later else None
-            replay = Replay(self.history, previous, orphan.content, model.writer if model else "", later)
+            replay = Replay(self.history, previous, orphan.content, model.writer_major if model else 0, later)
             replay.complete(remains)
             if replay.doubts and not previous and number < self.last_whole:
                 return False  # nothing is older, so it goes as in a cleanup

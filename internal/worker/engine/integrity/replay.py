@@ -45,7 +45,7 @@ class Replay:
     """One commit, made again. It raises what Lance raises if that is impossible."""
 
     def __init__(
-        self, history: History, previous: Version | None, transaction: bytes, writer: str, later: Witness | None
+        self, history: History, previous: Version | None, transaction: bytes, writer: int, later: Witness | None
     ) -> None:
         self._history = history
         self._previous = previous
@@ -58,19 +58,18 @@ class Replay:
         if self._kind == Operation.RESTORE:
             self.base = dict(protobuf.fields(self._operation)).get(1, 0)
             restored = history.at(self.base)
-        major = int(writer.partition(".")[0] or 0)
         settings = self._witness(keeps_schema_metadata)
         self.manifest = recommitted(
             previous.manifest if previous else None,
             transaction,
             restored.manifest if restored else None,
-            writer=major,
+            writer=writer,
             stable_row_ids=bool(settings and settings.flags.reader & manifest.STABLE_ROW_IDS),
         )
         if not previous and not settings:
             self.doubts.append("the table gets default settings, such as no stable row ids")
         stamped = self.manifest.flags.reader & manifest.STABLE_ROW_IDS
-        if stamped and major < STAMPS_ALIKE and self._kind in (Operation.UPDATE, Operation.MERGE):
+        if stamped and writer < STAMPS_ALIKE and self._kind in (Operation.UPDATE, Operation.MERGE):
             self.doubts.append("its rows may show other versions of their creation and last update")
 
     def complete(self, remains: bytes) -> None:

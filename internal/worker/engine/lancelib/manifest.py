@@ -96,6 +96,7 @@ MANAGED_BLOBS = 1 << 14  # of the reader flags: only the rows tell which blobs a
 BASE_PATHS = Flags(1 << 4, 1 << 4)  # each clone has it
 # Each commit of pylance 15 derives this from the table's indexes, also from those that Lance 14 maintains without it.
 ROW_ADDRESS_INDEXES = Flags(writer=1 << 18)
+SETS_ROW_ADDRESS_INDEXES = 15  # the first Lance that does
 
 
 def flags(ds: LanceDataset) -> Flags:
@@ -241,6 +242,10 @@ class ManifestFile:
     def writer(self) -> str:
         """Return the version of Lance that wrote it. The oldest ones note none."""
         return str(dict(fields(self.fields.get(WRITER, b""))).get(2, b"").decode())
+
+    @property
+    def writer_major(self) -> int:
+        return int(self.writer.partition(".")[0] or 0)
 
     @property
     def transaction_file(self) -> str:

@@ -24,6 +24,11 @@ CONFIG_FIELDS = {1: 6, 2: 6, 3: 8, 4: 9}  # of UpdateConfig: the old ones, and t
 REWRITTEN_INDEXES = 4
 NEW_SEGMENT_ID = 2
 NEW_SEGMENT_FILES = 5
+# The details of a vector index that only name its type: as pylance does, and as a Lance before 7 does.
+VECTOR_DETAILS = protobuf.delimited(1, b"/lance.index.pb.VectorIndexDetails")
+OLD_VECTOR_DETAILS = protobuf.delimited(1, b"/lance.table.VectorIndexDetails")
+KEEPS_EMPTY_VECTOR_INDEXES = 7  # the first Lance that was seen to
+PRUNING = {Operation.DELETE, Operation.UPDATE, Operation.MERGE, Operation.PROJECT}  # these drop them before it
 
 
 def recommitted(
@@ -44,8 +49,33 @@ def recommitted(
         unnumbered = previous.with_fields({manifest.FRAGMENTS: None, manifest.LAST_FRAGMENT: None})
         made = by_lance(unnumbered, transaction, None)
         return made.with_fields({manifest.LAST_FRAGMENT: max(last_fragment(previous), last_fragment(made))})
-    made = by_lance(previous, transaction, restored)
-    return made.with_index_entries([as_committed(entry, kind, operation) for entry in made.index_entries()])
+    made = by_lance(with_known_types(previous), transaction, restored)
+    entries = [with_type_of(previous, entry) for entry in made.index_entries()]
+    if kind in PRUNING and writer < KEEPS_EMPTY_VECTOR_INDEXES:
+        left = made.fragment_ids()
+        entries = [e for e in entries if not has_old_type(e) or StoredSegment.parse(e).fragments & left]
+    return made.with_index_entries([as_committed(entry, kind, operation) for entry in entries])
+
+
+def with_known_types(stored: ManifestFile) -> ManifestFile:
+    """Rename the type of an older vector index. pylance would ignore it, and not update which fragments it covers."""
+    entries = [with_details(e, VECTOR_DETAILS) if has_old_type(e) else e for e in stored.index_entries()]
+    return stored.with_index_entries(entries)
+
+
+def has_old_type(entry: bytes) -> bool:
+    return dict(protobuf.fields(entry)).get(manifest.SEGMENT_DETAILS) == OLD_VECTOR_DETAILS
+
+
+def with_details(entry: bytes, details: bytes) -> bytes:
+    return protobuf.replaced(entry, {manifest.SEGMENT_DETAILS: details})
+
+
+def with_type_of(previous: ManifestFile, entry: bytes) -> bytes:
+    """Take the renaming back. This goes by the name, since a compaction gives a segment a new id."""
+    renamed = {StoredSegment.parse(old).name for old in previous.index_entries() if has_old_type(old)}
+    is_bare = dict(protobuf.fields(entry)).get(manifest.SEGMENT_DETAILS) == VECTOR_DETAILS
+    return with_details(entry, OLD_VECTOR_DETAILS) if is_bare and StoredSegment.parse(entry).name in renamed else entry
 
 
 def by_lance(

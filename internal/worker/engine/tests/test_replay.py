@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from datetime import timedelta
 from pathlib import Path
 
 import lance
 import pytest
 
-from engine.lancelib import manifest, reuse
+from engine.lancelib import manifest, protobuf, recommit, reuse
 from engine.outcome import Outcome
 from engine.tests.commits import COMMITS, METADATA, compact, create, described, differences, index, rows
 from engine.tests.damages import (
@@ -117,6 +118,40 @@ def test_the_fragments_of_an_older_overwrite_count_from_zero(uri):
     assert [fragment.fragment_id for fragment in lance.dataset(uri).get_fragments()] == [0]
 
 
+def as_lance_3(file: Path) -> None:
+    """Give a manifest the writer of lancedb 0.30, and its type of vector indexes, which pylance ignores."""
+    stored = manifest.ManifestFile(file.read_bytes())
+    old = [
+        protobuf.replaced(e, {manifest.SEGMENT_DETAILS: recommit.OLD_VECTOR_DETAILS}) for e in stored.index_entries()
+    ]
+    file.write_bytes(stored.with_index_entries(old).with_fields({manifest.WRITER: writer("3.0.0")}).content)
+
+
+def writer(version: str) -> bytes:
+    return protobuf.replaced(b"", {1: b"lance", 2: version.encode()})
+
+
+@pytest.mark.parametrize("kind", ["update", "compaction", "delete of all rows"])
+def test_a_replay_updates_what_an_older_vector_index_covers(uri, kind):
+    ds = create(uri, enable_stable_row_ids=True)
+    ds.create_index("vector", "IVF_FLAT", num_partitions=2)
+    if kind == "update":
+        ds.update({"score": "1"}, "id = 1")
+    elif kind == "compaction":
+        compact(ds)
+    else:
+        ds.delete("id >= 0")
+    for file in manifests(uri):
+        as_lance_3(file)
+    file = manifests(uri)[0]
+    original = manifest.ManifestFile(file.read_bytes())
+    harm(file, "empty")
+    assert run(accepted(uri))["outcome"] == Outcome.DONE
+    made = manifest.ManifestFile(file.read_bytes())
+    expected = [] if kind == "delete of all rows" else original.segments()
+    assert (made.segments(), all(map(recommit.has_old_type, made.index_entries()))) == (expected, True)
+
+
 def test_a_delete_is_not_replayed_on_fragments_with_other_ids(uri):
     ds = create(uri)
     COMMITS["overwrite"](ds)
@@ -169,6 +204,27 @@ def test_a_branch_gives_back_the_version_at_which_it_forks(uri):
     check_restored(uri, manifest_of(uri, fork))
     lance.dataset(uri).cleanup_old_versions(timedelta(0), delete_unverified=True)
     assert lance.dataset(uri).checkout_version(("side", None)).to_table() == whole
+
+
+@pytest.mark.parametrize("fork", ["branch", "clone"])
+@pytest.mark.parametrize("lance_version", ["14.0.2", "15.0.0"])  # the application's commit, and one of ours
+def test_the_feature_flag_of_a_fork_does_not_reach_its_source(uri, tmp_path, fork, lance_version):
+    ds = create(uri, enable_stable_row_ids=True)
+    ds.create_scalar_index("id", "BTREE")
+    ds.insert(rows(1000, 5))
+    for file in manifests(uri):
+        stored = manifest.ManifestFile(file.read_bytes()).with_fields({manifest.WRITER: writer(lance_version)})
+        file.write_bytes(stored.with_flags(stored.flags - manifest.ROW_ADDRESS_INDEXES).content)
+    ds = lance.dataset(uri)
+    options = {"copy": str(tmp_path / "clone.lance")} if fork == "clone" else {}
+    made = ds.shallow_clone(options["copy"], ds.version) if options else ds.create_branch("side")
+    assert manifest.flags(made).writer & manifest.ROW_ADDRESS_INDEXES.writer
+    file = manifests(uri)[0]
+    original = described(file)
+    harm(file, "empty")
+    ended = run(job(uri, "REPAIR", oldest_reader="14.0.2", integrity_json=json.dumps(options)))
+    assert (ended["outcome"], "its transaction" in ended["message"]) == (Outcome.DONE, False)
+    assert not differences(original, described(file))
 
 
 @pytest.mark.parametrize("branch", ["side", "leaf"])
