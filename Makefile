@@ -217,15 +217,17 @@ fuzz: ## Run every fuzz target; FOR=10s
 
 ##@ Integration tests
 
-# They build only scalar and text indexes, so nothing in them depends on training.
+HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
+
+# Nothing in them depends on how a vector index was trained.
 .PHONY: smoke smoke-run smoke-twin smoke-histories
 smoke: smoke-run smoke-twin smoke-histories ## One real `lancemaster run`, one twin history and some repairs, as the gate runs them
 smoke-run: build pylance
 	LANCEMASTER_BIN='$(BIN)' $(GO) test -tags real -count=1 -timeout 10m -run '^TestRun$$/^files$$' ./internal/test/real/
 smoke-twin: build pylance $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
 	'$(LANCEMASTER_PYTHON)' internal/test/twins/twins.py '$(BIN)/lancemaster' '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --seed 3 --only '^narrow-'
-smoke-histories: hypothesis $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
-	$(HISTORIES) '$(BIN)/twins/lancedb-$(LANCEDB_PYTHON)' --file internal/test/histories/smoke.txt --keep-going
+smoke-histories: hypothesis $(HISTORY_CLIENTS:=/done)
+	$(HISTORIES) $(HISTORY_CLIENTS) --file internal/test/histories/smoke.txt --keep-going
 
 .PHONY: e2e
 e2e: build ## One master with scripted backends
@@ -249,7 +251,6 @@ repairs: build pylance $(TWINS:=/done) ## Repaired tables against untouched copi
 
 HYPOTHESIS := 6.179.0
 HISTORIES = '$(LANCEMASTER_PYTHON)' -B internal/test/histories/histories.py
-HISTORY_CLIENTS := $(addprefix $(BIN)/twins/lancedb-,$(LANCEDB_PYTHON) 0.41.0 0.33.0 0.30.0)
 
 .PHONY: histories hypothesis
 histories: hypothesis $(HISTORY_CLIENTS:=/done) ## Random writes, jobs, damage, repair and undo against a model; N=200, SEED=n, ENGINE=revision, REPLAY=steps, KEEP_GOING=1, SHRINK=1, VERBOSE=1
@@ -563,7 +564,7 @@ ci: ## Run the gate: lint, test and smoke; STEPS=regexp (root on Debian 12)
 
 # All that the gate downloads and builds, so that it can do so at once.
 .PHONY: gate-tools
-gate-tools: build python-linters hypothesis $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)/done
+gate-tools: build python-linters hypothesis $(BIN)/tools/golangci-lint $(BIN)/tools/actionlint $(BIN)/jslint/done $(HISTORY_CLIENTS:=/done)
 
 .PHONY: nightly
 nightly: ## Run the suites of .ci/suites in turn; STEPS=regexp (root on Debian 12)
