@@ -68,6 +68,7 @@ func (p *planner) damage() string {
 		why = "; " + HoldText(*hold)
 	case !found.Automatic:
 		why = "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
+		return found.Text + why + "; see what can be done with: " + job.RepairCommand(p.Table) // it may need a backup
 	}
 	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table)
 }
