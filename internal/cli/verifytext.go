@@ -92,7 +92,7 @@ func (v *verification) summaryText(out *page) {
 	fmt.Fprintf(out, "%s: %s\n", text.Counted(len(v.result.Tables), "table"), strings.Join(counts, ", "))
 }
 
-// repairedText is the result of the repairs. Their plans have been shown.
+// repairedText is the result of the repairs. It repeats their steps, which say what is left to the application.
 func (v *verification) repairedText(out *page) {
 	for _, t := range v.result.Tables {
 		if t.repair == nil || t.State == stateFailed && t.Undo == "" {
@@ -130,7 +130,12 @@ func repairCard(out *page, t *checkedTable) {
 	fmt.Fprintf(out, "\n%s: %s\n", t.Table, how)
 	c := newCard(out)
 	if plan := t.Report.Plan; plan != nil {
-		c.add("loss", text.PlanLoss(t.Report, t.options))
+		name := "done"
+		for _, step := range text.Steps(plan) {
+			c.add(name, step)
+			name = ""
+		}
+		c.add("loss", text.PlanLoss(t.Report))
 		c.add("still damaged", cmp.Or(plan.Obstacle, t.Message))
 	}
 	if t.Report.Record != "" {

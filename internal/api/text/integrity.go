@@ -40,13 +40,10 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 	if r.Repaired {
 		name = "repaired"
 	}
-	for i, step := range p.Steps {
-		if len(p.Steps) > 1 {
-			step.Text = fmt.Sprintf("%d. %s", i+1, step.Text)
-		}
-		l.add(true, name, "%s", step.Text)
+	for _, step := range Steps(p) {
+		l.add(true, name, "%s", step)
 	}
-	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(r, o))
+	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(r))
 	l.add(p.Lossy(), "backup", "%s", BackupHint(r, o))
 	for _, a := range p.Alternatives {
 		l.add(!r.Repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
@@ -59,11 +56,23 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 	l.add(p.Obstacle != "", "obstacle", "%s", p.Obstacle)
 }
 
+// Steps returns the texts of a plan's steps, numbered if there are several.
+func Steps(p *integrity.Plan) []string {
+	var texts []string
+	for i, step := range p.Steps {
+		if len(p.Steps) > 1 {
+			step.Text = fmt.Sprintf("%d. %s", i+1, step.Text)
+		}
+		texts = append(texts, step.Text)
+	}
+	return texts
+}
+
 // NoLoss is said only of a plan that proves it.
 const NoLoss = "no row is lost"
 
 // PlanLoss says what a report's plan costs, or why it is not certain that it costs nothing.
-func PlanLoss(r *integrity.Report, o integrity.Options) string {
+func PlanLoss(r *integrity.Report) string {
 	p := r.Plan
 	counted := Loss(p.Loss)
 	switch {
@@ -71,7 +80,7 @@ func PlanLoss(r *integrity.Report, o integrity.Options) string {
 		return counted
 	case p.Obstacle != "":
 		return counted + ", but some damage remains"
-	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy):
+	case slices.ContainsFunc(p.Steps, usesCopy):
 		return counted + ", but Lance has no checksums to prove the copy right"
 	case !p.Automatic, r.Version == 0: // without a whole manifest, nothing says which rows there were
 		return counted + ", but the table's files cannot prove it"
@@ -79,9 +88,7 @@ func PlanLoss(r *integrity.Report, o integrity.Options) string {
 	return NoLoss
 }
 
-func mayUseCopy(s integrity.Step) bool {
-	return !slices.Contains([]string{"set_aside", "rebuild_index", "drop_index", "record"}, s.Action)
-}
+func usesCopy(s integrity.Step) bool { return s.Action == "restore_from_copy" }
 
 // BackupHint says how a backup can lessen the loss of a plan. It is empty if there is no loss.
 func BackupHint(r *integrity.Report, o integrity.Options) string {

@@ -103,6 +103,7 @@ class Plan:
 
     def _restores(self) -> list[Step]:
         found = []
+        copy = self.survey.backups.copy
         by_origin = defaultdict(list)
         for file, replacement in self.replacements.items():
             by_origin[replacement.origin, "" if self._is_taken_back(file) else replacement.doubt].append(file.path)
@@ -111,8 +112,8 @@ class Plan:
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
             text += f"; {doubt}" if doubt else ""
-            found.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
-        copy = self.survey.backups.copy
+            action = "restore_from_copy" if copy and origin == copy.uri else "restore_file"
+            found.append(Step(action, text, risk=bool(doubt), automatic=not doubt, goal=doubt))
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
             why = "they are missing or damaged there too, or of another history of the table"
             self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")
@@ -142,10 +143,7 @@ class Plan:
             self.obstacles.append(f"nothing says where the branch {history.branch} began; restore it with --from COPY")
             return
         if not head and self._has_rows(history):
-            self.obstacles.append(
-                f"no manifest{of(history)} is whole, so nothing says which data files belong together; "
-                "restore one with --from COPY, or read the files in data/ with pylance's LanceFileReader"
-            )
+            self.obstacles.append(without_manifest(history))
             return
         if not head:
             self._give_up_branch(history, manifests)
@@ -333,3 +331,15 @@ class Plan:
             "obstacle": "; ".join(self.obstacles[:2]),
         }
         return {key: value for key, value in found.items() if value or key == "automatic"}
+
+
+def without_manifest(history: History) -> str:
+    """Say what is left to do. After a cleanup, a copy from before the last commit has none of the table's versions."""
+    numbers = [str(number) for number in sorted(history.manifests, reverse=True)]
+    needed = f"has version {' or '.join(numbers[:3])}" if numbers else "has all of the table's files"
+    needed += " or another of its versions" if numbers[3:] else ""
+    return (
+        f"no manifest{of(history)} is whole, so nothing says which data files belong together; --from COPY needs a "
+        f"copy that {needed}; without one, move the table away and use an older copy in its place, which lacks the "
+        "later writes, or read the files in data/ with pylance's LanceFileReader, which shows deleted rows too"
+    )

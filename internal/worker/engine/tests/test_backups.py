@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from datetime import timedelta
 from pathlib import Path
 
 import lance
@@ -15,6 +16,7 @@ from engine.tests.damages import (
     actions,
     append,
     content,
+    data_file,
     harm,
     job,
     manifests,
@@ -40,6 +42,25 @@ def copied(uri: str) -> str:
 
 def unasked(uri: str, copy: str) -> str:
     return run(job(uri, "REPAIR", integrity_json=json.dumps({"copy": copy})))["outcome"]
+
+
+def test_only_what_comes_from_the_copy_is_said_to(uri):
+    copy = copied(uri)
+    append(uri, 1000)
+    harm(manifests(uri)[0], "empty")
+    assert actions(verify(uri, copy=copy)) == ["restore_file"]
+    harm(Path(uri, "data", data_file(copy).name))
+    assert sorted(actions(verify(uri, copy=copy))) == ["restore_file", "restore_from_copy"]
+
+
+def test_a_table_without_a_whole_manifest_names_the_version_that_a_copy_must_have(uri):
+    older = copied(uri)
+    append(uri, 1000).cleanup_old_versions(timedelta(0))
+    current = str(shutil.copytree(uri, f"{uri}-current"))
+    harm(manifests(uri)[0], "empty")
+    assert "a copy that has version 2; without one" in verify(uri, copy=older)["plan"]["obstacle"]
+    repair(uri, copy=current)
+    assert content(uri) == content(current)
 
 
 def test_the_version_that_a_tag_gets_is_a_part_of_what_is_accepted(uri):
