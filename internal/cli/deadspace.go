@@ -290,9 +290,12 @@ func (t deadTable) byHolder() []deadPart {
 		{t.Tags, "for tags"},
 		{t.Branches, "for branches"},
 		{t.Clones, "for clones"},
+		{t.LostTags, "for lost tags"},
 		{t.Jobs, "for unfinished jobs"},
 		{t.Retention, "within the retention of " + t.Keeps.InDays()},
 		{t.Handles, "for open handles"},
+		{t.ColumnChange, "for 31 days after a column change"},
+		{t.Conflicts, "for the conflict checks of stale writers"},
 		{t.Expired, "in expired versions (" + cmp.Or(t.Waits, "the next cleanup removes them") + ")"},
 		{t.Orphans, "in orphaned files"},
 		{t.RecentOrphans, "in uncommitted files of a write that may be in flight"},
@@ -302,11 +305,14 @@ func (t deadTable) byHolder() []deadPart {
 	return all
 }
 
-// holders says what keeps the dead bytes. It leaves out what is under 2 % of a total.
+// matters reports whether a part is at least 2 % of a total.
+func matters(part, total int64) bool { return part > 0 && 50*part >= total }
+
+// holders says what keeps the dead bytes, as far as they matter.
 func (t deadTable) holders(total int64) string {
 	var list []string
 	for _, h := range t.byHolder() {
-		if h.bytes > 0 && 50*h.bytes >= total {
+		if matters(h.bytes, total) {
 			list = append(list, text.Bytes(h.bytes)+" "+h.what)
 		}
 	}

@@ -6,12 +6,26 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // links returns the subfolders of a dataset that are symbolic links.
 func (d dir) links() (subs []string) {
 	for _, sub := range []string{dataDir, deletionsDir, indicesDir, managedBlobsDir, transactionsDir, versionsDir + "/", branchesDir} {
 		if info, err := os.Lstat(filepath.Join(string(d), sub)); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			subs = append(subs, sub)
+		}
+	}
+	return subs
+}
+
+// outsideLinks returns the folders of rows and indexes that are links to a place outside of the dataset.
+func (d dir) outsideLinks() (subs []string) {
+	own, _ := filepath.EvalSymlinks(string(d)) // without it, every link leads outside
+	for _, sub := range d.links() {
+		target, err := filepath.EvalSymlinks(filepath.Join(string(d), sub))
+		inside := err == nil && own != "" && strings.HasPrefix(target, own+string(filepath.Separator))
+		if !inside && (rewritable(sub) || sub == deletionsDir) {
 			subs = append(subs, sub)
 		}
 	}

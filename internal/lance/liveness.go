@@ -24,9 +24,12 @@ type account struct {
 	unpinned map[string]bool      // the units of the newest version that no kind pins
 	old      int64                // versions that the retention does not keep
 
-	branches        []manifest // of all branches
+	branches        []manifest      // of all branches
+	repairs         []entry         // their records
+	refs            map[string]bool // the files of tags and branches
+	linked          []string        // folders that another table may share
 	hint            entry
-	unlisted        bool // there are detached versions
+	unlisted        bool // there are detached versions, or that of a tag is missing
 	columnsReplaced time.Time
 }
 
@@ -45,6 +48,13 @@ var ofLance = regexp.MustCompile(`^(data/[^/]+\.lance|data/[^/]+/[^/]+\.blob|_de
 
 // checkpointNote matches a note of a build's checkpoint. It has the folder of the notes, and that of a part.
 var checkpointNote = regexp.MustCompile(`^_indices/([0-9a-f-]{36})/checkpoint-[a-z]+-([0-9a-f-]{36})\.json$`)
+
+// foreignIndex matches a file in a folder that is no index of Lance, as the engine's safety/readers.py does.
+func foreignIndex(path string) (folder string, found bool) {
+	rest, isIndex := strings.CutPrefix(path, indicesDir)
+	name, _, inFolder := strings.Cut(rest, "/")
+	return indicesDir + name, isIndex && inFolder && !ofLance.MatchString(path) && !strings.HasPrefix(name, ".")
+}
 
 var detached = regexp.MustCompile(`^_versions/d\d+\.manifest$`)
 
@@ -77,9 +87,11 @@ func (a *account) hinted(ctx context.Context) int64 {
 
 func (a *account) list(ctx context.Context, in folder) error {
 	a.folder, a.there = in, map[string]bool{}
+	a.refs = map[string]bool{}
 	subs := []string{""}
 	if local, onDisk := in.(dir); onDisk {
 		subs = append(subs, local.links()...) // a walk follows only the link at which it starts
+		a.linked = local.outsideLinks()
 	}
 	for _, sub := range subs {
 		if err := in.walk(ctx, sub, a.add); err != nil {
@@ -112,13 +124,30 @@ func (a *account) add(f entry) bool {
 		a.left[u] = times.Later(a.left[u], f.arrived)
 	default:
 		a.space.Live += f.size
-		a.unlisted = a.unlisted || detached.MatchString(f.path)
 		a.noteMarker(f.path)
-		if f.path == hintFile {
-			a.hint = f
-		}
+		a.noteOther(f)
 	}
 	return true
+}
+
+// noteOther takes in a file that no cleanup removes, if it bears on a cleanup or a compaction.
+func (a *account) noteOther(f entry) {
+	switch index, foreign := foreignIndex(f.path); {
+	case foreign:
+		a.space.ForeignIndex = cmp.Or(a.space.ForeignIndex, index)
+	case f.path == hintFile:
+		a.hint = f
+	case detached.MatchString(f.path):
+		a.unlisted = true
+	case isRepairRecord(f.path):
+		a.repairs = append(a.repairs, f)
+	case strings.HasPrefix(f.path, refsDir):
+		a.refs[f.path] = true
+	}
+}
+
+func (a *account) lacks(version int64) bool {
+	return !slices.ContainsFunc(a.manifests, func(m manifest) bool { return m.version == version })
 }
 
 // kinds sorts the versions by what holds them, the strongest first.
@@ -129,12 +158,16 @@ func (a *account) kinds(ctx context.Context) ([]kind, error) {
 	lent, err3 := a.lent(ctx, a.locator, h.Clones, nil)
 	old, err4 := a.superseded(ctx, h.At.Add(-h.Keep))
 	handles, err5 := lastWritten(ctx, a.folder, a.manifests)
+	lost, maybeTagged, err6 := a.lostTags(ctx)
+	s.LostTagNames = lost
+	a.unlisted = a.unlisted || slices.ContainsFunc(tagged, a.lacks)
 	among := func(list []int64) func(int64) bool { return func(v int64) bool { return slices.Contains(list, v) } }
 	kinds := []kind{
 		{bytes: &s.Live, has: among([]int64{a.newest()})},
 		{bytes: &s.Tags, has: among(tagged), pins: true},
 		{bytes: &s.Branches, has: among(forks), pins: true, others: a.branches},
 		{bytes: &s.Clones, has: among(slices.Concat(lent, h.lent)), pins: true},
+		{bytes: &s.LostTags, has: func(v int64) bool { return v <= maybeTagged }, pins: true},
 		{bytes: &s.Jobs, has: func(v int64) bool { return h.JobsFrom > 0 && v >= h.JobsFrom }, pins: true},
 		{bytes: &s.Retention, has: func(v int64) bool { return v >= a.manifests[old].version }},
 		{bytes: &s.Handles, has: func(v int64) bool { return !h.FreshHandles && v >= handles.Version }},
@@ -145,7 +178,7 @@ func (a *account) kinds(ctx context.Context) ([]kind, error) {
 		k.versions = append(k.versions, m)
 	}
 	a.old = int64(old)
-	return kinds, cmp.Or(err1, err2, err3, err4, err5)
+	return kinds, cmp.Or(err1, err2, err3, err4, err5, err6)
 }
 
 // addVersions counts each file for the first kind of versions that names it.
@@ -177,7 +210,8 @@ func (a *account) addWitnesses(ctx context.Context, going []manifest) ([]manifes
 		return nil, err
 	}
 	if i := slices.IndexFunc(a.manifests, func(m manifest) bool { return m.version == replacement }); i >= 0 {
-		staying := kind{bytes: &a.space.Handles, pins: true, others: a.manifests[i : i+1]}
+		a.space.ColumnChangeVersion = replacement
+		staying := kind{bytes: &a.space.ColumnChange, pins: true, others: a.manifests[i : i+1]}
 		if slices.Contains(going, a.manifests[i]) {
 			staying.versions = staying.others
 		}
@@ -190,7 +224,7 @@ func (a *account) addWitnesses(ctx context.Context, going []manifest) ([]manifes
 	if err != nil {
 		return nil, err
 	}
-	return without(going, witnesses), a.addKind(ctx, kind{bytes: &a.space.Handles, versions: witnesses})
+	return without(going, witnesses), a.addKind(ctx, kind{bytes: &a.space.Conflicts, versions: witnesses})
 }
 
 func without(list, some []manifest) []manifest {
@@ -266,9 +300,12 @@ func (a *account) addUnnamed(doubt bool) {
 		limit = times.Later(limit, quiet)
 	}
 	for u, arrived := range a.left {
-		if doubt || arrived.After(limit) {
+		switch {
+		case slices.Contains(a.linked, folderOf(u)): // it may be of another table, and never goes
+			a.space.Live += a.sizes[u]
+		case doubt || arrived.After(limit):
 			a.space.RecentOrphans += a.sizes[u]
-		} else {
+		default:
 			a.space.Orphans += a.sizes[u]
 		}
 	}

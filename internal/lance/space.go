@@ -14,13 +14,16 @@ type Space struct {
 	Stored int64 `json:"stored_bytes" doc:"of all files, except those of branches, managed blobs and a MemWAL"`
 	Live   int64 `json:"live_bytes" doc:"that the newest version needs, and what no cleanup removes"`
 
-	Tags      int64 `json:"tag_bytes,omitzero"`
-	Branches  int64 `json:"branch_bytes,omitzero"`
-	Clones    int64 `json:"clone_bytes,omitzero"`
-	Jobs      int64 `json:"job_bytes,omitzero" doc:"for unfinished jobs, with the checkpoints of builds"`
-	Retention int64 `json:"retention_bytes,omitzero"`
-	Handles   int64 `json:"open_handle_bytes,omitzero"`
-	Expired   int64 `json:"expired_bytes,omitzero" doc:"of versions that nothing holds"`
+	Tags         int64 `json:"tag_bytes,omitzero"`
+	Branches     int64 `json:"branch_bytes,omitzero"`
+	Clones       int64 `json:"clone_bytes,omitzero"`
+	LostTags     int64 `json:"lost_tag_bytes,omitzero" doc:"of versions that one of lost_tags can have named"`
+	Jobs         int64 `json:"job_bytes,omitzero" doc:"for unfinished jobs, with the checkpoints of builds"`
+	Retention    int64 `json:"retention_bytes,omitzero"`
+	Handles      int64 `json:"open_handle_bytes,omitzero"`
+	ColumnChange int64 `json:"column_change_bytes,omitzero" doc:"of column_change_version"`
+	Conflicts    int64 `json:"conflict_check_bytes,omitzero" doc:"of the few versions against which the writes of stale handles are checked"`
+	Expired      int64 `json:"expired_bytes,omitzero" doc:"of versions that nothing holds"`
 
 	Orphans       int64 `json:"orphan_bytes,omitzero" doc:"that no version names, and that are old enough to go"`
 	RecentOrphans int64 `json:"recent_orphan_bytes,omitzero" doc:"that no version names yet: a write may be in flight"`
@@ -28,9 +31,13 @@ type Space struct {
 	ExpiredVersions int64 `json:"expired_versions,omitzero"`
 	DeletedRows     int64 `json:"deleted_row_bytes,omitzero" doc:"the part of live_bytes that deleted rows take, estimated"`
 	Overhead        int64 `json:"fragment_overhead_bytes,omitzero" doc:"the part of live_bytes that merging its fragments would save, estimated"`
-	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a branch, a clone or a job"`
+	Pinned          int64 `json:"pinned_bytes,omitzero" doc:"of rows and indexes that would stay after a compaction: in the source of a clone, or for a tag, a lost tag, a branch, a clone, a job or a column change"`
 	DroppedColumns  bool  `json:"dropped_columns,omitzero" doc:"data files hold columns that were dropped; they count as live"`
 	CompactionSaves bool  `json:"compaction_saves,omitzero" doc:"a compaction and a cleanup would make it smaller"`
+
+	LostTagNames        []string `json:"lost_tags,omitzero" doc:"that a repair has set aside, and that were not created again"`
+	ColumnChangeVersion int64    `json:"column_change_version,omitzero" doc:"stays for 31 days after the columns have changed, so that an append with the old ones fails"`
+	ForeignIndex        string   `json:"foreign_index,omitzero" doc:"the folder of an index that Lance does not know, such as one of Tantivy; it rules out a compaction"`
 }
 
 // Dead is all that the rows and indexes of the newest version do not need.

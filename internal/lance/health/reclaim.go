@@ -17,7 +17,7 @@ const (
 // than the estimate, which knows nothing of compression.
 func CompactionSaves(d *lance.Dataset, s lance.Space) bool {
 	saved := s.DeletedRows + s.Overhead
-	if s.Pinned > saved {
+	if s.Pinned > saved || s.ForeignIndex != "" {
 		return false
 	}
 	worth := float64(saved) >= leastSaving*float64(s.Live)

@@ -18,6 +18,8 @@ import pyarrow as pa
 from lance.fragment import write_fragments
 
 from engine import operations
+from engine.integrity.record import Record
+from engine.lancelib.table import Table
 from engine.protocol import Request, Supervisor
 from engine.safety import writers
 
@@ -45,6 +47,10 @@ EVENTS = {
     "renew": lambda ds: set_times(ds, time.time()),
     "backdate": lambda ds: set_times(ds, 0),
     "older-reader": lambda ds: clean(Path(ds.uri), "11.0"),
+    "lose-tag": lambda ds: record(ds).add(tags=[["_refs/tags/lost.json", ds.version]]),
+    "tag-again": lambda ds: ds.tags.create("lost", 2),
+    "undo-repair": lambda ds: record(ds).add(undone=["job"]),
+    "cut-record": lambda ds: os.truncate(Path(ds.uri, record(ds).folder, "record.json"), 20),
     "key": lambda ds: ds.update_field_metadata({"id": {"lance-schema:unenforced-primary-key": "true"}}),
 }
 CASES = [
@@ -60,6 +66,11 @@ CASES = [
     "widen append compact",
     "tag overwrite append widen append",
     "describe index",
+    "upsert upsert lose-tag",
+    "upsert upsert lose-tag upsert upsert append",
+    "upsert upsert lose-tag upsert tag-again",
+    "upsert upsert lose-tag upsert undo-repair",
+    "upsert upsert lose-tag upsert cut-record",
     "key append append",
     "key append upsert append",
     "key " + "append " * 10,
@@ -68,6 +79,10 @@ CASES = [
 
 def rows(ds: lance.LanceDataset, first: int) -> pa.Table:
     return pa.table(dict.fromkeys(ds.schema.names, range(first, first + 20)), ds.schema)
+
+
+def record(ds: lance.LanceDataset) -> Record:
+    return Record(Table(ds.uri, {}).files, "repair")
 
 
 def set_times(ds: lance.LanceDataset, modified: float) -> None:

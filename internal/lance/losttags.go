@@ -1,0 +1,64 @@
+package lance
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// RepairsFolder has a folder for each repair of a table. The engine's integrity/record.py writes their records.
+const RepairsFolder = "_lancemaster/repairs"
+
+// repairRecord is the part of a record that a cleanup goes by.
+type repairRecord struct {
+	Undone []any
+	Tags   [][2]any // the file of a damaged tag, and the newest version that it can have named
+}
+
+func isRepairRecord(file string) bool {
+	return strings.HasPrefix(file, RepairsFolder+"/") && path.Base(file) == "record.json"
+}
+
+// lostTags returns the tags that a repair has set aside and nobody has created again, and the newest version that one of
+// them can have named.
+func (a *account) lostTags(ctx context.Context) (names []string, newest int64, _ error) {
+	for _, f := range a.repairs {
+		record, err := readRepairRecord(ctx, a.folder, f)
+		if err != nil {
+			return nil, 0, fmt.Errorf("cannot read %s: %w", quote(f.path), err)
+		}
+		if len(record.Undone) > 0 {
+			continue
+		}
+		for _, tag := range record.Tags {
+			file, _ := tag[0].(string)
+			version, _ := tag[1].(float64)
+			if !a.refs[file] {
+				names = append(names, strings.TrimSuffix(path.Base(file), ".json"))
+				newest = max(newest, int64(version))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), newest, nil
+}
+
+// readRepairRecord takes a damaged record for an empty one, as the engine does.
+func readRepairRecord(ctx context.Context, in folder, f entry) (repairRecord, error) {
+	if f.size == 0 {
+		return repairRecord{}, nil
+	}
+	var record repairRecord
+	err := readJSON(ctx, in, f, &record)
+	_, malformed := errors.AsType[*json.SyntaxError](err)
+	_, mistyped := errors.AsType[*json.UnmarshalTypeError](err)
+	if malformed || mistyped || errors.Is(err, fs.ErrNotExist) {
+		return repairRecord{}, nil
+	}
+	return record, err
+}
