@@ -12,7 +12,6 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -45,7 +44,8 @@ func (a *cli) reclaimCmd() *cobra.Command {
 has replaced. It shows what would go and asks; a script gives --yes. It changes no rule, and works on a full disk.
 
 The deleted versions cannot be restored, and no earlier job can be undone. A program that has a table open can get
-"Not found" or a commit conflict, until it reopens it or calls checkout_latest(); --keep-handles avoids "Not found".
+"Not found" or a commit conflict, until it reopens it or calls checkout_latest(). With --keep-handles, only a handle
+that has missed another writer's commit can get "Not found".
 
 It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
 that a rule was given, but not the default retention. It compacts only where that frees space at once.
@@ -53,7 +53,7 @@ that a rule was given, but not the default retention. It compacts only where tha
 ` + tablesHelp + `
 
 Exit status: 0 done or nothing to free, 1 failed or declined, 2 wrong usage or no terminal to ask at, 3 a table could
-not be cleaned up, 5 timed out.`,
+not be cleaned up, or work was left so that it has shrunk clearly less than planned, 5 timed out.`,
 		Example: `  lancemaster reclaim ~/tables --dry-run
   lancemaster reclaim ~/tables/items.lance
   lancemaster reclaim s3://lake/db --older-than 1h --keep-handles --yes`,
@@ -76,7 +76,7 @@ not be cleaned up, 5 timed out.`,
 	f := cmd.Flags()
 	f.StringVar(&olderThan, "older-than", "", "delete only versions older than this, such as 1h; default: all but the newest")
 	f.StringVar(&orphanAge, "orphan-age", "", "delete uncommitted files once none was written for this long; it must exceed your longest write; default: 1d")
-	f.BoolVar(&r.keepHandles, "keep-handles", false, "keep the last version that an application wrote and all later ones, so that its open handles go on working")
+	f.BoolVar(&r.keepHandles, "keep-handles", false, "keep the last version that an application wrote and all later ones, for the handles that have seen that write")
 	f.BoolVar(&r.ignoreRules, "ignore-rules", false, "this once, override the --never, --hours and --keep-versions of rules")
 	f.BoolVar(&r.dryRun, "dry-run", false, "show what would be deleted, but change nothing")
 	yesFlag(cmd, &r.yes)
@@ -215,20 +215,45 @@ func (r *reclaimer) compact(ctx context.Context) (err error) {
 // finish cleans up once more where something is left to remove, as the version before a cleanup's own commit is.
 func (r *reclaimer) finish(ctx context.Context) error {
 	tables := slices.DeleteFunc(r.result.inState(reclaimDone), func(t *reclaimedTable) bool { return t.now().Removable() == 0 })
-	err := r.cleanUp(ctx, tables)
-	for _, t := range tables {
-		if t.State == reclaimDone && t.now().Removable() > 0 {
-			t.Message = cmp.Or(t.Message, t.cleaned)
-		}
+	return r.cleanUp(ctx, tables)
+}
+
+// compareWithPlan says why a table has shrunk clearly less than planned. That is a failure if work was left, but not if
+// the estimate was too high or the application has written meanwhile.
+func (t *reclaimedTable) compareWithPlan() {
+	now := t.now()
+	if now.Expired > 0 {
+		t.Message = joined(t.Message, t.cleaned)
 	}
-	return err
+	if matters(now.Orphans, now.Stored) {
+		t.Message = joined(t.Message, "orphaned files stay while one is open for writing, or a version is missing")
+	}
+	planned := t.planned()
+	if !clearlyLess(t.Freed, planned, t.Before.Stored) {
+		return
+	}
+	left := now.Removable()
+	if t.Compacts && !t.futile {
+		left += now.Compactable()
+	}
+	if !clearlyLess(planned-left, planned, t.Before.Stored) {
+		t.Message = cmp.Or(t.Message, "less than planned: the estimate was too high, or the table was written meanwhile")
+		return
+	}
+	next := "run it again once that has changed"
+	if now.RecentOrphans > 0 {
+		next = "run it again when the write has ended; if no write or build is in flight, add --orphan-age 1s"
+	}
+	t.fail(&statusError{
+		message: fmt.Sprintf("freed %s of the planned %s: %s", text.Bytes(max(t.Freed, 0)), text.Bytes(planned),
+			cmp.Or(t.Message, "a further compaction would free more")),
+		next: cmp.Or(t.Next, next),
+	})
 }
 
 // compactOnce returns the tables that have shrunk, and may again.
 func (r *reclaimer) compactOnce(ctx context.Context, tables []*reclaimedTable) (again []*reclaimedTable, _ error) {
-	orders, err := r.submit(ctx, tables, func(t *reclaimedTable) job.Submission {
-		return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Reclaim: true}
-	})
+	orders, err := r.submit(ctx, tables, (*reclaimedTable).compaction)
 	if err != nil {
 		return nil, err
 	}
@@ -256,12 +281,12 @@ func (t *reclaimedTable) takeCompaction(o *order) {
 	}
 	switch {
 	case o.job != nil && o.job.Result != nil && o.job.Result.Outcome == job.OutcomeNothingToDo:
+		t.futile = true
 		t.Message = lead + strings.TrimPrefix(o.job.Result.Message, "nothing to compact: ")
 	case failure == nil:
 		t.compacted = true
 	case o.job == nil || o.job.Result.Outcome == job.OutcomeRefused || o.job.Result.Outcome == job.OutcomeConflict:
-		t.Message = lead + failure.message
-		t.Next, _, _ = strings.Cut(failure.next, "; if you have, say so") // with a flag of other commands
+		t.notCompacted(lead, failure)
 	default:
 		t.fail(failure)
 	}
@@ -275,6 +300,9 @@ func (r *reclaimer) end(cause error) error {
 	}
 	for _, t := range res.Tables {
 		res.Freed += t.Freed
+		if res.confirmed && cause == nil && (t.State == reclaimDone || t.State == reclaimPlanned) {
+			t.compareWithPlan()
+		}
 	}
 	res.DryRun, res.Seconds = r.dryRun, r.now().Sub(r.began).Round(time.Millisecond).Seconds()
 	people := r.planText

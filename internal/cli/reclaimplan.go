@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -45,6 +46,7 @@ type reclaimedTable struct {
 	cleaned   string // what its last cleanup has said
 	protected bool   // its rule has held something back
 	compacted bool   // at least once
+	futile    bool   // the worker has found nothing more to compact
 	status    int    // the exit status of a failure
 }
 
@@ -79,6 +81,12 @@ func (t *reclaimedTable) planned() int64 {
 		return t.Before.Removable() + t.Before.Compactable()
 	}
 	return t.Before.Removable()
+}
+
+// clearlyLess reports whether freed falls short of planned by more than a tenth, and by a part of stored that matters.
+func clearlyLess(freed, planned, stored int64) bool {
+	missing := planned - max(freed, 0)
+	return 10*missing > planned && matters(missing, stored)
 }
 
 // ruleSet is what decides which rule protects a table.
@@ -186,22 +194,52 @@ func (r *reclaimer) planTable(ctx context.Context, t *reclaimedTable, name strin
 	}
 	t.Before, t.State = &space, reclaimNothing
 	t.protected = t.Keeps > r.olderThan && space.Retention > 0
-	r.planCompaction(t, its)
+	r.planCompaction(ctx, t, its)
 	if space.Removable() > 0 || t.Compacts {
 		t.State = reclaimPlanned
 	}
 	return nil
 }
 
-// planCompaction leaves out one whose old files would stay, as the table would only grow.
-func (r *reclaimer) planCompaction(t *reclaimedTable, its *rule.Rule) {
+// planCompaction leaves out one whose old files would stay, as the table would only grow, and one that would be refused.
+func (r *reclaimer) planCompaction(ctx context.Context, t *reclaimedTable, its *rule.Rule) {
 	switch forbidden := forbids(its, mutation.Compact, r.now()); {
-	case !t.Before.CompactionSaves, r.keepHandles, r.olderThan > 0:
+	case r.keepHandles, r.olderThan > 0:
+	case t.Before.ForeignIndex != "" && (t.Before.DeletedRows+t.Before.Overhead > 0 || t.Before.DroppedColumns):
+		t.Message = "not compacted: " + t.Before.ForeignIndex + " is not an index of Lance, and would point to wrong rows afterwards"
+		t.Next = "if it is one of Tantivy, create it with use_tantivy=False and remove that folder"
+	case !t.Before.CompactionSaves:
 	case forbidden != "":
 		t.Message, t.protected = "not compacted: "+forbidden, true
 	case t.Keeps > 0:
 		t.Message, t.protected = fmt.Sprintf("not compacted: the rule for %s would keep the old files for %s", its.Tables, t.Keeps.InDays()), true
 	default:
-		t.Compacts = true
+		if refusal := r.compactionRefusal(ctx, t); refusal != nil {
+			t.notCompacted("not compacted: ", refusal)
+		} else {
+			t.Compacts = true
+		}
 	}
+}
+
+// compactionRefusal asks the master why it would not admit a compaction. What may pass is left to the real submission.
+func (r *reclaimer) compactionRefusal(ctx context.Context, t *reclaimedTable) *statusError {
+	request := t.compaction()
+	request.DryRun = true
+	_, err := r.master.Submit(ctx, request)
+	p, refused := errors.AsType[*api.Problem](err)
+	busy := []refuse.Code{refuse.CodeFenceHeld, refuse.CodeQuotaTable, refuse.CodeQuotaCatalog, refuse.CodeQuotaGlobal}
+	if !refused || passing(err) || slices.Contains(busy, p.Code) || slices.Contains(sessionRefusals, p.Code) {
+		return nil
+	}
+	return (&order{refusal: p}).failure()
+}
+
+func (t *reclaimedTable) compaction() job.Submission {
+	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Reclaim: true}
+}
+
+func (t *reclaimedTable) notCompacted(lead string, why *statusError) {
+	t.Message = lead + why.message
+	t.Next, _, _ = strings.Cut(why.next, "; if you have, say so") // with a flag of other commands
 }

@@ -6,11 +6,15 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
 checkout_latest(); before lancedb 0.24, its writes can undo those of others. Stop or restart it, or give --keep-handles,
-which frees less.`
+which frees less and spares the handles that have seen the last write.`
+
+const staleHandlesBreak = `A handle that has missed another writer's commit can still get "Not found" or a commit conflict, until the program reopens
+the table or calls checkout_latest(); before lancedb 0.24, its writes can undo those of others.`
 
 // cost says what the plan deletes.
 func (res *reclaimResult) cost() string {
@@ -25,7 +29,7 @@ func (res *reclaimResult) cost() string {
 // notable returns the tables of which there is something to say, and how many more there are.
 func (res *reclaimResult) notable(out *page) (tables []*reclaimedTable, more int) {
 	tables = slices.DeleteFunc(slices.Clone(res.Tables), func(t *reclaimedTable) bool {
-		return t.State == reclaimFailed && t.Freed == 0 || t.State == reclaimNothing && t.Message+t.stays() == ""
+		return t.State == reclaimFailed && t.Freed == 0 || t.State == reclaimNothing && t.Message+t.stays() == "" && len(t.releases()) == 0
 	})
 	if !out.wide && len(tables) > worstShown {
 		return tables[:worstShown], len(tables) - worstShown
@@ -41,8 +45,25 @@ func (t *reclaimedTable) stays() string {
 		if t.Compacts {
 			left.DeletedRows = 0
 		}
+	} else {
+		left.Waits = "the cleanup has left them"
 	}
 	return left.holders(left.Stored)
+}
+
+// releases explains the holds that no flag overrides, and says how to end them.
+func (t *reclaimedTable) releases() (lines []string) {
+	s := t.now()
+	if len(s.LostTagNames) > 0 {
+		lines = append(lines, fmt.Sprintf("the versions up to a repair stay with their files, since a tag that it set aside (%s) named one of them; "+
+			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
+	}
+	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && (s.DroppedColumns || matters(s.DeletedRows+s.Overhead, s.Stored))
+	if s.ColumnChangeVersion > 0 && (matters(s.ColumnChange, s.Stored) || pinsWaste) {
+		lines = append(lines, fmt.Sprintf("version %d stays with its files for 31 days after the columns changed, since an append with the old ones would break "+
+			"the table; to release it, restart the writers, remove the table's _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))
+	}
+	return lines
 }
 
 func (t *reclaimedTable) goes() string {
@@ -73,6 +94,9 @@ func (r *reclaimer) tablesText(out *page, line func(*reclaimedTable) string) {
 		if stays := t.stays(); stays != "" {
 			out.item("kept: %s", stays)
 		}
+		for _, release := range t.releases() {
+			out.item("%s", release)
+		}
 		if t.State != reclaimFailed && t.Message != "" {
 			out.item("%s", joined(t.Message, t.Next))
 		}
@@ -100,7 +124,11 @@ func (r *reclaimer) planText(out *page) {
 	case r.dryRun:
 		out.printf("It would delete %s. Nothing was changed.\n", res.cost())
 	}
-	if !r.keepHandles && slices.ContainsFunc(planned, func(t *reclaimedTable) bool { return t.Compacts || t.Before.ExpiredVersions > 0 }) {
+	switch {
+	case !slices.ContainsFunc(planned, func(t *reclaimedTable) bool { return t.Compacts || t.Before.ExpiredVersions > 0 }):
+	case r.keepHandles:
+		out.printf(staleHandlesBreak + "\n")
+	default:
 		out.printf(handlesBreak + "\n")
 	}
 	r.overridesText(out)
@@ -124,5 +152,16 @@ func (r *reclaimer) freedText(out *page) {
 		}
 		return fmt.Sprintf("%s, now %s", text.Bytes(t.Before.Stored), text.Bytes(t.now().Stored))
 	})
-	out.printf("Freed %s in %s.\n", text.Bytes(max(r.result.Freed, 0)), text.Duration(r.now().Sub(r.began)))
+	freed := text.Bytes(max(r.result.Freed, 0))
+	if r.result.fellShort() {
+		freed += " of the planned " + text.Bytes(r.result.Planned)
+	}
+	out.printf("Freed %s in %s.\n", freed, text.Duration(r.now().Sub(r.began)))
+}
+
+// fellShort reports whether less was freed than planned, and clearly so in some table.
+func (res *reclaimResult) fellShort() bool {
+	return res.Freed < res.Planned && slices.ContainsFunc(res.Tables, func(t *reclaimedTable) bool {
+		return t.Before != nil && clearlyLess(t.Freed, t.planned(), t.Before.Stored)
+	})
 }

@@ -77,6 +77,37 @@ def tagged(path: str) -> None:
     ds.delete(f"id < 500 OR id >= {ROWS + 500}")
 
 
+def upserted(path: str) -> None:
+    ds = lance.write_dataset(rows(ROWS), path)
+    for _ in range(3):
+        ds.merge_insert("id").when_matched_update_all().execute(rows(ROWS))
+
+
+def backfilled(path: str) -> None:
+    """Leave the file of an add_columns that has died."""
+    upserted(path)
+    appended(path)
+    lance.dataset(path).get_fragments()[0].merge_columns({"next": "id + 1"})
+
+
+def replaced(path: str) -> None:
+    lance.write_dataset(pa.table({"other": [1]}), path)
+    ds = lance.write_dataset(rows(ROWS), path, mode="overwrite")
+    ds.merge_insert("id").when_matched_update_all().execute(rows(ROWS))
+
+
+def fragmented(path: str) -> None:
+    ds = lance.write_dataset(rows(ROWS), path, max_rows_per_file=500)
+    ds.delete("id % 3 = 0")
+
+
+def untagged(path: str) -> None:
+    """Empty the file of a tag."""
+    fragmented(path)
+    lance.dataset(path).tags.create("prod", 1)
+    Path(path, "_refs/tags/prod.json").write_bytes(b"")
+
+
 def optimized(path: str) -> None:
     ds = lance.dataset(path)
     ds.optimize.compact_files()

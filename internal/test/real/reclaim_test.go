@@ -144,6 +144,63 @@ func TestReclaimGrowsNoTable(t *testing.T) {
 	d.versions(db+"/grandchild.lance", "1")
 }
 
+func TestReclaimPlansNothingThatALostTagHolds(t *testing.T) {
+	t.Parallel()
+	d, table := disk{t: t}, t.TempDir()+"/items.lance"
+	d.lance("untagged", table)
+	d.says(0, "repaired", "repair", table, "--yes")
+	before := sizeOf(t, table)
+
+	out := d.says(0, "1 table, nothing to free", "reclaim", table, "--yes")
+	if after := sizeOf(t, table); after != before || !strings.Contains(out, "(prod) named one of them; create the tag again") {
+		t.Errorf("it had %d bytes, has %d, and reclaim says: %s", before, after, out)
+	}
+	must(t, os.RemoveAll(table+"/"+lance.RepairsFolder))
+	d.says(0, "Freed", "reclaim", table, "--yes")
+	if after := sizeOf(t, table); after >= before {
+		t.Errorf("without the record, it has gone from %d to %d bytes", before, after)
+	}
+}
+
+func TestReclaimPlansNoCompactionUnderAForeignIndex(t *testing.T) {
+	t.Parallel()
+	d, table := disk{t: t}, t.TempDir()+"/items.lance"
+	d.lance("fragmented", table)
+	must(t, os.MkdirAll(table+"/_indices/fts", 0o755))
+	must(t, os.WriteFile(table+"/_indices/fts/meta.json", []byte("{}"), 0o644))
+
+	if out := d.says(0, "use_tantivy=False", "reclaim", table, "--yes"); strings.Contains(out, "compact (") {
+		t.Errorf("it plans a compaction: %s", out)
+	}
+	d.says(0, "1 table, nothing to free", "reclaim", table, "--yes")
+}
+
+func TestReclaimFailsIfItsCleanupIsPostponed(t *testing.T) {
+	t.Parallel()
+	d, table := disk{t: t}, t.TempDir()+"/items.lance"
+	d.lance("backfilled", table)
+
+	if out := d.says(3, "add --orphan-age 1s", "reclaim", table, "--yes"); !strings.Contains(out, " of the planned ") {
+		t.Errorf("the summary looks like a success: %s", out)
+	}
+	if out := d.says(0, "Freed", "reclaim", table, "--yes", "--orphan-age", "1s"); strings.Contains(out, " of the planned ") {
+		t.Errorf("the way out is none: %s", out)
+	}
+}
+
+func TestReclaimNamesTheHoldOfAColumnChange(t *testing.T) {
+	t.Parallel()
+	d, table := disk{t: t}, t.TempDir()+"/items.lance"
+	d.lance("replaced", table)
+
+	if out := d.says(0, "version 2 stays with its files for 31 days", "reclaim", table, "--yes"); strings.Contains(out, "for open handles") {
+		t.Errorf("it blames open handles: %s", out)
+	}
+	must(t, os.RemoveAll(table+"/_lancemaster/columns-replaced"))
+	d.says(0, "Freed", "reclaim", table, "--yes")
+	d.versions(table, "1")
+}
+
 // Only versions that a job could have made are left, and the copy has another journal.
 func TestAnOldReaderIsKnownAfterAReclaim(t *testing.T) {
 	t.Parallel()
