@@ -212,6 +212,7 @@ func TestAnOldReaderIsKnownAfterAReclaim(t *testing.T) {
 	d.says(3, "used with Lance 0.22", "run", copied, "--index", "id:btree")
 
 	d.lance("appended", copied+"/items.lance")
+	d.lance("appended", copied+"/items.lance") // the last append stays for stale handles, and a version must go
 	d.says(0, "id_idx", "run", copied)
 	d.says(0, "Freed", "reclaim", copied, "--yes")
 	if left, _ := filepath.Glob(copied + "/items.lance/_lancemaster/*/*"); len(left) > 0 {
