@@ -80,3 +80,35 @@ func TestATableThatSharesAFolderIsNotCleanedUp(t *testing.T) {
 		t.Errorf("the table that links to the data is not named: %v", err)
 	}
 }
+
+func TestNoOrphanIsPromisedThatACleanupKeeps(t *testing.T) {
+	cases := map[string]struct {
+		change  func(table string) error
+		removes bool
+	}{
+		"plain": {change: func(string) error { return nil }, removes: true},
+		"link inside": {removes: true, change: func(table string) error {
+			return errors.Join(os.Rename(table+"/data", table+"/rows"), os.Symlink("rows", table+"/data"))
+		}},
+		"link outside": {change: func(table string) error {
+			return errors.Join(os.Rename(table+"/data", table+"/../rows"), os.Symlink("../rows", table+"/data"))
+		}},
+		"tag without its version": {change: func(table string) error {
+			return errors.Join(os.MkdirAll(table+"/_refs/tags", 0o755), os.WriteFile(table+"/_refs/tags/a.json", []byte(`{"version":999}`), 0o644))
+		}},
+	}
+	for name, c := range cases {
+		table := t.TempDir() + "/items.lance"
+		err := errors.Join(os.CopyFS(table, os.DirFS("../../testdata/lance/indexed.lance")), os.MkdirAll(table+"/data", 0o755),
+			os.WriteFile(table+"/data/orphan.lance", []byte("rows"), 0o644), c.change(table))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		space, err := new(Reader).Space(t.Context(), "file://"+table, nil, Holds{At: time.Now().Add(2 * OrphanAge)})
+
+		if err != nil || (space.Orphans > 0) != c.removes {
+			t.Errorf("%s: %d bytes of orphans would go: %v", name, space.Orphans, err)
+		}
+	}
+}
