@@ -45,7 +45,7 @@ has replaced. It shows what would go and asks; a script gives --yes. It changes 
 
 The deleted versions cannot be restored, and no earlier job can be undone. A program that has a table open can get
 "Not found" or a commit conflict, until it reopens it or calls checkout_latest(). With --keep-handles, only a handle
-that has missed another writer's commit can get "Not found".
+that has missed another writer's commit can get "Not found", unless the table's rule says --fresh-handles.
 
 It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
 that a rule was given, but not the default retention. It compacts only where that frees space at once.
