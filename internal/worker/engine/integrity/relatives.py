@@ -35,18 +35,18 @@ class Relatives:
 
     def forks_at(self, history: History, number: int) -> list[str]:
         """Name those that read the files of a version without its manifest."""
-        names = [f"the branch {branch}" for branch in self._branches_at(history, number)]
+        names = [f"the branch {branch}" for branch in self.branches_at(history, number)]
         return [*names, CLONE] if not history.branch and number in self._cloned else names
 
     def referrers(self, history: History, number: int) -> list[str]:
         return self.forks_at(history, number) + self._tags[history.branch, number]
 
-    def _branches_at(self, history: History, number: int) -> list[str]:
+    def branches_at(self, history: History, number: int) -> list[str]:
         return [branch for branch, origin in self._origins.items() if origin == (history.branch, number)]
 
     def from_branch(self, history: History, number: int) -> tuple[ManifestFile, str] | None:
         """Take a version from the first manifest of a branch that forks there. Return the name of that, too."""
-        for branch in self._branches_at(history, number):
+        for branch in self.branches_at(history, number):
             prefix = self._histories[branch].prefix
             if source := source_of(history, number, history.roots.own, prefix):
                 return source, branch

@@ -240,11 +240,17 @@ class Survey:
         ]
         needed += [(file, replace(use, index=s.name)) for s in version.segments for file in self.files_in(s)]
         unwritten = version.number in version.history.staged and is_placeholder(version.manifest)
-        if not unwritten and (transaction := version.transaction_file()):
+        transaction = version.transaction_file()
+        if transaction and not unwritten and (use.current or not self._is_cleaned_up(version, transaction)):
             needed.append((transaction, replace(use, current=False)))
         for file, what in needed:
             if file not in self.uses or (what.current and not self.uses[file].current):
                 self.uses[file] = what
+
+    def _is_cleaned_up(self, version: Version, transaction: File) -> bool:
+        """Lance 7 deletes the transaction file of a version that it keeps for a branch. The manifest has a copy."""
+        forks = self.relatives.branches_at(version.history, version.number)
+        return bool(forks and version.manifest.inline_transaction()) and not self.roots.own.contains(transaction.path)
 
     def _check_refs(self) -> None:
         histories = {history.branch: history for history in self.histories}

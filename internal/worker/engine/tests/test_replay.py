@@ -206,6 +206,19 @@ def test_a_branch_gives_back_the_version_at_which_it_forks(uri):
     assert lance.dataset(uri).checkout_version(("side", None)).to_table() == whole
 
 
+@pytest.mark.parametrize(
+    ("way", "branched", "damaged"), [("missing", True, 0), ("missing", False, 1), ("empty", True, 1)]
+)
+def test_a_transaction_that_an_older_cleanup_deletes_at_a_fork_is_no_damage(uri, way, branched, damaged):
+    ds = create(uri)
+    name = manifest.ManifestFile(manifests(uri)[0].read_bytes()).transaction_file
+    if branched:
+        ds.create_branch("side")
+    ds.insert(rows(1000, 5))
+    harm(Path(uri, "_transactions", name), way)
+    assert len(found(verify(uri))) == damaged
+
+
 @pytest.mark.parametrize("fork", ["branch", "clone"])
 @pytest.mark.parametrize("lance_version", ["14.0.2", "15.0.0"])  # the application's commit, and one of ours
 def test_the_feature_flag_of_a_fork_does_not_reach_its_source(uri, tmp_path, fork, lance_version):
