@@ -61,18 +61,18 @@ late = lance.dataset(uri).shallow_clone(f"{db}/late.lance", 7)
 late.insert(late.head(1))
 late.cleanup_old_versions(retain_versions=1)
 `)
-			var dry api.Submitted
+			var dry api.Submitted // the tag, the branch and the clones keep four versions, and the last overwrite stays with them
 			programs.Eventually(t, patience, func() string {
 				out := tb.says("removes", append(cleanup, "--dry-run", "-o", "json")...)
-				if json.Unmarshal([]byte(out), &dry) != nil || dry.Removes.Versions != 11 || dry.Removes.Spared != 4 {
+				if json.Unmarshal([]byte(out), &dry) != nil || dry.Removes.Versions != 10 || dry.Removes.Spared != 5 {
 					return out
 				}
 				return ""
 			})
-			tb.says("Cleanup deletes 11 versions", "keep", tb.name, "--keep-versions", "1s", "--dry-run")
+			tb.says("Cleanup deletes 10 versions", "keep", tb.name, "--keep-versions", "1s", "--dry-run")
 			tb.says("false", "settings", "set", "dispatch.paused=false")
 			var done api.Job
-			if err := json.Unmarshal([]byte(tb.says("in 11 versions", "job", "wait", "1", "-o", "json")), &done); err != nil {
+			if err := json.Unmarshal([]byte(tb.says("in 10 versions", "job", "wait", "1", "-o", "json")), &done); err != nil {
 				t.Fatal(err)
 			}
 			if done.Result.Work.Amount != dry.Removes.Bytes {
