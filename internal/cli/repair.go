@@ -103,7 +103,7 @@ func totalLoss(planned []*checkedTable) string {
 	proven := true
 	for _, t := range planned {
 		sum = sum.Plus(t.Report.Plan.Loss)
-		proven = proven && text.PlanLoss(t.Report) == text.NoLoss
+		proven = proven && text.PlanLoss(t.Report, t.options) == text.NoLoss
 	}
 	if proven {
 		return text.NoLoss

@@ -135,7 +135,7 @@ func repairCard(out *page, t *checkedTable) {
 			c.add(name, step)
 			name = ""
 		}
-		c.add("loss", text.PlanLoss(t.Report))
+		c.add("loss", text.PlanLoss(t.Report, t.options))
 		c.add("still damaged", cmp.Or(plan.Obstacle, t.Message))
 	}
 	if t.Report.Record != "" {

@@ -43,7 +43,7 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 	for _, step := range Steps(p) {
 		l.add(true, name, "%s", step)
 	}
-	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(r))
+	l.add(len(p.Steps) > 0, "loss", "%s", PlanLoss(r, o))
 	l.add(p.Lossy(), "backup", "%s", BackupHint(r, o))
 	for _, a := range p.Alternatives {
 		l.add(!r.Repaired, "alternative", "--strategy %s: %s", a.Strategy, a.Text)
@@ -72,7 +72,7 @@ func Steps(p *integrity.Plan) []string {
 const NoLoss = "no row is lost"
 
 // PlanLoss says what a report's plan costs, or why it is not certain that it costs nothing.
-func PlanLoss(r *integrity.Report) string {
+func PlanLoss(r *integrity.Report, o integrity.Options) string {
 	p := r.Plan
 	counted := Loss(p.Loss)
 	switch {
@@ -80,7 +80,7 @@ func PlanLoss(r *integrity.Report) string {
 		return counted
 	case p.Obstacle != "":
 		return counted + ", but some damage remains"
-	case slices.ContainsFunc(p.Steps, usesCopy):
+	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy) && !slices.ContainsFunc(r.Notes, saysCopyIsUnused):
 		return counted + ", but Lance has no checksums to prove the copy right"
 	case !p.Automatic, r.Version == 0: // without a whole manifest, nothing says which rows there were
 		return counted + ", but the table's files cannot prove it"
@@ -88,7 +88,14 @@ func PlanLoss(r *integrity.Report) string {
 	return NoLoss
 }
 
-func usesCopy(s integrity.Step) bool { return s.Action == "restore_from_copy" }
+func mayUseCopy(s integrity.Step) bool {
+	return !slices.Contains([]string{"set_aside", "rebuild_index", "drop_index", "record"}, s.Action)
+}
+
+// saysCopyIsUnused recognizes a note of the engine's integrity/plan.py.
+func saysCopyIsUnused(note string) bool {
+	return strings.HasPrefix(note, "none of the damaged files can be taken from ")
+}
 
 // BackupHint says how a backup can lessen the loss of a plan. It is empty if there is no loss.
 func BackupHint(r *integrity.Report, o integrity.Options) string {

@@ -25,23 +25,34 @@ func TestALossWithUnknownCommitsIsALowerBound(t *testing.T) {
 	}
 }
 
+func TestAnUnusedCopyCastsNoDoubt(t *testing.T) {
+	report := &integrity.Report{
+		Version: 1, Notes: []string{"none of the damaged files can be taken from /backup: they are missing there too"},
+		Plan: &integrity.Plan{Automatic: true, Steps: []integrity.Step{{Action: "restore_file"}}},
+	}
+	if got := text.PlanLoss(report, integrity.Options{Copy: "file:///backup"}); got != text.NoLoss {
+		t.Error(got)
+	}
+}
+
 func TestNoLossIsClaimedOnlyWhereItIsProven(t *testing.T) {
 	restore := []integrity.Step{{Action: "restore_file"}}
 	for _, c := range []struct {
 		plan   integrity.Plan
+		backup string
 		proven bool
 	}{
-		{integrity.Plan{Automatic: true, Steps: restore}, true},
-		{integrity.Plan{Automatic: true, Steps: []integrity.Step{{Action: "restore_from_copy"}}}, false},
-		{integrity.Plan{Steps: restore}, false},
-		{integrity.Plan{Automatic: true, Obstacle: "a branch"}, false},
-		{integrity.Plan{Automatic: true, Loss: integrity.Loss{RowsReturned: 1}}, false},
+		{integrity.Plan{Automatic: true, Steps: restore}, "", true},
+		{integrity.Plan{Automatic: true, Steps: restore}, "file:///backup", false},
+		{integrity.Plan{Steps: restore}, "", false},
+		{integrity.Plan{Automatic: true, Obstacle: "a branch"}, "", false},
+		{integrity.Plan{Automatic: true, Loss: integrity.Loss{RowsReturned: 1}}, "", false},
 	} {
-		got := text.PlanLoss(&integrity.Report{Version: 1, Plan: &c.plan})
+		got := text.PlanLoss(&integrity.Report{Version: 1, Plan: &c.plan}, integrity.Options{Copy: c.backup})
 		if strings.Contains(got, text.NoLoss) != c.proven {
 			t.Errorf("%+v: %s", c, got)
 		}
-		if text.PlanLoss(&integrity.Report{Plan: &c.plan}) == text.NoLoss {
+		if text.PlanLoss(&integrity.Report{Plan: &c.plan}, integrity.Options{}) == text.NoLoss {
 			t.Errorf("%+v is proven without a manifest", c)
 		}
 	}

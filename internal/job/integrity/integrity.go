@@ -106,7 +106,7 @@ func (p Plan) Lossy() bool { return p.Loss != Loss{} }
 
 // Step is a part of a repair.
 type Step struct {
-	Action string `cbor:"1,keyasint" json:"action" doc:"set_aside, restore_file, restore_from_copy, recover_rows, rollback, drop_fragments, rebuild_index, drop_index or record"`
+	Action string `cbor:"1,keyasint" json:"action" doc:"set_aside, restore_file, recover_rows, rollback, drop_fragments, rebuild_index, drop_index or record"`
 	Text   string `cbor:"2,keyasint" json:"text" doc:"in the imperative, with what it loses"`
 }
 

@@ -112,8 +112,7 @@ class Plan:
             if last := max((self._past.dropped.get(path, 0) for path in paths), default=0):
                 text += f"; the rows that job {last} has dropped come back only when you then undo that job"
             text += f"; {doubt}" if doubt else ""
-            action = "restore_from_copy" if copy and origin == copy.uri else "restore_file"
-            found.append(Step(action, text, risk=bool(doubt), automatic=not doubt, goal=doubt))
+            found.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
             why = "they are missing or damaged there too, or of another history of the table"
             self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")

@@ -44,13 +44,17 @@ def unasked(uri: str, copy: str) -> str:
     return run(job(uri, "REPAIR", integrity_json=json.dumps({"copy": copy})))["outcome"]
 
 
-def test_only_what_comes_from_the_copy_is_said_to(uri):
+def test_a_note_says_if_nothing_comes_from_the_copy(uri):
+    def is_noted() -> bool:  # the master knows it by these words
+        notes = verify(uri, copy=copy)["notes"]
+        return any(note.startswith("none of the damaged files can be taken from ") for note in notes)
+
     copy = copied(uri)
     append(uri, 1000)
     harm(manifests(uri)[0], "empty")
-    assert actions(verify(uri, copy=copy)) == ["restore_file"]
+    assert is_noted()
     harm(Path(uri, "data", data_file(copy).name))
-    assert sorted(actions(verify(uri, copy=copy))) == ["restore_file", "restore_from_copy"]
+    assert not is_noted()
 
 
 def test_a_table_without_a_whole_manifest_names_the_version_that_a_copy_must_have(uri):

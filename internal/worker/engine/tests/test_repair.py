@@ -96,7 +96,7 @@ def test_all_is_taken_from_a_copy(uri, tmp_path, way):
     for file in files:
         harm(file, way)
     harm(next(Path(uri).glob("_refs/tags/*")))
-    assert actions(repair(uri, copy=copy)["integrity"]) == ["restore_from_copy"] * 2  # the tag may have moved
+    assert actions(repair(uri, copy=copy)["integrity"]) == ["restore_file"] * 2  # the tag may have moved
     assert digests(uri).items() >= whole.items()
     assert digests(copy) == whole
 
