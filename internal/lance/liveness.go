@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -31,6 +32,7 @@ type account struct {
 	hint            entry
 	unlisted        bool // there are detached versions, or that of a tag is missing
 	columnsReplaced time.Time
+	oldestReader    readers.LanceVersion
 }
 
 // kind is the versions that one thing holds.

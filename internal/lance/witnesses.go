@@ -47,6 +47,7 @@ func (a *account) readCommits(ctx context.Context, keyed bool) ([]commit, error)
 			commits = append(commits, commit{outline: o})
 		}
 	})
+	a.oldestReader = oldest
 	slices.SortFunc(commits, func(x, y commit) int { return cmp.Compare(y.version, x.version) })
 	var reading errgroup.Group
 	reading.SetLimit(manifestsAtOnce)
@@ -54,7 +55,7 @@ func (a *account) readCommits(ctx context.Context, keyed bool) ([]commit, error)
 		reading.Go(func() error {
 			c := &commits[i]
 			a.readTransaction(ctx, c, keyed)
-			c.requiresValues = c.requiresValues && c.writer >= checksNullability && oldest.Before(seesGaps)
+			c.requiresValues = c.requiresValues && c.writer >= checksNullability
 			return ctx.Err()
 		})
 	}
@@ -114,7 +115,7 @@ func (a *account) lastReplacement(ctx context.Context, commits []commit) (int64,
 			return replacing[0].version, nil
 		}
 		i := slices.IndexFunc(a.manifests, func(m manifest) bool { return m.version == c.version })
-		if i < 1 || !c.at.After(recent) {
+		if i < 1 || !c.at.After(recent) || !a.oldestReader.Before(seesGaps) {
 			break
 		}
 		before, err1 := a.columnsAt(ctx, i-1)

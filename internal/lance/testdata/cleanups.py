@@ -60,7 +60,8 @@ CASES = [
     "append index branch overwrite lose-refs",
     "orphan backdate append",
     "replace clean append compact",
-    "overwrite clean append compact",
+    "append older-reader replace clean append compact",
+    "append older-reader overwrite clean append compact",
     "append " + "append delete widen " * 3,
     "append older-reader widen append compact",
     "widen append compact",
@@ -118,7 +119,8 @@ def main(command: str, folder: str, random_cases: str = "0") -> None:
         for table in Path(folder).iterdir():
             clean(table)
         return
-    drawn = [random.Random(seed).choices(list(STEPS), k=8) for seed in range(int(random_cases))]
+    older = ["append", "older-reader"]
+    drawn = [older * (seed % 2) + random.Random(seed).choices(list(STEPS), k=8) for seed in range(int(random_cases))]
     for steps in [case.split() for case in CASES] + drawn:
         write(Path(folder, "_".join(steps)), steps)
 

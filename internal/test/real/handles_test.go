@@ -48,7 +48,7 @@ func TestAnIdleHandle(t *testing.T) {
 			return ""
 		})
 	}
-	cleanUpTo(5) // the writer's last two, a compaction's two, and our index
+	cleanUpTo(6) // the writer's overwrite as a witness and its last two, a compaction's two, and our index
 	tb.says("lancemaster keep 'local/**' --fresh-handles", "table", "show", tb.name)
 	if err := os.WriteFile(wake, nil, 0o600); err != nil {
 		t.Fatal(err)

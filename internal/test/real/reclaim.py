@@ -91,9 +91,13 @@ def backfilled(path: str) -> None:
 
 
 def replaced(path: str) -> None:
+    """Replace the columns of a table, as Lance 14 does."""
     lance.write_dataset(pa.table({"other": [1]}), path)
     ds = lance.write_dataset(rows(ROWS), path, mode="overwrite")
     ds.merge_insert("id").when_matched_update_all().execute(rows(ROWS))
+    own = lance.__version__.encode()
+    for manifest in Path(path).glob("_versions/*.manifest"):
+        manifest.write_bytes(manifest.read_bytes().replace(own, b"14" + own[2:]))
 
 
 def fragmented(path: str) -> None:

@@ -30,7 +30,7 @@ SEES_BARRIERS = (0, 28)
 # as a barrier. So the last such one stays for so many seconds after the columns were replaced.
 NEW_COLUMNS = 31 * 86_400
 CHECKS_NULLABILITY = (11, 0)  # from this Lance on, to require values in a column is such a commit
-SEES_GAPS = (15, 0)  # from this one on, an append fails if a later version is gone
+SEES_GAPS = (15, 0)  # from this one on, an append fails if a later version is gone, so none has to stay
 WRITES = (Operation.APPEND, Operation.DELETE, Operation.UPDATE, Operation.OVERWRITE, Operation.MERGE)
 BATCH = 256  # transactions that are held at once
 
@@ -99,7 +99,7 @@ class Witnesses:
     def _commit(self, version: int, transaction: bytes, keyed: bool) -> Commit:
         operation, _ = transactions.operation_of(transaction)
         fails_appends = operation in REPLACING
-        if compatibility.reader(self.job.request) < SEES_GAPS and conflicts.may_require_values(transaction):
+        if conflicts.may_require_values(transaction):
             fails_appends = writer(self._manifest(version)) >= CHECKS_NULLABILITY  # an older one does not say
         return Commit(version, operation, conflicts.of(transaction, keyed), fails_appends)
 
@@ -123,7 +123,7 @@ class Witnesses:
         """Return when a commit that fails appends last changed the columns. A marker outlasts the version before it."""
         recent = time.time() - NEW_COLUMNS
         last = marker.columns_replaced(self.live.files)
-        versions = sorted(self.live.manifests)
+        versions = sorted(self.live.manifests) if compatibility.reader(self.job.request) < SEES_GAPS else []
         previous = dict(zip(versions[1:], versions, strict=False))
         for version in (c.version for c in self.commits if c.fails_appends and c.version in previous):
             stored = self._manifest(version)

@@ -23,6 +23,7 @@ from engine.tests.test_maintenance import keep, versions
 from engine.tests.test_replay import check_restored
 from engine.tests.test_writers import BETWEEN_FRAGMENTS, backfill
 
+OTHER_COLUMNS = pa.table({"other": [1.5]})
 PLACE = dict.fromkeys((manifest.VERSION, manifest.TIMESTAMP))
 
 
@@ -223,10 +224,12 @@ def test_with_a_primary_key_the_last_append_stands_for_all(uri):
     assert versions(f"{uri}.keyed") == [witnesses.MOST + 3, witnesses.MOST + 4]
 
 
-@pytest.mark.parametrize(("new", "stays"), [(pa.table({"other": [1.5]}), True), (rows(1), False)])
-def test_an_overwrite_with_other_columns_stays_for_a_month(uri, monkeypatch, new, stays):
+@pytest.mark.parametrize(
+    ("new", "reader", "stays"), [(OTHER_COLUMNS, "7.0", True), (OTHER_COLUMNS, "15.0", False), (rows(1), "7.0", False)]
+)
+def test_an_overwrite_with_other_columns_stays_for_a_month(uri, monkeypatch, new, reader, stays):
     lance.write_dataset(new, uri, mode="overwrite")
-    keep(uri, "CLEANUP")
+    keep(uri, "CLEANUP", oldest_reader=reader)
     lance.dataset(uri).insert(new)
     compact(uri)
     keep(uri, "CLEANUP")
