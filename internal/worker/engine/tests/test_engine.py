@@ -95,7 +95,9 @@ def test_every_type_is_built_and_used(uri, column, kind, properties, query, plan
     ds = lance.dataset(uri)
     assert coverage(uri) == [ROWS]
     assert (
-        ds.read_transaction(ended["version"]).uuid == ended["transaction"] == attempts.Attempts(Job(asked, None)).ids[0]
+        ds.read_transaction(ended["version"]).uuid
+        == ended["transaction"]
+        == attempts.Attempts(Job(asked, Supervisor())).ids[0]
     )
     scanner = ds.scanner(**query)
     assert re.search(plan, scanner.explain_plan())
@@ -174,7 +176,7 @@ def test_only_one_attempt_lands(uri):
     late = run(first, lambda: ended.append(run(second)))
     # The one that lost finds the commit of the other.
     assert [late["outcome"], ended[0]["outcome"]] == [Outcome.DONE, Outcome.DONE]
-    assert late["transaction"] == ended[0]["transaction"] == attempts.Attempts(Job(second, None)).ids[1]
+    assert late["transaction"] == ended[0]["transaction"] == attempts.Attempts(Job(second, Supervisor())).ids[1]
     assert coverage(uri) == [ROWS]
 
 
