@@ -18,11 +18,11 @@ from lance.commit import CommitConflictError
 from lance.optimize import Compaction, CompactionMetrics, RewriteResult
 
 from engine.job import Job
-from engine.lancelib import conflicts, disk, manifest, recommit, remap, transactions
+from engine.lancelib import conflicts, disk, manifest, recommit, remap, rowids, transactions
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags
 from engine.outcome import Failure, Outcome, Reason, Refusal
-from engine.safety import autocleanup, flags, liveness, memwal, owner, readers, store
+from engine.safety import autocleanup, compatibility, flags, liveness, memwal, owner, readers, store
 from engine.safety.liveness import Liveness
 
 COMPACTION_COMMITS = 2  # the first reserves the ids of the new fragments
@@ -140,6 +140,8 @@ def prepare_compaction(
 ) -> Callable[[], tuple[LanceDataset, CompactionMetrics]]:
     """Guard the commit of rewritten fragments, which rewrites their index segments."""
     table = job.table
+    if ds.has_stable_row_ids and compatibility.reader(job.request) < rowids.FIXED_IN:
+        results = [rowids.without_overlaps(result) for result in results]
     large = remap.is_large(ds, results)
     size = remap.Affected(ds).size({f.id for result in results for f in result.original_fragments})
     check(job, ds, replace(any_compaction(job, ds), commits=COMPACTION_COMMITS + large, size=size))
