@@ -120,6 +120,7 @@ class Undoable:
     reference: dict[str, object]  # as the master names it in an undo
     incident: Incident | None = None  # of a repair
     changes: dict[str, Change] = field(default_factory=dict)  # of a repair, by the name of the root
+    moved_tags: dict[str, int] = field(default_factory=dict)  # by a repair, with their versions before
 
 
 @dataclass

@@ -88,9 +88,9 @@ def carry_out(table: Table, incident: Incident, mode: str, plan: Result, options
         losses.check_schema(model, incident, change, plan, mode)
         root.rows = (root.rows - change.lost) | change.returned
         root.schema = change.schema_after
-    follow_tags(table, plan)
+    moved_tags = follow_tags(table, plan)
     model.incident = None
-    model.undoable.append(Undoable(result["reference"], incident, changes))
+    model.undoable.append(Undoable(result["reference"], incident, changes, moved_tags))
     left = jobs.damaged_files(jobs.examine(table))
     if left:
         raise Violation("damage remains after a repair", ", ".join(left))
@@ -138,9 +138,10 @@ def change_of(root: Root, answer: checks.Answer, ds: lance.LanceDataset) -> Chan
     return Change(root.rows - rows, rows - root.rows, root.schema, reading.schema(ds))
 
 
-def follow_tags(table: Table, plan: Result) -> None:
+def follow_tags(table: Table, plan: Result) -> dict[str, int]:
     """Accept the older state of a tag that an outdated copy has brought back, if the plan has shown it."""
     model = table.model
+    moved = {}
     for name, number in model.tags.items():
         path = table.path / tag_file(name)
         restored = json.loads(path.read_text())["version"] if path.exists() else number
@@ -148,6 +149,8 @@ def follow_tags(table: Table, plan: Result) -> None:
             losses.check_moved_tag(name, restored, plan)
             model.tags[name] = restored
             model.originals.pop(tag_file(name), None)
+            moved[name] = number
+    return moved
 
 
 def start_again(table: Table, incident: Incident) -> None:
@@ -185,6 +188,12 @@ def undo(table: Table, back: int) -> None:
     for name, root in model.repairable().items():
         if name in job.changes:
             take_back(model, root, job.changes[name])
+    after = table.contents()
+    for name, number in model.tags.items():
+        file = tag_file(name)
+        if file in before and after.get(file) != before[file]:  # it is as before the repair again
+            model.originals.setdefault(file, before[file])
+            model.tags[name] = job.moved_tags.get(name, number)
     cause = CRASH if job.incident.cause == CRASH else "an undo"
     model.incident = replace(job.incident, cause=cause, lossless=False, touched=True)
 

@@ -74,9 +74,8 @@ class Manifests:
 
     @property
     def vacated(self) -> list[int]:
-        """Return the versions that get no manifest, since others would take it for the one that they refer to."""
         inexact = sorted(number for branch, number in self.related.inexact if branch == self.history.branch)
-        return [number for number in inexact if self.related.referrers(self.history, number)]
+        return [number for number in inexact if self.related.is_vacated(self.history, number)]
 
     def _rewrite(self, number: int, orphans: Orphans, next_whole: int) -> None:
         previous = next(self.history.before(number), None)

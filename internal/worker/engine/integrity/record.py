@@ -25,6 +25,7 @@ class Record:
     accepted     the losses that it may cause
     set_aside    for each file that was removed or replaced, its name in this folder
     restored     files that were written under the names of damaged ones
+    refs         those of tags and branches among them, each with the digest of what was written
     foreign      folders of indexes that Lance does not know, whose files are among those set aside
     commits      the branch and the transaction id of each commit, and the index that it rebuilds or drops
     closed       the branch, the version after the placeholders of its newest manifests, and the whole one before
@@ -59,6 +60,9 @@ class Record:
         entry = {"branch": branch, "after": after, "transaction": uid or derive(str(uuid.uuid4()), "repair")}
         self.add(commits=[entry | ({"index": index} if index else {})])
         return str(entry["transaction"])
+
+    def digest(self, path: str) -> str:
+        return hashlib.sha256(self.table.content(path) or b"").hexdigest()
 
     def kept_as(self, path: str, mark: str = "") -> str:
         """Return a flat name, since a folder called _versions would look like a table."""

@@ -41,6 +41,10 @@ class Relatives:
     def referrers(self, history: History, number: int) -> list[str]:
         return self.forks_at(history, number) + self._tags[history.branch, number]
 
+    def is_vacated(self, history: History, number: int) -> bool:
+        """Say whether a version gets no manifest, since others would take it for the one that they refer to."""
+        return (history.branch, number) in self.inexact and bool(self.referrers(history, number))
+
     def branches_at(self, history: History, number: int) -> list[str]:
         return [branch for branch, origin in self._origins.items() if origin == (history.branch, number)]
 

@@ -172,7 +172,8 @@ class Rows:
             (history.first(file, number, self.head.number) for file, number in known), default=self.head.number
         )
         for version in itertools.islice(history.before(before), TRIES):
-            if self.survey.is_sound(version, version.fragments.values(), self.mended):
+            stays = not self.survey.relatives.is_vacated(history, version.number)
+            if stays and self.survey.is_sound(version, version.fragments.values(), self.mended):
                 return version
         return None
 

@@ -22,6 +22,7 @@ from engine.integrity import recovery
 from engine.integrity.lineage import deletions
 from engine.integrity.survey import Survey, of
 from engine.lancelib import disk
+from engine.lancelib.staging import is_placeholder
 from engine.report import Loss
 
 POSITIONAL = r"\b_row(id|addr|offset)\b"  # in a predicate that selects other rows in other files
@@ -99,6 +100,8 @@ def find(survey: Survey, head: Version, fragment: FragmentMetadata, file: File, 
         return None
     source = made.history.at(made.number - 1)
     if not source or source.ds.lance_schema != head.ds.lance_schema:
+        return None
+    if is_placeholder(source.manifest) or survey.relatives.is_vacated(made.history, source.number):
         return None
     new = [f for f in made.fragments.values() if f.id not in source.fragments]
     touched = [f for f in source.fragments.values() if made.fragments.get(f.id) != f]

@@ -273,10 +273,15 @@ def indexed_alike(before: Version, head: Version, record: Record) -> bool:
 
 
 def put_back(record: Record) -> None:
-    """Put the damaged files in their places again. What the repair had restored there is kept."""
+    """Put the damaged files in their places again. What the repair had restored there is kept.
+
+    A tag that the application has moved since stays as it is.
+    """
     table, kept = record.table, [entry["file"] for entry in record.get("set_aside")]
     kept = [path for path in kept if not path.startswith(tuple(f"{folder}/" for folder in record.get("outdated")))]
-    restored = record.get("restored")
+    moved = {path for path, digest in dict(record.get("refs")).items() if record.digest(path) != digest}
+    kept = [path for path in kept if path not in moved]
+    restored = [path for path in record.get("restored") if path not in moved]
     for path in [*record.get("voided"), *restored]:
         if table.contains(path) and not table.contains(record.kept_as(path, ".restored")):
             table.duplicate(path, record.kept_as(path, ".restored"))

@@ -24,6 +24,7 @@ from engine.tests.damages import (
     repair,
     rows,
     run,
+    undo,
     verify,
 )
 from engine.tests.test_replay import texts
@@ -135,3 +136,17 @@ def test_a_copy_with_some_of_the_missing_files_is_used_as_planned(uri, strategy)
     shutil.rmtree(Path(uri, "data"))
     repair(uri, copy=copy, strategy=strategy)
     assert content(uri) == older
+
+
+@pytest.mark.parametrize("moved", [False, True])
+def test_an_undo_leaves_a_tag_that_was_moved_since(uri, moved):
+    append(uri, 1000).tags.create("live", 1)
+    copy = copied(uri)
+    tag = Path(uri, "_refs/tags/live.json")
+    harm(tag, "empty")
+    ended = repair(uri, copy=copy)
+    if moved:
+        lance.dataset(uri).tags.update("live", 2)
+    before = tag.read_bytes()
+    assert undo(ended)["outcome"] == Outcome.DONE
+    assert tag.read_bytes() == (before if moved else b"")
