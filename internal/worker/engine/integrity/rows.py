@@ -126,8 +126,14 @@ class Rows:
             way.removed += sorted(write.removed)
         return way
 
+    def _since(self, base: Version) -> Sequence[Version] | None:
+        """Return the later versions, unless one is missing or will be. The plan must hold after its first stage."""
+        history = self.head.history
+        later = history.since(base.number, self.head.number)
+        return None if any(self.survey.relatives.is_vacated(history, v.number) for v in later or []) else later
+
     def _has_gap(self, base: Version) -> bool:
-        later = self.head.history.since(base.number, self.head.number)
+        later = self._since(base)
         return later is None or any(is_placeholder(v.manifest) or not v.transaction() for v in later)
 
     def _all_gone(self) -> bool:
@@ -141,7 +147,7 @@ class Rows:
 
     def _all_destroyed(self, base: Version) -> bool:
         """Say whether each commit since a version has either changed no rows, or has a damaged file."""
-        later = self.head.history.since(base.number, self.head.number)
+        later = self._since(base)
         if later is None:
             return False
         for before, version in itertools.pairwise([base, *later]):
@@ -287,7 +293,7 @@ class Rows:
 
     def _kinds_since(self, base: Version) -> set[str]:
         """Name the operations of the later commits. An unknown one has an empty name."""
-        later = self.head.history.since(base.number, self.head.number)
+        later = self._since(base)
         return {""} if later is None else {transactions.kind(version.transaction()) for version in later}
 
     def _indexes_bear(self, swap: Swap, then: set[str], now: set[str]) -> bool:
