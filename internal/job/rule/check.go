@@ -80,6 +80,9 @@ func (r *Rule) textSize() int {
 	for _, x := range r.Indexes {
 		size += len(x.Column) + len(x.Name) + len(x.Type) + len(strings.Join(x.Set, "")) + len(strings.Join(x.Filters, ""))
 	}
+	for _, u := range r.Learned {
+		size += len(u.Column) + len(strings.Join(u.Filters, ""))
+	}
 	return size
 }
 

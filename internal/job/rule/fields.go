@@ -25,6 +25,12 @@ var fields = []Field{
 		check:     func(r *Rule, of string) *refuse.Refusal { return checkIndexes(r.Indexes, of) },
 	},
 	{
+		Name:   "learned",
+		Kind:   Nested,
+		stored: list(func(r *Rule) *[]Use { return &r.Learned }, sameUse),
+		check:  (*Rule).checkLearned,
+	},
+	{
 		Name:      "lag",
 		Label:     "Lag",
 		Help:      "how long new rows may stay unindexed",

@@ -40,6 +40,8 @@ type Rule struct {
 	VerifyBytes int64          `cbor:"14,keyasint,omitzero" json:"verify_bytes,omitzero" level:"3" minimum:"0" doc:"how many bytes each such verification decodes; the next one goes on from there; default: 1 GB"`
 	Repair      bool           `cbor:"15,keyasint,omitzero" json:"repair,omitzero" level:"3" doc:"repair damage without asking, if that loses only what a crash has destroyed"`
 
+	Learned []Use `cbor:"16,keyasint,omitzero" json:"learned,omitzero" level:"5" doc:"how the application uses its columns, as lancemaster learn has seen it; each gets the index that serves it, unless indexes says otherwise"`
+
 	UpdatedAt times.Millis `cbor:"8,keyasint,omitzero" json:"updated_at,omitzero"`
 	UpdatedBy string       `cbor:"9,keyasint,omitzero" json:"updated_by,omitzero"`
 }

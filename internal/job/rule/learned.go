@@ -1,0 +1,106 @@
+package rule
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
+const (
+	// LearnedLevel is the feature level that added Rule.Learned.
+	LearnedLevel = 5
+	// MaxLimit is the largest limit of a query under which recall is measured.
+	MaxLimit = 100
+	// maxLimits are the smallest and the largest one.
+	maxLimits = 2
+)
+
+// Use says how an application was seen to use one column. The column gets the index that serves it.
+type Use struct {
+	Column string `cbor:"1,keyasint" json:"column"`
+
+	Metrics []string `cbor:"2,keyasint,omitzero" json:"metrics,omitzero" doc:"that its vector searches send; l2 may also stand for none"`
+	Filters []string `cbor:"3,keyasint,omitzero" json:"filters,omitzero" doc:"up to 4 columns by which they prefilter"`
+	Limits  []int64  `cbor:"4,keyasint,omitzero" json:"limits,omitzero" doc:"their smallest and their largest limit, up to 100; recall must hold there, too"`
+	Ranges  bool     `cbor:"5,keyasint,omitzero" json:"distance_ranges,omitzero" doc:"they bound the distance, so the index must return exact distances"`
+
+	Operators []predicate.Operator `cbor:"6,keyasint,omitzero" json:"operators,omitzero" doc:"by which filters, lookups and deletes compare it: equals, range, prefix, contains, labels or other"`
+	Key       bool                 `cbor:"7,keyasint,omitzero" json:"key,omitzero" doc:"upserts match rows by it; several such columns are one key"`
+}
+
+func sameUse(a, b Use) bool {
+	return a.Column == b.Column && slices.Equal(a.Metrics, b.Metrics) && slices.Equal(a.Filters, b.Filters) &&
+		slices.Equal(a.Limits, b.Limits) && a.Ranges == b.Ranges && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key
+}
+
+// UseOf returns what was learned of a column, or the zero value. The rule may be nil.
+func (r *Rule) UseOf(column string) Use {
+	if r == nil {
+		return Use{}
+	}
+	if i := slices.IndexFunc(r.Learned, func(u Use) bool { return sameColumn(u.Column, column) }); i >= 0 {
+		return r.Learned[i]
+	}
+	return Use{}
+}
+
+// Key returns the columns by which upserts match rows. The rule may be nil.
+func (r *Rule) Key() (columns []string) {
+	if r == nil {
+		return nil
+	}
+	for _, u := range r.Learned {
+		if u.Key {
+			columns = append(columns, u.Column)
+		}
+	}
+	return columns
+}
+
+// sameColumn compares two paths as Lance resolves them: without regard to quotes and case.
+func sameColumn(a, b string) bool {
+	return strings.EqualFold(strings.ReplaceAll(a, "`", ""), strings.ReplaceAll(b, "`", ""))
+}
+
+func (r *Rule) checkLearned(of string) *refuse.Refusal {
+	if len(r.Learned) > MaxIndexes {
+		return refuse.Invalid("%s has learned of %d columns; at most %d are allowed", of, len(r.Learned), MaxIndexes)
+	}
+	for i, u := range r.Learned {
+		if refusal := refuse.CheckName("a learned column in "+of, u.Column); refusal != nil {
+			return refusal
+		}
+		if slices.ContainsFunc(r.Learned[:i], func(earlier Use) bool { return sameColumn(earlier.Column, u.Column) }) {
+			return refuse.Invalid("%s has the learned column %+q twice; keep one", of, safetext.Clipped(u.Column))
+		}
+		if refusal := u.check(); refusal != nil {
+			refusal.Message = of + ", at the learned column " + safetext.Printable(u.Column) + ": " + refusal.Message
+			return refusal
+		}
+	}
+	return nil
+}
+
+// metrics are those that a query can send.
+var metrics = []string{"l2", "cosine", "dot", "hamming"}
+
+func (u Use) check() *refuse.Refusal {
+	for i, metric := range u.Metrics {
+		if !slices.Contains(metrics, metric) || slices.Contains(u.Metrics[:i], metric) {
+			return refuse.Invalid("the metric %+q is unknown or repeated; there are %s", safetext.Clipped(metric), strings.Join(metrics, ", "))
+		}
+	}
+	for i, operator := range u.Operators {
+		if !slices.Contains(predicate.Operators(), operator) || slices.Contains(u.Operators[:i], operator) {
+			return refuse.Invalid("the operator %+q is unknown or repeated; there are %v", safetext.Clipped(string(operator)), predicate.Operators())
+		}
+	}
+	if len(u.Limits) > maxLimits || slices.ContainsFunc(u.Limits, func(limit int64) bool { return limit < 1 || limit > MaxLimit }) {
+		return refuse.Invalid("limits takes the smallest and the largest one, from 1 to %d", MaxLimit)
+	}
+	return indextype.Goal{Filters: u.Filters}.CheckBounds()
+}
