@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -113,7 +114,12 @@ func (r *runner) take(b api.Backlog) error {
 
 // blames reports whether a job makes the run fail. A compaction that lost against the application's own writes does not.
 func blames(j api.Job) bool {
-	return j.Failed() && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
+	return j.Failed() && !foundNoSafeType(j) && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
+}
+
+// foundNoSafeType reports whether a worker has refused every type of a new index. The run lists that with the refused work.
+func foundNoSafeType(j api.Job) bool {
+	return j.Failed() && j.Spec.Mutation == mutation.Create && j.Spec.Goal.Choose && j.Why.Code == reason.ReaderTooOld
 }
 
 // countFailed leaves out the jobs that met damage which a later one has repaired.

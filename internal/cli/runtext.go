@@ -20,6 +20,7 @@ func (r *runner) jobText(out *page, j api.Job) {
 	switch {
 	case blames(j):
 		out.notice(r.byPath(failureNotice(j), table, j.Target.Locator))
+	case foundNoSafeType(j):
 	case r.quiet && !found.Repairable() && (found == nil || !found.Repaired):
 	case out.wide:
 		out.printf("%s: %s (job %d, %s)\n", table, text.Happened(j), j.ID, text.Duration(text.Took(j, out.now)))

@@ -56,3 +56,8 @@ func ForTable(text, table, catalog string) string {
 func FormatRecall(recall float64) string {
 	return fmt.Sprintf("%.3f", math.Floor(recall*1000+1e-6)/1000)
 }
+
+// DropCommand is the command that drops an index.
+func DropCommand(table, index string) string {
+	return "lancemaster index drop " + safetext.Quoted(table) + " " + safetext.Quoted(index)
+}

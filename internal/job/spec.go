@@ -75,7 +75,8 @@ func (s *Spec) needsChoice() bool {
 	if !s.Goal.Choose {
 		return false
 	}
-	return s.IndexType == indextype.IVFFlat || s.Features(Snapshot{}).Check(s.OldestReader, s.Mutation, s.IndexType) != nil
+	have := append(s.Features(Snapshot{}), readers.Chosen)
+	return s.IndexType == indextype.IVFFlat || have.Check(s.OldestReader, s.Mutation, s.IndexType) != nil
 }
 
 // CheckGoalFits refuses a recall target or filter columns for an index that is exact.
@@ -125,10 +126,14 @@ func (s *Spec) ByName() bool {
 
 // Judged returns the features by which the job is refused for an old reader.
 func (s *Spec) Judged(snapshot Snapshot) readers.Features {
+	have := s.Features(snapshot)
 	if s.ByName() {
-		return append(s.Features(snapshot), readers.ByName)
+		have = append(have, readers.ByName)
 	}
-	return s.Features(snapshot)
+	if s.Goal.Choose {
+		have = append(have, readers.Chosen)
+	}
+	return have
 }
 
 // NeedsOldTextFormat reports whether the job builds a full-text index for a reader that lacks the default format.

@@ -120,7 +120,7 @@ func LeavesChoice(indexType string, properties map[string]string) bool {
 // Choices returns types that a worker with a choice can build on a column; the first is the master's guess. That is the
 // usual type if it fits. The others stand for what a worker falls back on: few rows, or an old reader.
 func Choices(usual string, given map[string]string, c Column, s settings.Settings) (types []Type) {
-	for _, asked := range []Type{Type(usual), IVFFlat, Bitmap, BloomFilter} {
+	for _, asked := range []Type{Type(usual), IVFFlat, Bitmap} {
 		column := c
 		column.Rows = c.RowsFor(asked)
 		if kind, _, refusal := Choose(string(asked), given, column, s, true); refusal == nil && !slices.Contains(types, kind) {

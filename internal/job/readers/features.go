@@ -20,6 +20,9 @@ type Features []string
 // application's own call has, too. The worker warns of those.
 const ByName = "by_name"
 
+// Chosen is the feature of a build whose type is left to the worker. Such a type must be safe to maintain, too.
+const Chosen = "chosen"
+
 // DistanceRanges is the feature of a column unless its application is known to send no such queries.
 const DistanceRanges = "distance_ranges"
 
@@ -87,10 +90,25 @@ func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indexty
 		}
 		return f.Job == measuredJobs[m] && (f.Type == "" || slices.Contains(types, f.Type)) && have.meet(f, reader)
 	})
+	if m.Builds() && slices.Contains(have, Chosen) {
+		n = have.withMaintenance(n, reader, types)
+	}
 	if oldest := measured.Releases[0].Lance.Version(); n.since < oldest && m != mutation.Cleanup && measuredJobs[m] != "" {
 		return need{oldest, Finding{Symptoms: []string{"not measured"}}}
 	}
 	return n
+}
+
+// withMaintenance raises the need of a build to that of a rule which optimizes and compacts the new index.
+func (have Features) withMaintenance(build need, reader LanceVersion, types []indextype.Type) need {
+	later := worst(func(f Finding) bool {
+		rewrites := f.Job == measuredJobs[mutation.Optimize] || f.Job == measuredJobs[mutation.Compact]
+		return rewrites && slices.Contains(types, f.Type) && have.meet(f, reader)
+	})
+	if later.since > build.since {
+		return later
+	}
+	return build
 }
 
 // meet reports whether these are all the features that a finding asks for.
@@ -119,6 +137,9 @@ func (have Features) Check(reader LanceVersion, m mutation.Kind, types ...indext
 	what := "this job"
 	if n.Type != "" {
 		what = fmt.Sprintf("the %s index that this writes", n.Type)
+	}
+	if m.Builds() && n.Type != "" && n.Job != measuredJobs[m] {
+		what = "maintaining " + what
 	}
 	if shown := slices.DeleteFunc(slices.Clone(n.Features), isTextFormat); len(shown) > 0 {
 		what += ", with " + shown.String() + ","

@@ -59,3 +59,20 @@ func TestKnownFaultsAreRefusedAndNothingBeyond(t *testing.T) {
 		}
 	}
 }
+
+func TestAChosenTypeIsOneThatARuleMaintains(t *testing.T) {
+	for _, release := range readers.Measured().Releases {
+		reader := release.Lance.Version()
+		for _, d := range indextype.All() {
+			byName := readers.Features{readers.ByName}
+			maintained := readers.Check(reader, mutation.Optimize, d.Name) == nil && readers.Check(reader, mutation.Compact, d.Name) == nil
+			want := maintained && byName.Check(reader, mutation.Create, d.Name) == nil
+
+			refusal := append(byName, readers.Chosen).Check(reader, mutation.Create, d.Name)
+
+			if (refusal == nil) != want {
+				t.Errorf("%s for %s: the refusal is %v", d.Name, reader, refusal)
+			}
+		}
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/estimate"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
 // When a new choice of a vector index clearly pays. Costs are multiples of the time of any query.
@@ -25,8 +27,27 @@ const (
 	choiceLasts = 2
 )
 
+// mayChoose reports whether a type is safe to build and to maintain for the table's application.
+func (p *planner) mayChoose(t indextype.Type) bool {
+	return append(p.Manifest.Features(), readers.Chosen).Check(p.reader, mutation.Create, t) == nil
+}
+
+// choosesNew reports whether the task creates an index whose type is left to the worker.
+func (c *Chore) choosesNew() bool { return c.Mutation == mutation.Create && c.leavesChoice() }
+
+// noTypeIsSafe reports whether a worker has refused such a task for the application's sake. Only it sees NULLs and partial upserts.
+func (c *Chore) noTypeIsSafe(b job.Backoff) bool {
+	return c.choosesNew() && b.Code == reason.ReaderTooOld
+}
+
+// optimizesBloomFilter reports whether the task is for a type that releases up to 0.5.0 chose for older applications.
+func (p *planner) optimizesBloomFilter(c *Chore) bool {
+	x, _ := p.health(c.Index)
+	return c.Mutation == mutation.Optimize && p.typeOf(x) == indextype.BloomFilter
+}
+
 // choosingAgain says why an index that a worker has chosen is to be chosen again, as retraining does.
-func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, reason string) {
+func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why string) {
 	now, built := q.Current, st.Quality.Baseline
 	if built.Recall != nil && *now.Recall < q.Target && *built.Recall-*now.Recall > math.Hypot(now.RecallError, built.RecallError) {
 		return "its recall has fallen to its target", fmt.Sprintf("the index has recall %s, down from %s, and its target is %g",
@@ -70,6 +91,6 @@ func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) 
 
 // mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.
 func (p *planner) mayCompress(st job.IndexStatus) bool {
-	have := append(p.Manifest.Features(), strings.Fields(st.Quality.Set)...)
+	have := slices.Concat(p.Manifest.Features(), strings.Fields(st.Quality.Set), readers.Features{readers.Chosen})
 	return !slices.Contains(have, "metric=hamming") && have.Check(p.reader, mutation.Replace, indextype.IVFSQ) == nil
 }

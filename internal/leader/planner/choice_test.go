@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -103,6 +105,40 @@ func TestAChoiceThatARestoreBringsBackIsStillOurs(t *testing.T) {
 		})
 		if q := plan.Status.Index("vec_idx").Quality; q.Goal.Choose != c.ours || c.ours && q.ChosenRows != first.Rows {
 			t.Errorf("%s: the quality is %+v", name, q)
+		}
+	}
+}
+
+func TestWithoutASafeScalarIndexATableIsOnlyDegraded(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	bloom := lance.Index{Name: "id_idx", Type: indextype.BloomFilter, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0), DatasetVersion: 1}
+	refused := job.Backoff{
+		Mutation: mutation.Create, Index: "id_idx", Cause: job.CauseFailed, Outcome: job.OutcomeRefused, Code: reason.ReaderTooOld,
+		Message: "NULLs", Failures: 5, RetryAt: times.MillisOf(now.Add(time.Hour)),
+	}
+	for name, c := range map[string]struct {
+		reader   readers.LanceVersion
+		indexes  []lance.Index
+		backoffs []job.Backoff
+		says     string
+	}{
+		"no type is safe":       {reader: readers.Lance(1, 0), says: "BTREE"},
+		"0.5.0 has chosen one":  {reader: readers.Lance(1, 0), indexes: []lance.Index{bloom}, says: "lancemaster index drop lake/t id_idx"},
+		"the worker found none": {reader: readers.Lance(9, 0), backoffs: []job.Backoff{refused}, says: "NULLs"},
+	} {
+		plan := For(Input{
+			Table: "lake/t",
+			Rule:  &rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, OldestReader: c.reader},
+			Manifest: &lance.Dataset{
+				Version: 3, Rows: 10_000, Fragments: []lance.Fragment{{Rows: 5000}, {ID: 1, Rows: 5000}},
+				Fields: []lance.Field{{ParentID: -1, Name: "id", LogicalType: "string"}}, Indexes: c.indexes,
+			},
+			Status:   &job.PlannerStatus{Backoffs: c.backoffs},
+			Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now,
+		})
+		left := slices.DeleteFunc(plan.Tasks, func(c Chore) bool { return !c.Refused })
+		if len(left) != 1 || left[0].Wrong || !strings.Contains(left[0].Waits, c.says) {
+			t.Errorf("%s: the refused tasks are %+v", name, left)
 		}
 	}
 }

@@ -219,7 +219,9 @@ func (p *planner) schedule(c *Chore) {
 			continue
 		}
 		c.notBefore(b.RetryAt.Time(), b.Why())
-		if needsPerson(b) {
+		if c.noTypeIsSafe(b) {
+			c.Refused = !c.Due(p.Now)
+		} else if needsPerson(b) {
 			c.Wrong = true
 			c.WaitFor(b.Why())
 		}

@@ -73,10 +73,13 @@ func (p *planner) check(c *Chore) {
 	if c.Mutation == mutation.Optimize {
 		have = append(have, p.index(c.Index).Set...)
 	}
+	if c.choosesNew() {
+		have = append(have, readers.Chosen)
+	}
 	if refusal := have.Check(p.reader, c.Mutation, p.writtenTypes(c)...); refusal != nil {
 		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
 		c.Escalate(reason.OfRefusal(refusal).With(refusal.Message + "; " + cure + p.otherCure(c)))
-		if c.leavesChoice() && c.Mutation == mutation.Create { // no type is safe, and a cron job would build none either
+		if c.choosesNew() || p.optimizesBloomFilter(c) { // a cron job would do no better
 			c.refuse(c.Why)
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
@@ -110,6 +113,8 @@ func (p *planner) otherCure(c *Chore) string {
 		return ", or have it compact the table itself, and give this table a rule with --never compact"
 	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
 		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
+	case p.optimizesBloomFilter(c):
+		return ", or drop the index, which LanceDB cannot list: " + job.DropCommand(p.Table, c.Index)
 	case c.Mutation == mutation.Optimize:
 		return ", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize"
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):

@@ -1,4 +1,7 @@
-"""Chooses the index of a column that holds no vectors."""
+"""Chooses the index of a column that holds no vectors.
+
+Both candidates answer equality and ranges. BLOOMFILTER is safe for more of the older readers, but LanceDB cannot list it.
+"""
 
 from __future__ import annotations
 
@@ -35,17 +38,9 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)
     few = pa.types.is_boolean(kind) or (not ordered and has_few(values))
     ranked = ["BITMAP", "BTREE"] if few else ["BTREE"]
-    if fits_bloom_filter(kind):  # slower, and only for equality, but safe for more of the older readers
-        ranked.append("BLOOMFILTER")
     build = readers.Build(job, ds)
     ranked.sort(key=lambda found: (bool(build.objection(found, {})), not build.flawless(found, {})))
     return ranked[0], hints
-
-
-def fits_bloom_filter(kind: pa.DataType) -> bool:
-    tests = (pa.types.is_integer, pa.types.is_date, pa.types.is_timestamp, pa.types.is_time)
-    others = (pa.float32(), pa.float64(), pa.string(), pa.large_string(), pa.binary(), pa.large_binary())
-    return kind in others or any(test(kind) for test in tests)
 
 
 def has_few(values: pa.ChunkedArray) -> bool:

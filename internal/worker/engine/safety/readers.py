@@ -29,10 +29,20 @@ class Build:
     def __init__(self, job: Job, ds: LanceDataset) -> None:
         self.request = job.request
         self.features = Features(ds, job.request["column_name"])
-        self.features.any_order = job.request.get("choose", False)  # with a choice, it takes no risk
+        self.chooses = job.request.get("choose", False)
+        self.features.any_order = self.chooses  # with a choice, it takes no risk
 
     def objection(self, index_type: str, parameters: Parameters) -> str:
-        return objection(self.request, "build", index_type, self.features, parameters)
+        why = objection(self.request, "build", index_type, self.features, parameters)
+        return why or (self.unmaintainable(index_type, parameters) if self.chooses else "")
+
+    def unmaintainable(self, index_type: str, parameters: Parameters) -> str:
+        """Say why a rule would refuse to optimize or to compact such an index."""
+        for job in ("optimize", "compact"):
+            for finding in applying(self.request, job, index_type, self.features, parameters):
+                what = f"{WORK[job]} {index_type}{described(finding.features)}"
+                return f"{used_with(self.request)}, and {what} needs {need(finding)}; upgrade the application"
+        return ""
 
     def tolerated(self, index_type: str, parameters: Parameters) -> list[str]:
         return tolerated(self.request, "build", index_type, self.features, parameters)
@@ -142,7 +152,7 @@ def handle_segments(request: Request, index_type: str) -> bool:
 
 def objection(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> str:
     """Say why a job must not be done, if a finding or the master is against it."""
-    used = f"the table is used with Lance {'.'.join(map(str, compatibility.reader(request)))}"
+    used = used_with(request)
     if needed := request.get("unreadable_index_types", {}).get(index_type):
         return f"{used}, and the {index_type} index that this writes needs {needed} or newer; upgrade the application"
     for finding in applying(request, job, index_type, features, parameters):
@@ -175,6 +185,10 @@ def applying(
     for finding in compatibility.findings(request, job, index_type):
         if all(features.has(feature, **parameters) for feature in finding.features):
             yield finding
+
+
+def used_with(request: Request) -> str:
+    return f"the table is used with Lance {'.'.join(map(str, compatibility.reader(request)))}"
 
 
 def need(finding: Finding) -> str:

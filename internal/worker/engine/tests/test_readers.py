@@ -70,9 +70,7 @@ def test_a_person_gets_a_warning_where_the_applications_own_call_does_no_better(
     findings += [finding(name, "BTREE") | {"shared_from": "lance-1.0"} for name in ("build", "optimize", "compact")]
     refusal(uri, "CREATE", "4.0.0")
     refusal(uri, "CREATE", "0.39.0", by_name=True)
-    chosen = done(uri, "CREATE", "4.0.0", by_name=True, choose=True)["measurements"][0]
-    assert chosen["type"] == "BLOOMFILTER"
-    done(uri, "DROP", "4.0.0")
+    refusal(uri, "CREATE", "4.0.0", by_name=True, choose=True)  # no rule would optimize it
     assert "own create_index" in done(uri, "CREATE", "4.0.0", by_name=True)["measurements"][0]["warnings"][0]
     lance.write_dataset(rows(50, ROWS), uri, mode="append")
     for mutation in ("OPTIMIZE", "COMPACT"):
@@ -106,9 +104,21 @@ def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path)
     lance.write_dataset(pa.table({"id": range(ROWS), "vector": empty}), last)
     assert "NULLs in a column before it" in refusal(first, "CREATE", "9.0.0")
     assert "NULLs in a column before it" in done(last, "CREATE", "9.0.0")["measurements"][0]["warnings"][0]
-    assert done(last, "REPLACE", "9.0.0", choose=True)["measurements"][0]["type"] == "BLOOMFILTER"
-    assert done(first, "CREATE", "9.0.0", choose=True)["measurements"][0]["type"] == "BLOOMFILTER"
-    done(first, "REPLACE", "12.0.0")
+    assert "NULLs in a column before it" in refusal(last, "REPLACE", "9.0.0", choose=True)
+    done(first, "CREATE", "12.0.0")
+
+
+@pytest.mark.parametrize("maintenance", ["optimize", "compact"])
+def test_a_chosen_type_is_one_that_a_rule_maintains(tmp_path, findings, maintenance):
+    path = str(tmp_path / "categories")
+    lance.write_dataset(pa.table({"id": [n % 5 for n in range(ROWS)]}), path)
+    findings.append(finding(maintenance, "BITMAP") | {"shared_from": "lance-1.0"})
+    next_type = done(path, "CREATE", "4.0.0", choose=True, by_name=True)["measurements"][0]["type"]
+    findings.append(finding(maintenance, "BTREE"))
+    why = refusal(path, "REPLACE", "4.0.0", choose=True)
+    named = done(path, "REPLACE", "4.0.0")["measurements"][0]["type"]
+    assert (next_type, named) == ("BTREE", "BTREE")
+    assert "ing BITMAP needs Lance 10.0" in why
 
 
 @pytest.mark.parametrize(
