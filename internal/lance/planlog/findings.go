@@ -1,0 +1,92 @@
+package planlog
+
+import (
+	"slices"
+	"sync"
+)
+
+// findings turns plans into counted queries.
+//
+// A plan without its blank last line may be cut. But some collectors drop all blank lines, so such plans count until the log shows one.
+type findings struct {
+	mu       sync.Mutex
+	stats    Stats
+	certain  tally
+	unended  tally // also holds the certain ones, until the log has shown a blank last line
+	doubtful int64 // the queries that only unended holds
+	hasEnds  bool
+}
+
+func (f *findings) add(p *plan) {
+	q, result := read(p)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.stats.Plans++
+	if p.hasEnd && !f.hasEnds && result != isUnreadable {
+		f.hasEnds = true
+		f.stats.Unreadable += f.doubtful
+		f.unended = tally{}
+	}
+	isCertain := result == isQuery && (p.hasEnd || p.isSealed())
+	// The end of the log is the likeliest place for a cut.
+	isLikely := !f.hasEnds && (!p.isLast || f.stats.Plans > 1)
+	switch {
+	case p.isTooLarge:
+		f.stats.Dropped++
+		return
+	case result == isNoQuery:
+		return
+	case result == isUnreadable || !isCertain && !isLikely:
+		f.stats.Unreadable++
+		return
+	case q.Table == "":
+		f.stats.Unreadable++
+	case !isCertain:
+		f.doubtful++
+	}
+	if isCertain {
+		f.certain.add(q)
+	}
+	if !f.hasEnds {
+		f.unended.add(q)
+	}
+}
+
+func read(p *plan) (q Query, result verdict) {
+	defer func() {
+		if recover() != nil {
+			result = isUnreadable
+		}
+	}()
+	if !p.isWhole() {
+		return Query{}, isUnreadable
+	}
+	return shape(p.root)
+}
+
+func (f *findings) count(change func(*Stats)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change(&f.stats)
+}
+
+func (f *findings) tally() *tally {
+	if f.hasEnds {
+		return &f.certain
+	}
+	return &f.unended
+}
+
+func (f *findings) queries(withTable bool) []Query {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.DeleteFunc(f.tally().queries(), func(q Query) bool { return (q.Table != "") != withTable })
+}
+
+func (f *findings) totals() Stats {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	stats := f.stats
+	stats.Dropped += f.tally().dropped
+	return stats
+}

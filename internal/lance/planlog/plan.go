@@ -1,0 +1,122 @@
+package planlog
+
+import (
+	"slices"
+	"strings"
+)
+
+const (
+	// indent follows every newline of a record, also those in values. A plan ends with a line of only that.
+	indent = "    "
+
+	maxPlan  = 4 << 20 // bytes
+	maxDepth = 128
+
+	// maxWork bounds the bytes that are searched for the ends of a plan's values.
+	maxWork = 16 * maxPlan
+)
+
+// plan collects the lines of one record.
+type plan struct {
+	lead   string // what stood before the header
+	unsent string // the part of that which the application may have written, and is held back
+	prefix prefix // nil before the first node
+
+	root *node
+	path []*node // from the root to the last node
+	size int
+	work int
+
+	isOpen      bool // the last node stops within a value
+	hasFreeText bool // so any later line may be part of a value
+	hasEnd      bool // the last line was blank
+	hasHeader   bool // the last line had a header, in a value or because the plan was cut there
+	isLast      bool // the log ends with it
+	isGarbled   bool
+	isTooLarge  bool
+	otherLines  int // since its last line
+}
+
+func (p *plan) last() *node { return p.path[len(p.path)-1] }
+
+// add takes a line without the indent, and reports false if the application wrote it.
+func (p *plan) add(line string) bool {
+	p.size += len(line) + 64
+	if p.size > maxPlan || p.work > maxWork {
+		p.discard()
+	}
+	n := parseNode(line)
+	switch {
+	case p.isTooLarge:
+	case n != nil && p.fits(n):
+		p.attach(n)
+	case p.isOpen || p.last().isFreeText():
+		last := p.last()
+		last.text = append(append(last.text, '\n'), line...)
+		p.work += len(last.text)
+		p.isOpen = last.isOpen()
+	case n != nil && n.isKnown():
+		p.isGarbled = true
+		p.hasFreeText = true
+	case line != "" && !p.hasFreeText:
+		return false
+	}
+	p.hasEnd = line == ""
+	p.otherLines = 0
+	return true
+}
+
+func (p *plan) discard() {
+	p.isTooLarge = true
+	p.root = nil
+	p.path = nil
+}
+
+func (p *plan) fits(n *node) bool {
+	if p.root == nil {
+		return true
+	}
+	if p.last().is("FilterExec") {
+		return n.depth == len(p.path)
+	}
+	return !p.isOpen && n.depth > 0 && n.depth <= min(len(p.path), maxDepth)
+}
+
+func (p *plan) attach(n *node) {
+	if p.root == nil {
+		p.root = n
+		n.depth = 0
+	} else {
+		parent := p.path[n.depth-1]
+		parent.children = append(parent.children, n)
+	}
+	p.path = append(p.path[:n.depth], n)
+	p.isOpen = n.isOpen()
+	p.hasFreeText = p.hasFreeText || n.isFreeText()
+}
+
+// mayEnd reports whether the last node can be the last of a plan.
+func (p *plan) mayEnd() bool { return p.isTooLarge || !p.isOpen && p.last().isWhole() }
+
+// mustEnd reports whether a blank line here cannot be part of a value.
+func (p *plan) mustEnd() bool {
+	if p.isTooLarge || !p.mayEnd() {
+		return false
+	}
+	return !p.hasFreeText || !p.isGarbled && p.last().isKnown() && !p.last().isFreeText()
+}
+
+func (p *plan) isWhole() bool {
+	return p.root != nil && !p.isGarbled && !slices.ContainsFunc(p.root.all(nil), func(n *node) bool { return !n.isWhole() })
+}
+
+// isSealed reports whether no line can be missing at the end: a chain of nodes that ends in a scan without an index.
+func (p *plan) isSealed() bool {
+	for _, n := range p.path[:len(p.path)-1] {
+		if !n.isUnary() {
+			return false
+		}
+	}
+	full, refine := p.last().filters()
+	return p.last().isScan() && full == refine && (full == "" || strings.HasSuffix(full, ")"))
+}

@@ -1,0 +1,50 @@
+// Package planlog reads the plans that LanceDB and pylance log, and keeps the shapes of the queries. It keeps no value.
+//
+// The text is no API of Lance. `make compatibility` checks the reader against each release.
+package planlog
+
+import "github.com/lancemaster/lancemaster/internal/job/predicate"
+
+// Kind is what a query does.
+type Kind string
+
+// The kinds. A hybrid search logs a Search and a Text.
+const (
+	Search Kind = "search" // by a vector
+	Text   Kind = "text"   // full-text search
+	Lookup Kind = "lookup" // rows by a filter; also the read of an update
+	Count  Kind = "count"
+	Delete Kind = "delete"
+)
+
+// Unnamed is the Index of a search whose plan uses one without naming it, as for a batch of query vectors.
+const Unnamed = "(unnamed)"
+
+// Query is the shape of some queries.
+type Query struct {
+	Table  string `json:"table"`            // the path without scheme, bucket and leading slash, percent-decoded
+	Logged string `json:"logged,omitempty"` // the path as logged, if it differs: a local folder may really be called a%20b
+	Kind   Kind   `json:"kind"`
+
+	Read     []string `json:"read,omitempty"`   // the columns that a flat search reads, among them the vector column
+	Metric   string   `json:"metric,omitempty"` // in lower case; not every plan with an Index tells it
+	Index    string   `json:"index,omitempty"`  // the vector index, or empty for a scan
+	MinLimit int64    `json:"min_limit"`        // with the offset, without the refine factor; 0 if there is none
+	MaxLimit int64    `json:"max_limit"`
+	Range    bool     `json:"range,omitempty"` // a distance range; a plan shows it only for a flat search or a refine step
+
+	Conditions    []predicate.Condition `json:"conditions,omitempty"`
+	Postfilter    bool                  `json:"postfilter,omitempty"`
+	ScalarIndexes []string              `json:"scalar_indexes,omitempty"` // older releases name none
+	Indexed       []string              `json:"indexed,omitempty"`        // the columns that scalar indexes answer
+
+	Count int64 `json:"count"`
+}
+
+// Stats counts what a Reader has seen.
+type Stats struct {
+	Plans      int64 `json:"plans"`      // all, also those that are no queries
+	Unreadable int64 `json:"unreadable"` // cut, garbled, or without a table
+	Dropped    int64 `json:"dropped"`    // to bound time and memory
+	Lines      int64 `json:"lines"`
+}

@@ -1,0 +1,96 @@
+package planlog
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+)
+
+const (
+	maxShapes    = 4096
+	maxShapeSize = 8 << 10 // bytes
+)
+
+// tally counts queries by their shape, in bounded memory.
+type tally struct {
+	shapes  map[string]*counted // by their JSON, which shares no memory with a plan and its values
+	added   int64
+	dropped int64
+}
+
+// group is what a flood of other shapes must not crowd out. One search with another metric decides about an index.
+type group struct {
+	table  string
+	kind   Kind
+	metric string
+}
+
+type counted struct {
+	group    group
+	order    int64
+	count    int64
+	minLimit int64
+	maxLimit int64
+}
+
+func (t *tally) add(q Query) {
+	if t.shapes == nil {
+		t.shapes = map[string]*counted{}
+	}
+	limit := q.MaxLimit
+	q.MinLimit = 0
+	q.MaxLimit = 0
+	key, err := json.Marshal(q)
+	if err != nil || len(key) > maxShapeSize {
+		t.dropped++
+		return
+	}
+	c := t.shapes[string(key)]
+	if c == nil {
+		if len(t.shapes) == maxShapes {
+			t.evict()
+		}
+		t.added++
+		c = &counted{group: group{q.Table, q.Kind, q.Metric}, order: t.added, minLimit: limit}
+		t.shapes[string(key)] = c
+	}
+	c.count++
+	c.minLimit = min(c.minLimit, limit)
+	c.maxLimit = max(c.maxLimit, limit)
+}
+
+// evict makes room for many shapes at once. It drops the rarest of the largest groups, and the last of a group only if all are the last.
+func (t *tally) evict() {
+	keys := slices.SortedFunc(maps.Keys(t.shapes), func(a, b string) int {
+		return cmp.Or(cmp.Compare(t.shapes[b].count, t.shapes[a].count), cmp.Compare(t.shapes[a].order, t.shapes[b].order))
+	})
+	rank := make(map[string]int, len(keys)) // within its group, the most frequent first
+	ranked := map[group]int{}
+	for _, key := range keys {
+		rank[key] = ranked[t.shapes[key].group]
+		ranked[t.shapes[key].group]++
+	}
+	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
+	for _, key := range keys[maxShapes*7/8:] {
+		t.dropped += t.shapes[key].count
+		delete(t.shapes, key)
+	}
+}
+
+// queries returns the shapes in the order of their JSON, and so by table.
+func (t *tally) queries() []Query {
+	var queries []Query
+	for _, key := range slices.Sorted(maps.Keys(t.shapes)) {
+		var q Query
+		if json.Unmarshal([]byte(key), &q) != nil {
+			continue
+		}
+		c := t.shapes[key]
+		q.Count = c.count
+		q.MinLimit = c.minLimit
+		q.MaxLimit = c.maxLimit
+		queries = append(queries, q)
+	}
+	return queries
+}
