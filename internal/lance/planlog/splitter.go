@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"slices"
+	"strings"
 )
 
 // splitter cuts a log into lines, gives them to an assembler, and passes on what that does not take.
@@ -40,7 +41,7 @@ func (s *splitter) Write(data []byte) (int, error) {
 
 func (s *splitter) endLine() {
 	record := string(s.line)
-	lines, isEnvelope := s.envelopes.open(string(bytes.TrimRight(s.line, "\r\n")))
+	lines, isEnvelope := s.envelopes.open(strings.TrimRight(record, "\r\n"))
 	switch {
 	case !isEnvelope:
 		if !s.assembler.line(record, s.sent) {
@@ -129,4 +130,14 @@ func (s *splitter) close() {
 		return true
 	})
 	s.flush()
+}
+
+// reset forgets all text in hand.
+func (s *splitter) reset() {
+	s.plans = nil
+	s.envelopes = envelopes{}
+	s.line = nil
+	s.sent = 0
+	s.parts = nil
+	s.out = nil
 }

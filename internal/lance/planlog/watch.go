@@ -1,0 +1,113 @@
+package planlog
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"golang.org/x/term"
+)
+
+// Watch runs an application with the plan log turned on, and returns when it has ended, with a closed Reader.
+//
+// The application stays in our process group, and gets stdin and stdout themselves if they are files. What it writes to stderr is passed
+// on, without plans unless its own settings ask for them. Signals are forwarded, so ctx, which sends it SIGTERM, must not end by one.
+// If we are killed, so is the application. An error means that it did not start; Exit is then that of a shell.
+func Watch(ctx context.Context, argv []string, stdin io.Reader, stdout, stderr io.Writer) (*Reader, Exit, error) {
+	if len(argv) == 0 {
+		return NewReader(nil), Exit{Code: exitNotFound}, exec.ErrNotFound
+	}
+	log, err := openStream(stderr)
+	if err != nil {
+		return NewReader(nil), Exit{Code: exitCannotRun}, fmt.Errorf("cannot read the log of %s: %w", argv[0], err)
+	}
+	defer log.close()
+
+	showsPlans := asksForPlans(os.Environ())
+	standby := startStandby(log.reader, stderr, showsPlans)
+	signals := notifyForwarded()
+	defer signal.Stop(signals)
+
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // To run the user's command is the purpose.
+	cmd.Env = Environment(os.Environ())
+	if terminal(stderr) != nil && log.terminal == nil {
+		cmd.Env = withColours(cmd.Env)
+	}
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = log.writer
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	if err := start(cmd); err != nil {
+		standby.dismiss()
+		return NewReader(nil), failedStart(err), fmt.Errorf("cannot run %s: %w", argv[0], err)
+	}
+	_ = log.writer.Close()
+	standby.guard(cmd.Process.Pid)
+
+	ended := make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // the state has what matters
+		standby.guard(0)
+		close(ended)
+	}()
+	go forward(signals, ended, cmd.Process, standby, log)
+
+	pump := newPump(stderr, showsPlans)
+	isAtEnd := pump.run(log.reader, ended)
+	<-ended
+	if isAtEnd {
+		standby.dismiss()
+	} else {
+		standby.handOver()
+	}
+	return pump.close(), exitOf(cmd.ProcessState), nil
+}
+
+func notifyForwarded() chan os.Signal {
+	signals := make(chan os.Signal, 64)
+	// SIGPIPE is only caught, so that a closed stderr does not end us.
+	for _, s := range append([]os.Signal{syscall.SIGPIPE}, forwarded...) {
+		// What nohup has set to be ignored stays so for the application.
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
+	return signals
+}
+
+var forwarded = []os.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH}
+
+// forward passes on the signals that only we have got. Ctrl-C, timeout and systemd send theirs to the application, too.
+func forward(signals <-chan os.Signal, ended <-chan struct{}, application *os.Process, standby *standby, log *stream) {
+	for {
+		var s os.Signal
+		select {
+		case <-ended:
+			return
+		case s = <-signals:
+		}
+		if s == syscall.SIGPIPE {
+			continue
+		}
+		if s == syscall.SIGWINCH && log.resize() {
+			_ = application.Signal(s) // it may have asked for the size too early
+			continue
+		}
+		group, err := syscall.Getpgid(application.Pid)
+		if !standby.hasAlsoGot(s) || err != nil || group != syscall.Getpgrp() {
+			_ = application.Signal(s)
+		}
+	}
+}
+
+// terminal returns the file of a writer that is a terminal, or nil.
+func terminal(w io.Writer) *os.File {
+	if file, isFile := w.(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
+		return file
+	}
+	return nil
+}
