@@ -17,6 +17,7 @@ type Inspect struct {
 	Table   string `query:"table" required:"true" doc:"as in a submission: lake/items, an address or a path"`
 	Catalog string `query:"catalog" doc:"the catalog of an address that is below no catalog's root"`
 	Column  string `query:"column" doc:"also show the schema contract of this column"`
+	Writes  bool   `query:"writes" doc:"also read from the newest transactions how the application deletes and upserts"`
 }
 
 // Table is what the newest version of a table holds.
@@ -31,6 +32,7 @@ type Table struct {
 	Held           []Held       `json:"held" doc:"the indexes that jobs lock"`
 
 	Quality []planner.IndexQuality `json:"quality,omitzero" doc:"of the indexes that have a measurement or a target"`
+	Writes  *lance.Writes          `json:"writes,omitzero" doc:"if they were asked for"`
 }
 
 // Field is one column, or a part of one.
@@ -84,6 +86,13 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 			return Table{}, in.refusal(err)
 		}
 		out.Column, out.SchemaContract = column.Path, contract.JSON()
+	}
+	if in.Writes {
+		writes, err := s.cfg.Writes(ctx, target, d)
+		if err != nil {
+			return Table{}, unreadable(ctx, locator, admission.DatasetRefusal(err))
+		}
+		out.Writes = &writes
 	}
 	stored, err := s.cfg.State.TableRecord(target.TableKey())
 	if err != nil {

@@ -75,6 +75,7 @@ type Config struct {
 	ForceRelease func(ctx context.Context, actor string, id job.ID, expected *job.Revision, note string) (*job.Record, error)
 	Explain      func(rec *job.Record) []explain.Reason
 	Open         tables.Opener
+	Writes       func(context.Context, job.Target, *lance.Dataset) (lance.Writes, error)
 	Find         tables.Finder
 	List         func(ctx context.Context, below job.Target, effort lance.Effort) ([]tables.Found, error)
 	TryCatalog   func(context.Context, *catalog.Catalog) (remark string, err error) // nil: no store is asked

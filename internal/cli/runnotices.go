@@ -19,6 +19,7 @@ import (
 func (r *runner) advice(out *page) [][]notice {
 	return [][]notice{
 		r.result.applicationAdvice(), r.result.buildAdvice(), r.handleAdvice(out.wide), r.result.ruleAdvice(), r.result.Space.advice(out.wide), r.indexAdvice(),
+		r.writeAdvice(out.wide),
 	}
 }
 

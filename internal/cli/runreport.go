@@ -47,6 +47,7 @@ type runResult struct {
 	Prose         []proseColumn `json:"full_text_columns,omitzero"`
 	Next          []string      `json:"next,omitzero"` // runs that build the indexes that the tables would gain from
 	Space         *deadSpace    `json:"space,omitzero"`
+	Writes        *writeAdvice  `json:"scanning_writes,omitzero"`
 
 	ask   report.CatchUp
 	tally report.Tally
@@ -141,6 +142,7 @@ func (r *runner) end(ctx context.Context, cause error) error {
 		cause = r.stopped(context.Cause(ctx))
 	}
 	r.findDeadSpace(ctx)
+	r.result.Writes = r.findScanningWrites(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
 	defer cancel()
 	res := &r.result

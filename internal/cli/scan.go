@@ -64,6 +64,7 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 			s.noteBloated(ctx, found)
 		})
 		s.found.Space = newDeadSpace(s.deadTables(ctx, s.folder, s.bloated), reclaimCommand(s.folder, ""))
+		s.found.Writes = s.findScanningWrites(ctx, &reader)
 		s.progress("")
 		if err != nil {
 			return err
@@ -95,8 +96,9 @@ type scanned struct {
 	Failures []scanFailure    `json:"failures"`
 	Skipped  []report.Skipped `json:"skipped,omitzero"`
 	report.IndexAdvice
-	Next  string     `json:"next,omitzero"` // the run that does the maintenance, and builds the missing vector indexes
-	Space *deadSpace `json:"space,omitzero"`
+	Next   string       `json:"next,omitzero"` // the run that does the maintenance, and builds the missing vector indexes
+	Space  *deadSpace   `json:"space,omitzero"`
+	Writes *writeAdvice `json:"scanning_writes,omitzero"`
 }
 
 type scannedTable struct {
@@ -129,6 +131,7 @@ type scan struct {
 	address string
 	folder  folder
 	bloated []lance.Found // tables that may be mostly dead space
+	large   []lance.Found // tables whose history is worth reading
 	mu      sync.Mutex
 	found   scanned
 	ailing  int
@@ -168,6 +171,7 @@ func (s *scan) add(found lance.Found) {
 		return
 	}
 	s.found.Tables = append(s.found.Tables, t)
+	s.noteLarge(found, t)
 	if len(t.Problems) > 0 {
 		s.ailing++
 	}
@@ -338,6 +342,7 @@ func (s *scan) people(out *page) {
 	}
 	gapsText(out, nil, s.found.Skipped)
 	s.found.Space.text(out)
+	s.found.Writes.text(out)
 	if s.found.Next == "" {
 		return
 	}

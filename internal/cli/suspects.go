@@ -40,7 +40,7 @@ func (v *verification) recall(ctx context.Context, t *checkedTable) (unfinished 
 			unfinished = &order{job: &j}
 		case kind == mutation.Undo && !reported:
 			undone[j.Spec.Undoes.Job] = true
-		case j.Report() != nil && (!reported || undone[j.ID]):
+		case j.Report() != nil && !j.Spec.Integrity.KeyOnly && (!reported || undone[j.ID]):
 			reported = true
 			t.suspect(damagedFiles(j.Report()))
 		}

@@ -19,6 +19,9 @@ It checks the structure: manifests, the sizes and footers of data files, deletio
 --read-data also decodes rows and blobs, and queries the indexes. Files in which the last check found damage are always
 decoded. Lance has no checksums for data, so a changed value that still decodes cannot be found.
 
+Where a table's key is known, from its rule, its schema or its upserts, it also counts duplicate keys. They are no
+damage, and it removes none.
+
 ` + tablesHelp + `
 
 Exit status: 0 no damage found, 1 failed, 2 wrong usage, 3 a check was refused or did not finish, 5 timed out,

@@ -31,7 +31,7 @@ func (v *verification) findingsText(out *page, withNext bool) {
 		switch {
 		case t.State == stateDamaged:
 			fmt.Fprintf(out, "%s: damaged\n", t.Table)
-		case t.State == stateHealthy && (len(v.result.Tables) == 1 || out.wide || hasNews(t.Report)):
+		case t.State == stateHealthy && (len(v.result.Tables) == 1 || out.wide || hasNews(t.Report) || t.Report != nil && t.Report.Key.HasDuplicates()):
 			fmt.Fprintf(out, "%s: no damage found\n", t.Table)
 		case t.State == stateSkipped:
 			fmt.Fprintf(out, "%s: skipped: %s\n", t.Table, t.Message)

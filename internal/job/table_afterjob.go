@@ -20,7 +20,7 @@ func (c *Change) noteEnd(v View) {
 	}
 	old := c.Jobs[0].Old
 	r := c.Jobs[0].New
-	if old.State.Terminal() || !r.State.Terminal() {
+	if old.State.Terminal() || !r.State.Terminal() || r.Spec.Integrity.KeyOnly { // that says nothing of the table's health
 		return
 	}
 	r = clone(r)

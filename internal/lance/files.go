@@ -71,6 +71,22 @@ func (b *bucket) openFile(_ context.Context, f entry) (Object, error) {
 	return &storedObject{objectStore: b.objectStore, key: b.root + f.path, size: f.size}, nil
 }
 
+func (d dir) openPath(ctx context.Context, path string) (Object, error) {
+	return d.openFile(ctx, entry{path: path})
+}
+
+// openPath learns the size from a listing of that one name.
+func (b *bucket) openPath(ctx context.Context, path string) (Object, error) {
+	var first entry
+	if err := b.walk(ctx, path, func(f entry) bool { first = f; return false }); err != nil {
+		return nil, err
+	}
+	if first.path != path {
+		return nil, fs.ErrNotExist
+	}
+	return b.openFile(ctx, first)
+}
+
 // readSmall reads a file that holds one message.
 func readSmall(ctx context.Context, in folder, f entry) ([]byte, error) {
 	if f.size <= 0 || f.size > maxMessage {

@@ -40,6 +40,8 @@ type folder interface {
 	// sorted reports whether walk goes in the order of the names.
 	sorted() bool
 	openFile(context.Context, entry) (Object, error)
+	// openPath opens a file that was not listed.
+	openPath(ctx context.Context, path string) (Object, error)
 	// has reports whether there is a file of this name among the versions.
 	written(ctx context.Context, name string) (time.Time, error)
 }

@@ -111,7 +111,7 @@ func tablePage(v *visit) (string, any, error) {
 	if unread != nil && (err != nil || len(jobs.Jobs) == 0 && slices.Contains([]int{http.StatusNotFound, http.StatusForbidden}, d.Unread.Status)) {
 		return "", nil, unread
 	}
-	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil }); i >= 0 {
+	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil && !j.Spec.Integrity.KeyOnly }); i >= 0 {
 		d.Examined = &jobs.Jobs[i]
 	}
 	rows := folded(jobs.Jobs)

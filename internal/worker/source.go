@@ -11,8 +11,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 )
 
-//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/lancelib/*.py
-//go:embed engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
+//go:embed engine/*.py engine/damage/*.py engine/indexes/*.py engine/integrity/*.py engine/keys/*.py
+//go:embed engine/lancelib/*.py engine/maintenance/*.py engine/quality/*.py engine/safety/*.py
 var engine embed.FS
 
 // bytecode is the compiled engine, by path. To compile it takes each process as long as to load pylance.

@@ -110,7 +110,7 @@ func NewAt(t testing.TB, level int32) *Master {
 			state.Read(func(l *job.Live) { all = l.Tokens() })
 			return all
 		}}),
-		Submit: submissions.Submit, Retry: submissions.Retry, Open: datasets.Open, Find: datasets.Find, List: datasets.List,
+		Submit: submissions.Submit, Retry: submissions.Retry, Open: datasets.Open, Writes: datasets.Writes, Find: datasets.Find, List: datasets.List,
 		ForceRelease: func(ctx context.Context, actor string, id job.ID, expected *job.Revision, note string) (*job.Record, error) {
 			rec, err := state.Job(id)
 			if err != nil || rec == nil {

@@ -127,6 +127,9 @@ func (c *Client) Inspect(ctx context.Context, in api.Inspect) (api.Table, error)
 	if in.Catalog != "" {
 		query.Set("catalog", in.Catalog)
 	}
+	if in.Writes {
+		query.Set("writes", "true")
+	}
 	return get[api.Table](ctx, c, "reading the table", query, "/tables/inspect")
 }
 

@@ -25,11 +25,47 @@ func Integrity(r *integrity.Report, o integrity.Options) []Line {
 	if r.Plan != nil {
 		l.addPlan(r, o)
 	}
+	if r.Key != nil {
+		l.add(true, "key", "%s", key(r.Key))
+	}
 	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
 	for _, note := range r.Notes {
 		l.add(true, "note", "%s", note)
 	}
 	return l
+}
+
+var keySources = map[integrity.KeySource]string{
+	integrity.KeyOfRule: "as the rule says", integrity.KeyOfSchema: "the primary key", integrity.KeyOfUpserts: "as upserts show",
+}
+
+func key(k *integrity.Key) string {
+	name := keyName(k.Columns)
+	switch {
+	case len(k.Candidates) > 0:
+		var names []string
+		for _, columns := range k.Candidates {
+			names = append(names, keyName(columns))
+		}
+		return "upserts match by " + strings.Join(names, " or ") + ", so duplicates were not counted"
+	case k.Guessed:
+		return "upserts probably match by " + name + ", so duplicates were not counted"
+	}
+	name += ", " + cmp.Or(keySources[k.Source], string(k.Source))
+	switch {
+	case k.Duplicates == nil || k.ExtraRows == nil:
+		return name
+	case *k.Duplicates == 0:
+		return name + ": no duplicates"
+	}
+	return fmt.Sprintf("%s: %s, with %s; lancemaster removes none", name, Counted(*k.Duplicates, "duplicate key"), Counted(*k.ExtraRows, "extra row"))
+}
+
+func keyName(columns []string) string {
+	if len(columns) == 1 {
+		return columns[0]
+	}
+	return "(" + strings.Join(columns, ", ") + ")"
 }
 
 var scopeNames = map[integrity.Scope]string{integrity.History: "old versions", integrity.Recorded: "known loss"}

@@ -18,8 +18,14 @@ const (
 
 // IsZero reports whether no option is given. An empty list of suspects is none.
 func (o Options) IsZero() bool {
-	return o.ReadShare == 0 && o.ReadBytes == 0 && o.ReadFrom == 0 && len(o.Suspects) == 0 && o.Copy == "" && o.Strategy == "" && o.Accept == ""
+	return !o.aboutDamage() && !o.aboutKey()
 }
+
+func (o Options) aboutDamage() bool {
+	return o.ReadShare != 0 || o.ReadBytes != 0 || o.ReadFrom != 0 || len(o.Suspects) > 0 || o.Copy != "" || o.Strategy != "" || o.Accept != ""
+}
+
+func (o Options) aboutKey() bool { return len(o.Key) > 0 || o.CountKeys || o.KeyOnly }
 
 // Check refuses options that are out of bounds, or that a kind of job does not take.
 func (o Options) Check(kind mutation.Kind) *refuse.Refusal {
@@ -30,6 +36,12 @@ func (o Options) Check(kind mutation.Kind) *refuse.Refusal {
 		return refuse.Invalid("integrity goes with VERIFY and REPAIR only, not with %s", kind)
 	case o.Accept != "" && kind != mutation.Repair:
 		return refuse.Invalid("accept goes with REPAIR only; a VERIFY changes nothing")
+	case o.aboutKey() && kind != mutation.Verify:
+		return refuse.Invalid("key, count_keys and key_only go with VERIFY only")
+	case o.KeyOnly && o.aboutDamage():
+		return refuse.Invalid("key_only looks for no damage, so it goes only with key and count_keys")
+	case len(o.Key) > MaxKeyColumns:
+		return refuse.Invalid("the key has %d columns; at most %d are allowed", len(o.Key), MaxKeyColumns)
 	case !(o.ReadShare >= 0 && o.ReadShare <= 1): // NaN fails both
 		return refuse.Invalid("read_share is %v; it must be between 0 and 1", o.ReadShare)
 	case o.ReadBytes < 0 || o.ReadFrom < 0:
@@ -43,6 +55,11 @@ func (o Options) Check(kind mutation.Kind) *refuse.Refusal {
 	}
 	for _, file := range o.Suspects {
 		if refusal := refuse.CheckName("a suspect", file); refusal != nil {
+			return refusal
+		}
+	}
+	for _, column := range o.Key {
+		if refusal := refuse.CheckName("a column of the key", column); refusal != nil {
 			return refusal
 		}
 	}
@@ -79,6 +96,9 @@ func Parse(data []byte, redact func(string) string) *Report {
 	r.Record = name(r.Record)
 	if r.Plan != nil {
 		r.Plan = r.Plan.bounded(name, prose)
+	}
+	if r.Key != nil {
+		r.Key = r.Key.bounded(name)
 	}
 	return r
 }

@@ -30,6 +30,10 @@ type Options struct {
 	Copy      string   `cbor:"5,keyasint,omitzero" json:"copy,omitzero" doc:"the URI of a copy of the table, from which damaged files are taken; a request may name a folder of tables"`
 	Strategy  Strategy `cbor:"6,keyasint,omitzero" json:"strategy,omitzero" enum:"rollback,drop-fragments" doc:"default: the one that loses least"`
 	Accept    string   `cbor:"7,keyasint,omitzero" json:"accept,omitzero" doc:"REPAIR: the id of the plan whose loss you accept; without it, only an automatic plan is carried out"`
+
+	Key       []string `cbor:"8,keyasint,omitzero" level:"5" json:"key,omitzero" doc:"VERIFY: the columns of the table's key; default: the rule's, the primary key, or what upserts show"`
+	CountKeys bool     `cbor:"9,keyasint,omitzero" level:"5" json:"count_keys,omitzero" doc:"VERIFY: count duplicate keys; implied unless key_only is set, or a rule has only the structure checked"`
+	KeyOnly   bool     `cbor:"10,keyasint,omitzero" level:"5" json:"key_only,omitzero" doc:"VERIFY: find the key, and look for no damage"`
 }
 
 // Report is what a VERIFY found, or what a REPAIR found and did.
@@ -43,6 +47,8 @@ type Report struct {
 	ReadNext     int64     `cbor:"7,keyasint,omitzero" json:"read_next,omitzero" doc:"where the next check with read_bytes goes on; 0: this one reached the end"`
 	Repaired     bool      `cbor:"8,keyasint,omitzero" json:"repaired,omitzero" doc:"the steps of the plan were carried out"`
 	Record       string    `cbor:"9,keyasint,omitzero" json:"record,omitzero" doc:"the folder in the table with the repair's record, and all that it set aside; an absolute path if it set the whole table aside"`
+
+	Key *Key `cbor:"10,keyasint,omitzero" level:"5" json:"key,omitzero" doc:"missing: none is known, or none was looked for"`
 }
 
 // Scope says whom a damaged file affects.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -17,6 +18,9 @@ func takeIntegrity(p *plan) error {
 	options := p.sub.Integrity
 	if len(options.Suspects) == 0 {
 		options.Suspects = nil
+	}
+	if len(options.Key) == 0 {
+		options.Key = nil
 	}
 	if options.Copy != "" {
 		var refusal *refuse.Refusal
@@ -81,7 +85,10 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 	default:
 		p.snapshot.DatasetVersion, p.snapshot.Transaction = d.Version, d.Transaction
 	}
-	if p.sub.Mutation != mutation.Undo { // damage that only decoding found must not be overlooked
+	if p.sub.Mutation == mutation.Verify && p.level >= integrity.KeyLevel {
+		s.askForKey(p)
+	}
+	if p.sub.Mutation != mutation.Undo && !p.spec.Integrity.KeyOnly { // damage that only decoding found must not be overlooked
 		stored, err := s.state.TableRecord(p.target.TableKey())
 		if err != nil {
 			return err
@@ -89,6 +96,18 @@ func (s *Service) integritySnapshot(ctx context.Context, p *plan, d *lance.Datas
 		p.spec.Integrity.Suspects = stored.PlannerStatus().WithSuspects(p.spec.Integrity.Suspects)
 	}
 	return s.guardReaders(ctx, p, d)
+}
+
+// askForKey has a VERIFY count duplicate keys, unless it is one of the quick ones that rules order before cleanups and on
+// signs of damage.
+func (s *Service) askForKey(p *plan) {
+	o := &p.spec.Integrity
+	if !o.KeyOnly && (p.sub.Actor != job.ActorSystem || o.ReadBytes > 0) {
+		o.CountKeys = true
+	}
+	if o.Key == nil && (o.CountKeys || o.KeyOnly) {
+		o.Key = s.ruleOf(p).Key()
+	}
 }
 
 // needsNoManifest reports whether the job is about an empty folder, or brings back what a repair has set aside.

@@ -47,6 +47,15 @@ func (r *Reader) History(ctx context.Context, table job.Target) (lance.History, 
 	return h, err
 }
 
+// Writes says how the application deletes and upserts; see [lance.Reader.Writes].
+func (r *Reader) Writes(ctx context.Context, table job.Target, d *lance.Dataset) (lance.Writes, error) {
+	_, options, err := r.options(ctx, table)
+	if err != nil {
+		return lance.Writes{}, err
+	}
+	return r.datasets.Writes(ctx, table.Locator, options, d)
+}
+
 // Missing looks for the files of a table; see [lance.Reader.Missing].
 func (r *Reader) Missing(ctx context.Context, table job.Target) (lance.Loss, error) {
 	_, options, err := r.options(ctx, table)

@@ -119,7 +119,7 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		}
 	}
 	if rec.Dispatch.Settles && level >= mutation.Verify.Def().Level {
-		c.Integrity = e.Result.Integrity
+		c.Integrity = e.Result.Integrity.AtLevel(level)
 	}
 	if rec.Dispatch.Settles && level >= reason.Level {
 		c.Why = e.Result.Why

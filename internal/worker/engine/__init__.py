@@ -3,6 +3,7 @@
 operations.py    the table of job kinds; a new kind is one module and one line there
 maintenance/     the idempotent jobs: optimize, compact, clean up
 integrity/       verify, repair and undo
+keys/            finds the key of a table, and counts its duplicates
 indexes/         the jobs that create and drop an index
 quality/         queries an index, before its commit or in a check
 attempts.py      how a job commits at most once; failures.py, what an error means for it

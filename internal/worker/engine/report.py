@@ -16,6 +16,9 @@ class Options(TypedDict, total=False):
     copy: str
     strategy: str
     accept: str
+    key: list[str]
+    count_keys: bool
+    key_only: bool
 
 
 def reads_data(options: Options) -> bool:
@@ -71,6 +74,15 @@ class Loss:
         return f"{lost}, and brings back {returned}" if self.rows_returned else lost
 
 
+class Key(TypedDict, total=False):
+    columns: list[str]
+    source: str
+    guessed: bool
+    candidates: list[list[str]]
+    duplicates: int
+    extra_rows: int
+
+
 class Report(TypedDict, total=False):
     version: int
     rows: int
@@ -81,6 +93,7 @@ class Report(TypedDict, total=False):
     read_next: int
     repaired: bool
     record: str
+    key: Key
 
 
 def counted(count: int, noun: str) -> str:

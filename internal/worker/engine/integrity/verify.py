@@ -15,6 +15,7 @@ from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
 from engine.integrity.record import FOLDER
 from engine.integrity.survey import Survey
 from engine.job import Job
+from engine.keys.find import add_key
 from engine.outcome import Outcome, size
 from engine.protocol import Result
 from engine.report import MOST, Finding, Options, Report, counted, some
@@ -29,11 +30,33 @@ def options_of(job: Job) -> Options:
 
 def verify(job: Job) -> Result:
     options = options_of(job)
+    if options.get("key_only"):
+        return only_key(job, options)
     # A sandbox takes longer to start than most checks. If Lance aborts without one, the job is retried.
     wary = job.request.get("attempt", 1) > 1 or options.get("suspects")
     with sandbox.used() if wary else contextlib.nullcontext():
         plan = examine(job, options)
-    return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": report(plan)}
+    found = report(plan)
+    if options.get("count_keys") and not wary and not unrecorded(plan):  # keys are read outside the sandbox
+        count_keys(found, job, options)
+    return {"outcome": Outcome.DONE, "message": summary(plan), "integrity": found}
+
+
+def only_key(job: Job, options: Options) -> Result:
+    ds = job.table.open()
+    found: Report = {"version": ds.version, "rows": ds.count_rows(), "notes": ["no damage was looked for"]}
+    add_key(found, job, ds, options)
+    columns = found.get("key", {}).get("columns")
+    message = f"found the key {some(columns)}" if columns else "found no key"
+    return {"outcome": Outcome.DONE, "message": message, "integrity": found}
+
+
+def count_keys(found: Report, job: Job, options: Options) -> None:
+    """A failure here must not cost the report. Its text could quote a value, so the note leaves it out."""
+    try:
+        add_key(found, job, job.table.open().checkout_version(found["version"]), options)
+    except BaseException:  # a panic in Lance is no Exception
+        found["notes"].insert(0, "duplicate keys were not counted: the table's rows could not be read")
 
 
 def examine(job: Job, options: Options, accepted: Collection[str] = ()) -> Plan:

@@ -1,0 +1,48 @@
+"""Takes a table's key from the request, the schema or the upserts, in that order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from lance import LanceDataset
+
+from engine.job import Job
+from engine.keys import duplicates, inference, upserts
+from engine.lancelib import fieldpaths
+from engine.report import Key, Options, Report
+
+
+def add_key(report: Report, job: Job, ds: LanceDataset, options: Options) -> None:
+    """Add the key to a report, with its duplicates if they are asked for and the key is certain."""
+    job.supervisor.progress("finding the key")
+    key = given(ds, options.get("key", [])) or primary(ds) or inference.infer(ds, upserts.recent(job.table, ds))
+    if not key:
+        return
+    report["key"] = key
+    if not options.get("count_keys") or "columns" not in key or key.get("guessed"):
+        return
+    if found := duplicates.count(job, ds, key["columns"]):
+        key["duplicates"] = found.keys
+        key["extra_rows"] = found.extra_rows
+    else:
+        report["notes"].insert(0, "duplicate keys were not counted: so many rows need a job with more memory")
+
+
+def given(ds: LanceDataset, columns: list[str]) -> Key | None:
+    """A rule may also cover tables without these columns."""
+    if not columns or not all(ds.lance_schema.field_case_insensitive(column) for column in columns):
+        return None
+    return {"columns": [fieldpaths.spelled(ds, column) for column in columns], "source": "rule"}
+
+
+def primary(ds: LanceDataset) -> Key | None:
+    def paths(siblings: list[Any], parent: str) -> Iterator[str]:  # the stub of LanceField is incomplete
+        for field in siblings:
+            path = parent + "`" + field.name().replace("`", "``") + "`"
+            if field.is_unenforced_primary_key():
+                yield fieldpaths.spelled(ds, path)
+            yield from paths(field.children(), path + ".")
+
+    columns = list(paths(ds.lance_schema.fields(), ""))
+    return {"columns": columns, "source": "primary_key"} if columns else None
