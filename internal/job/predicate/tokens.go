@@ -187,40 +187,52 @@ const maxList = 32
 
 // add appends a token. It joins the parts of a name, and takes words for values where no column can stand.
 func (l *lexer) add(tokens []token, t token) []token {
-	n := len(tokens)
 	if t.kind == column && t.text == "" {
 		t.kind = value
 	}
+	n := len(tokens)
 	if n == 0 {
 		return append(tokens, t)
 	}
 	last := &tokens[n-1]
-	before := token{}
-	if n > 1 {
-		before = tokens[n-2]
-	}
+	isName := last.kind == column && len(last.text) < maxPath
 	switch {
-	case t.kind == value && last.is(",") && before.kind == value && n > maxList:
+	case n > maxList && t.kind == value && follows(tokens, value, ","):
 		return tokens[:n-1]
-	case t.kind == column && last.is(".") && before.kind == column && len(before.text) < maxPath:
+	case t.kind == column && follows(tokens, column, ".") && len(tokens[n-2].text) < maxPath:
 		tokens[n-2].text += "." + t.text
 		return tokens[:n-1]
-	case t.kind == column && last.kind == column && l.logical && len(last.text) < maxPath:
+	case isName && t.kind == column && l.logical:
 		last.text += " " + t.text
 		return tokens
-	case t.kind == column && (last.kind == value || last.is("AS") || last.is("::") || last.is(".")):
-		t = token{kind: value} // a unit, a type, or the rest of a string whose quote was not escaped
-	case t.kind == call && last.is("AS"):
-		t = token{kind: value} // Timestamp(Microsecond, None)
-	case last.kind == column && (t.kind == value || t.is("FROM") || t.kind == group && strings.EqualFold(last.text, "ARRAY")):
-		tokens = tokens[:n-1] // timestamp '2020-01-01', extract(year FROM day), ARRAY['a']
-	case last.kind == column && isSubscript(t) && len(last.text) < maxPath:
-		last.text += "." + pathPart(t.inner[0].text) // meta['source']
+	case isNoColumn(t, *last):
+		t = token{kind: value}
+	case isName && isIntroducedBy(t, last.text):
+		tokens = tokens[:n-1]
+	case isName && isSubscript(t):
+		last.text += "." + pathPart(t.inner[0].text)
 		return tokens
 	}
 	return append(tokens, t)
 }
 
+// follows reports whether tokens end with one of a kind and a symbol.
+func follows(tokens []token, before kind, symbol string) bool {
+	n := len(tokens)
+	return n > 1 && tokens[n-2].kind == before && tokens[n-1].is(symbol)
+}
+
+// isNoColumn recognizes a unit, a type, or the rest of a string whose quote was not escaped.
+func isNoColumn(t, last token) bool {
+	return t.kind == column && (last.kind == value || last.is("AS") || last.is("::") || last.is(".")) || t.kind == call && last.is("AS")
+}
+
+// isIntroducedBy reports whether the word before t is syntax: timestamp '2020-01-01', extract(year FROM day), ARRAY['a'].
+func isIntroducedBy(t token, word string) bool {
+	return t.kind == value || t.is("FROM") || t.kind == group && strings.EqualFold(word, "ARRAY")
+}
+
+// isSubscript recognizes the brackets of meta['source'].
 func isSubscript(t token) bool {
 	return t.kind == group && t.text == "[" && len(t.inner) == 1 && t.inner[0].kind == value && t.inner[0].text != ""
 }

@@ -27,7 +27,7 @@ type assembler struct {
 func (a *assembler) line(raw string, sent int) bool {
 	line := plain(strings.TrimRight(raw, "\r\n"))
 	start, isPlan := findHeader(raw)
-	if start < 0 && a.begin(line) {
+	if a.begin(line, isPlan) {
 		return true
 	}
 	p, text := a.source(line)
@@ -51,17 +51,13 @@ func (a *assembler) line(raw string, sent int) bool {
 
 func (a *assembler) open(p *plan) {
 	a.plans = append(a.plans, p)
-	collected := 0
-	for _, other := range a.plans {
-		collected += min(other.size, maxPlan) + len(other.unsent)
-	}
-	if len(a.plans) > maxSources || collected > maxCollected {
+	if len(a.plans) > maxSources || a.collected() > maxCollected {
 		a.finish(a.plans[0])
 	}
 }
 
 // begin takes a line as the first node of the latest header that it fits.
-func (a *assembler) begin(line string) bool {
+func (a *assembler) begin(line string, hasHeader bool) bool {
 	for _, p := range slices.Backward(a.plans) {
 		if p.prefix != nil {
 			continue
@@ -73,25 +69,17 @@ func (a *assembler) begin(line string) bool {
 		if !found.isEmpty() {
 			p.unsent = p.unsent[len(p.unsent)-min(len(p.unsent), len(remainder)):]
 		}
-		a.finishIf(func(other *plan) bool { return other != p && slices.Equal(other.source(), found) })
+		a.finishIf(func(other *plan) bool { return other != p && slices.Equal(other.likelyPrefix(), found) })
 		a.release(p.unsent)
 		p.unsent = ""
 		p.prefix = found
 		a.isPrefixed = !found.isEmpty()
 		text, _ := found.cut(line)
 		p.add(text[len(indent):])
-		p.hasHeader = strings.HasSuffix(line, "Executing plan:")
+		p.noteHeader(hasHeader)
 		return true
 	}
 	return false
-}
-
-// source returns the prefix of a plan, or what it is likely to be.
-func (p *plan) source() prefix {
-	if p.prefix == nil {
-		return newPrefix(p.lead)
-	}
-	return p.prefix
 }
 
 // source returns the plan with the longest prefix of a line, and the rest of the line.
@@ -114,15 +102,16 @@ func (a *assembler) source(line string) (*plan, string) {
 func (a *assembler) continues(p *plan, text string, hasHeader bool) bool {
 	line, isIndented := strings.CutPrefix(text, indent)
 	if root := parseNode(line); isIndented && p.hasHeader && root != nil && root.depth == 0 {
-		p.isGarbled = true
 		a.finish(p)
 		p = &plan{prefix: p.prefix}
 		a.open(p)
 	}
 	switch {
 	case isIndented && (p.add(line) || hasHeader):
-		p.hasHeader = hasHeader
-		a.bound(p)
+		p.noteHeader(hasHeader)
+		if a.collected() > maxCollected {
+			p.discard()
+		}
 		if p.hasEnd && p.mustEnd() {
 			a.finish(p)
 		}
@@ -130,8 +119,8 @@ func (a *assembler) continues(p *plan, text string, hasHeader bool) bool {
 	case text == "" && !p.hasEnd && p.mayEnd():
 		p.hasEnd = true // a collector has trimmed the line, or the application wrote it
 		return true
-	case p.isOpen && !p.hasEnd && (strings.Contains(text, `Utf8("`) || strings.Contains(text, refineFilter)):
-		p.isGarbled = true // a long line was split, by a collector or by another writer
+	case p.isRestOfLine(text):
+		p.isGarbled = true
 		return true
 	}
 	p.otherLines++
@@ -141,17 +130,15 @@ func (a *assembler) continues(p *plan, text string, hasHeader bool) bool {
 	return false
 }
 
-// bound discards a plan that grows while others hold the memory.
-func (a *assembler) bound(p *plan) {
-	collected := 0
-	for _, other := range a.plans {
-		if !other.isTooLarge {
-			collected += other.size
+// collected returns the bytes that the plans hold.
+func (a *assembler) collected() int {
+	bytes := 0
+	for _, p := range a.plans {
+		if !p.isTooLarge {
+			bytes += p.size + len(p.unsent)
 		}
 	}
-	if collected > maxCollected {
-		p.discard()
-	}
+	return bytes
 }
 
 // mayClaim reports whether an unfinished line may turn out to belong to a plan.

@@ -65,27 +65,19 @@ func (n *node) isUnary() bool {
 		n.is("LanceRead") && bytes.HasSuffix(n.text, []byte("source=stream(_rowid)"))
 }
 
+func (n *node) isLeaf() bool { return n.isIndexQuery() || n.is("LanceScan", "ANNIvfPartition") }
+
 // isKnown tells a node from a line of the application, such as "ValueError: ...".
 func (n *node) isKnown() bool {
 	return strings.HasSuffix(n.name, "Exec") || n.isUnary() || n.isScan() || n.isIndexQuery() || n.isSearch() || n.is("ANNIvfPartition")
 }
 
-// isWhole reports whether the node has all its text and inputs.
-func (n *node) isWhole() bool {
-	inputs := len(n.children)
-	switch {
-	case n.isOpen():
-		return false
-	case n.isUnary():
-		return inputs == 1
-	case n.is("UnionExec"):
-		return inputs > 1
-	case n.is("ANNSubIndex", "CountFromMask", "MatchCorpus", "MultivectorScoring", "FlatMatchQuery"):
-		return inputs > 0
-	case n.isIndexQuery(), n.is("LanceScan", "ANNIvfPartition"):
-		return inputs == 0
+func (n *node) lacksInput() bool {
+	if n.is("UnionExec") {
+		return len(n.children) < 2
 	}
-	return true
+	return len(n.children) == 0 &&
+		(n.isUnary() || n.is("ANNSubIndex", "CountFromMask", "MatchCorpus", "MultivectorScoring", "FlatMatchQuery", "FlatFts"))
 }
 
 var (
@@ -115,6 +107,8 @@ func (n *node) isOpen() bool {
 		return !bytes.Contains(tail, []byte(", ordered="))
 	case n.is("ProjectionExec"):
 		return !bytes.HasSuffix(tail, []byte("]"))
+	case n.is("MatchQuery"):
+		return n.has(", query=[") && !n.has("]")
 	case n.isIndexQuery():
 		return namedIndexQuery.Match(n.text) && !namedIndexEnd.Match(tail)
 	}

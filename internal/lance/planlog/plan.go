@@ -30,7 +30,7 @@ type plan struct {
 	isOpen      bool // the last node stops within a value
 	hasFreeText bool // so any later line may be part of a value
 	hasEnd      bool // the last line was blank
-	hasHeader   bool // the last line had a header, in a value or because the plan was cut there
+	hasHeader   bool // in the last line
 	isLast      bool // the log ends with it
 	isGarbled   bool
 	isTooLarge  bool
@@ -66,8 +66,25 @@ func (p *plan) add(line string) bool {
 	return true
 }
 
+// noteHeader notes whether the last line had a header. The plan was cut there, or a value holds a log, whose lines look like nodes.
+func (p *plan) noteHeader(hasHeader bool) {
+	p.hasHeader = hasHeader
+	if hasHeader {
+		p.isGarbled = true
+		p.hasFreeText = true
+	}
+}
+
+func (p *plan) likelyPrefix() prefix {
+	if p.prefix == nil {
+		return newPrefix(p.lead)
+	}
+	return p.prefix
+}
+
 func (p *plan) discard() {
 	p.isTooLarge = true
+	p.isOpen = false
 	p.root = nil
 	p.path = nil
 }
@@ -77,9 +94,13 @@ func (p *plan) fits(n *node) bool {
 		return true
 	}
 	if p.last().is("FilterExec") {
-		return n.depth == len(p.path)
+		return n.depth == len(p.path) && n.depth <= maxDepth
 	}
-	return !p.isOpen && n.depth > 0 && n.depth <= min(len(p.path), maxDepth)
+	if p.isOpen || n.depth == 0 || n.depth > min(len(p.path), maxDepth) {
+		return false
+	}
+	parent := p.path[n.depth-1]
+	return !parent.isLeaf() && (!parent.isUnary() || len(parent.children) == 0)
 }
 
 func (p *plan) attach(n *node) {
@@ -95,8 +116,15 @@ func (p *plan) attach(n *node) {
 	p.hasFreeText = p.hasFreeText || n.isFreeText()
 }
 
+// isRestOfLine recognizes the second part of a long line that a collector or another writer has split.
+func (p *plan) isRestOfLine(text string) bool {
+	return p.isOpen && !p.hasEnd && (strings.Contains(text, `Utf8("`) || strings.Contains(text, refineFilter))
+}
+
 // mayEnd reports whether the last node can be the last of a plan.
-func (p *plan) mayEnd() bool { return p.isTooLarge || !p.isOpen && p.last().isWhole() }
+func (p *plan) mayEnd() bool {
+	return p.isTooLarge || !p.isOpen && !slices.ContainsFunc(p.path, (*node).lacksInput)
+}
 
 // mustEnd reports whether a blank line here cannot be part of a value.
 func (p *plan) mustEnd() bool {
@@ -107,7 +135,7 @@ func (p *plan) mustEnd() bool {
 }
 
 func (p *plan) isWhole() bool {
-	return p.root != nil && !p.isGarbled && !slices.ContainsFunc(p.root.all(nil), func(n *node) bool { return !n.isWhole() })
+	return p.root != nil && !p.isGarbled && !p.isOpen && !slices.ContainsFunc(p.root.all(nil), (*node).lacksInput)
 }
 
 // isSealed reports whether no line can be missing at the end: a chain of nodes that ends in a scan without an index.

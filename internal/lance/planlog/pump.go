@@ -43,7 +43,7 @@ func newPump(stderr io.Writer, showsPlans bool) *pump {
 		defer close(p.done)
 		for next := range p.waiting {
 			p.reader.findings.add(next)
-			p.waitingBytes.Add(-int64(next.size))
+			p.waitingBytes.Add(-int64(min(next.size, maxPlan)))
 		}
 	}()
 	return p
@@ -57,7 +57,7 @@ func (p *pump) enqueue(next *plan) {
 		})
 		return
 	}
-	p.waitingBytes.Add(int64(next.size))
+	p.waitingBytes.Add(int64(min(next.size, maxPlan)))
 	p.waiting <- next
 }
 
@@ -90,7 +90,7 @@ func (p *pump) run(log *os.File, ended <-chan struct{}) bool {
 		}
 		p.write(buffer[:n])
 		// The standby cannot tell the rest of a plan from other lines.
-		isBetweenPlans := buffer[n-1] == '\n' && len(p.reader.splitter.plans) == 0
+		isBetweenPlans := len(p.reader.splitter.line) == 0 && len(p.reader.splitter.plans) == 0
 		if late := time.Since(endedAt); !endedAt.IsZero() && (late > maxDrain && isBetweenPlans || late > 3*maxDrain) {
 			return false
 		}

@@ -26,10 +26,11 @@ type Query struct {
 	Logged string `json:"logged,omitempty"` // the path as logged, if it differs: a local folder may really be called a%20b
 	Kind   Kind   `json:"kind"`
 
-	Read     []string `json:"read,omitempty"`   // the columns that a flat search reads, among them the vector column
-	Metric   string   `json:"metric,omitempty"` // in lower case; not every plan with an Index tells it
-	Index    string   `json:"index,omitempty"`  // the vector index, or empty for a scan
-	MinLimit int64    `json:"min_limit"`        // with the offset, without the refine factor; 0 if there is none
+	Read     []string `json:"read,omitempty"`    // the columns that a flat search reads, among them the vector column
+	Metric   string   `json:"metric,omitempty"`  // in lower case; not every plan with an Index tells it
+	Index    string   `json:"index,omitempty"`   // the vector index, or empty for a scan
+	Segment  string   `json:"segment,omitempty"` // a UUID of the vector index, where only that tells the table
+	MinLimit int64    `json:"min_limit"`         // with the offset, without the refine factor; 0 if there is none
 	MaxLimit int64    `json:"max_limit"`
 	Range    bool     `json:"range,omitempty"` // a distance range; a plan shows it only for a flat search or a refine step
 

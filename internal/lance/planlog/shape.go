@@ -16,6 +16,7 @@ var (
 	takenField      = regexp.MustCompile(`^columns="(.*)"`)
 	metricField     = regexp.MustCompile(`\bmetric=(\w+)(?:, |$)`)
 	indexField      = regexp.MustCompile(`^name=(.*?), k=\d`)
+	uuidField       = regexp.MustCompile(`^uuid=([-0-9a-f]{36})`)
 	kField          = regexp.MustCompile(`(?:^TopK\(fetch|^k|, k)=(\d+)`)
 	skipField       = regexp.MustCompile(`^skip=(\d+)`)
 	fetchField      = regexp.MustCompile(`(?:^|, )fetch=(\d+)$`)
@@ -50,7 +51,7 @@ func shape(root *node) (Query, verdict) {
 		if !slices.Contains(metrics, q.Metric) && (q.Metric != "" || q.Index == "") {
 			return q, isUnreadable
 		}
-	case q.Kind != Text && len(q.Conditions) == 0, q.Kind == Lookup && isTraining(q, nodes):
+	case q.Kind != Text && (len(q.Conditions) == 0 || isTraining(q, nodes)):
 		return q, isNoQuery
 	}
 	return q, isQuery
@@ -61,7 +62,7 @@ func readsInput(n *node) bool {
 	return strings.Contains(n.name, "Join") || n.is("OneShotStream", "StreamingTableExec", "IndexedLookup")
 }
 
-// isTraining recognizes the scan of an index build, which reads one column where it is not NULL.
+// isTraining recognizes an index build, which reads or counts one column where it is not NULL.
 func isTraining(q Query, nodes []*node) bool {
 	return len(q.Conditions) == 1 && q.Conditions[0].Operator == predicate.Other && len(columnsRead(nodes)) == 1 &&
 		slices.ContainsFunc(nodes, func(n *node) bool { return n.has(" IS NOT NULL") })
@@ -144,6 +145,9 @@ func (q *Query) readSearch(nodes []*node) {
 			q.Index = name
 		}
 		q.Metric = strings.ToLower(index.find(metricField))
+	}
+	if partition := first(nodes, func(n *node) bool { return n.is("ANNIvfPartition") }); partition != nil && q.Table == "" {
+		q.Segment = partition.find(uuidField)
 	}
 	if flat := first(nodes, func(n *node) bool { return n.is("KNNVectorDistance") }); flat != nil {
 		q.Metric = strings.ToLower(flat.find(metricField))

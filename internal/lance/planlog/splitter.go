@@ -78,7 +78,9 @@ func (s *splitter) send(end int) {
 func (s *splitter) shorten() {
 	const kept = 2 * maxPrefix
 	if len(s.line)-s.sent > maxPlan {
-		p, text := s.source(plain(string(s.line[:kept])))
+		head := plain(string(s.line[:kept]))
+		s.begin(head, false)
+		p, text := s.source(head)
 		if p != nil && (p.isOpen || hasCommonStart([]byte(text), indent)) {
 			p.discard()
 			s.line = slices.Delete(s.line, kept, len(s.line)-kept)

@@ -43,7 +43,7 @@ func startStandby(log *os.File, stderr io.Writer, showsPlans bool) *standby {
 		return nil
 	}
 	defer theirs.Close()
-	cmd := exec.CommandContext(context.Background(), program)
+	cmd := exec.CommandContext(context.Background(), program) //nolint:gosec // It is our own program.
 	cmd.Args = []string{standbyName, strconv.FormatBool(showsPlans)}
 	cmd.Dir = "/"
 	cmd.Stdin = log

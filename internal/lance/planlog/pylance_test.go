@@ -1,0 +1,31 @@
+package planlog
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/test/pylance"
+)
+
+const pylanceApplication = `
+import os, sys
+os.dup2(1, 2)
+import lance, pyarrow as pa
+vectors = pa.array([[1.0, 2.0]], pa.list_(pa.float32(), 2))
+table = lance.write_dataset(pa.table({"meta": [{"source": "a"}], "vector": vectors}), sys.argv[1])
+table.to_table(nearest={"column": "vector", "q": [1, 1], "k": 3, "metric": "dot"}, filter="meta.source = 'secret'", prefilter=True)
+`
+
+func TestPylance(t *testing.T) {
+	folder, err := filepath.EvalSymlinks(t.TempDir())
+	ok(t, err)
+	table := filepath.Join(folder, "a b, é.lance")
+	t.Setenv(PylanceVariable, Setting)
+
+	got := readAll(string(pylance.Run(t, "-c", pylanceApplication, table)))
+
+	equal(t, strings.Replace(got.String(), table[1:], "TABLE", 1), `{"table":"TABLE","kind":"search","read":["meta","vector"],"metric":"dot",`+
+		`"min_limit":3,"max_limit":3,"conditions":[{"column":"meta.source","operator":"equals"}],"count":1}`+"\n")
+	equal(t, strings.Contains(got.rest, "secret"), false)
+}
