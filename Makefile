@@ -262,6 +262,8 @@ hypothesis: pytest
 # One release of LanceDB for each version of Lance.
 MEASURED := 0.15.0 0.21.2 0.24.3 0.25.3 0.26.1 0.29.2 0.30.0 0.30.2 0.32.0 0.33.0 0.34.0 0.36.0 0.37.1 0.38.0 0.39.0 0.40.0 0.41.0
 MEASURED := $(addprefix $(BIN)/twins/lancedb-,$(MEASURED) $(LANCEDB_PYTHON))
+# Those whose builds of full-text indexes a table's history must tell from their optimizes.
+TEXT_CLIENTS := $(filter $(BIN)/twins/lancedb-0.3% $(BIN)/twins/lancedb-0.4%,$(MEASURED))
 # The Node clients whose Lance none of those has. The others are only identified, so that users can name them.
 MEASURED += $(addprefix $(BIN)/twins/,vectordb-0.4.20 node-0.15.0)
 IDENTIFIED := 0.18.2 0.21.3 0.22.3 0.23.0 0.26.2 0.27.0 0.27.2 0.29.0 0.30.0 0.31.0 0.33.0 0.37.1 0.38.0 0.39.0 $(LANCEDB_NODE)
@@ -270,6 +272,7 @@ IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 .PHONY: compatibility
 compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)
 	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
+	$(if $(ONLY),,LANCEMASTER_CLIENTS='$(abspath $(TEXT_CLIENTS))' $(GO) test ./internal/lance -run TestClients -count=1)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 
 # Some old releases hang at random, so only a sample must give the shipped findings every time.

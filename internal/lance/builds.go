@@ -1,10 +1,11 @@
 package lance
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
@@ -16,9 +17,13 @@ type segment struct {
 	uuid, name string
 	builtFrom  int64 // the version of the table
 	empty      bool
-	fullText   bool     // the one type whose optimize by a worker never notes the present version, as a build does
-	partitions []string // of a full-text index: the name and size of each one's file of documents
+	fullText   bool            // the one type whose optimize by a worker never notes the present version, as a build does
+	tails      int             // partitions of a full-text index that are not full
+	covers     *roaring.Bitmap // the fragments of a full-text segment that a commit adds or removes; nil: not known
 }
+
+// fullPartition is less than the files of a full-text partition that Lance has closed at its limit, 2 GiB of memory.
+const fullPartition = 128 << 20
 
 func (o *outliner) segment(f fields) segment {
 	details := Index{TypeURL: o.fields(f.last(6)).text(1)}
@@ -27,28 +32,50 @@ func (o *outliner) segment(f fields) segment {
 		uuid: id, name: f.text(3), builtFrom: signed(f.number(4)), empty: len(f.last(5).bytes) == emptyBitmap,
 		fullText: indextype.OfDetails(details.details()) == indextype.Inverted,
 	}
-	for _, v := range f[10] {
-		if file := o.fields(v); strings.HasSuffix(file.text(1), "_docs.lance") {
-			s.partitions = append(s.partitions, fmt.Sprint(file.text(1), " ", file.number(2)))
-		}
-	}
 	return s
 }
 
-// extends reports whether a segment is an old one with new rows. Lance 4 to 9 note the present version for that, too, but
-// keep the partitions of a full-text index.
+// changedSegment is segment with what tells a build of a full-text index from its optimize.
+func (o *outliner) changedSegment(f fields) segment {
+	s := o.segment(f)
+	if !s.fullText {
+		return s
+	}
+	sizes := map[string]uint64{}
+	for _, v := range f[10] {
+		file := o.fields(v)
+		if rest, found := strings.CutPrefix(file.text(1), "part_"); found {
+			partition, _, _ := strings.Cut(rest, "_")
+			sizes[partition] += file.number(2)
+		}
+	}
+	for _, size := range sizes {
+		if size < fullPartition {
+			s.tails++
+		}
+	}
+	s.covers, _ = readBitmap(f.last(5).bytes) // the index section is checked where it is read
+	return s
+}
+
+// extends reports whether a segment is an old one with new rows. Only from Lance 10 on does it keep the old one's version.
 func (s segment) extends(old segment) bool {
-	kept := slices.ContainsFunc(old.partitions, func(p string) bool { return slices.Contains(s.partitions, p) })
-	return old.name == s.name && (old.builtFrom == s.builtFrom || kept && len(s.partitions) > len(old.partitions))
+	return old.name == s.name && old.builtFrom == s.builtFrom
+}
+
+// hasOnlyNewRows reports whether all rows of an old segment were gone. An optimize then writes just what a build does. Such a
+// commit follows a write of the application, so its handle is fresh either way.
+func (s segment) hasOnlyNewRows(old segment) bool {
+	return old.name == s.name && s.covers != nil && old.covers != nil && !s.covers.Intersects(old.covers)
 }
 
 // createIndex takes in the operation of that name.
 func (o *outliner) createIndex(f fields) {
 	for _, v := range f[1] {
-		o.added = append(o.added, o.segment(o.fields(v)))
+		o.added = append(o.added, o.changedSegment(o.fields(v)))
 	}
 	for _, v := range f[2] {
-		o.removed = append(o.removed, o.segment(o.fields(v)))
+		o.removed = append(o.removed, o.changedSegment(o.fields(v)))
 	}
 }
 
@@ -64,10 +91,12 @@ func (o *outline) adds(s segment) bool {
 }
 
 // onlyOptimizeCan reports whether no create_index makes such a commit: it writes one index, and before Lance 4 it does not
-// list the segments that it replaces.
+// list the segments that it replaces. A build of Lance 4 to 9 merges the unfinished full-text partitions of its threads into one,
+// while an optimize keeps the new rows apart from the old ones.
 func (o *outline) onlyOptimizeCan() bool {
 	several := slices.ContainsFunc(o.added, func(s segment) bool { return s.name != o.added[0].name })
-	return several || len(o.removed) > 0 && o.writer.Before(readers.Lance(4, 0))
+	apart := slices.ContainsFunc(o.added, func(s segment) bool { return s.tails > 1 }) && o.writer.Before(readers.Lance(10, 0))
+	return several || apart || len(o.removed) > 0 && o.writer.Before(readers.Lance(4, 0))
 }
 
 // built returns a segment of each index that the commit has built from all rows. After an optimize an old segment remains, or
@@ -76,7 +105,8 @@ func (o *outline) built() []segment {
 	found := map[string]segment{}
 	for _, s := range o.added {
 		remains := slices.ContainsFunc(o.segments, func(old segment) bool { return old.name == s.name && !o.adds(old) })
-		if !s.empty && !remains && !slices.ContainsFunc(o.removed, s.extends) && !strings.HasPrefix(s.name, indextype.ReservedPrefix) {
+		optimized := remains || slices.ContainsFunc(o.removed, s.extends) || slices.ContainsFunc(o.removed, s.hasOnlyNewRows)
+		if !s.empty && !optimized && !strings.HasPrefix(s.name, indextype.ReservedPrefix) {
 			found[s.name] = s
 		}
 	}

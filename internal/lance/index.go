@@ -151,11 +151,19 @@ func extent(x *Index, field int32, v value) error {
 	if err != nil || len(b) == 0 {
 		return inPart("fragment bitmap", err)
 	}
-	x.Covers = roaring.New()
-	if _, err = x.Covers.ReadFrom(bytes.NewReader(b)); err == nil {
-		err = x.Covers.Validate()
-	}
+	x.Covers, err = readBitmap(b)
 	return inPart("fragment bitmap", err)
+}
+
+func readBitmap(b []byte) (*roaring.Bitmap, error) {
+	bitmap := roaring.New()
+	if _, err := bitmap.ReadFrom(bytes.NewReader(b)); err != nil {
+		return nil, err
+	}
+	if err := bitmap.Validate(); err != nil {
+		return nil, err
+	}
+	return bitmap, nil
 }
 
 // uuid reads sixteen bytes within a message of their own.
