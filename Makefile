@@ -271,7 +271,7 @@ IDENTIFIED := $(addprefix $(BIN)/twins/node-,$(IDENTIFIED))
 
 .PHONY: compatibility
 compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what harms each LanceDB release, and generate the table of it; ONLY=regexp, VERBOSE=1 (npm)
-	'$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
+	GO='$(GO)' '$(LANCEMASTER_PYTHON)' internal/test/compatibility/measure.py $(MEASURED) --identify $(IDENTIFIED) --only '$(ONLY)' $(if $(VERBOSE),--verbose)
 	$(if $(ONLY),,LANCEMASTER_CLIENTS='$(abspath $(TEXT_CLIENTS))' $(GO) test ./internal/lance -run TestClients -count=1)
 	$(GO) test ./internal/job -run 'TestCompatibilityPage|TestIndexTypesPage' -count=1 -rewrite
 
@@ -279,8 +279,8 @@ compatibility: pylance $(MEASURED:=/done) $(IDENTIFIED:=/done) ## Measure what h
 .PHONY: compatibility-sample
 compatibility-sample: ## Check that two releases still give the findings of that table, and that guarded jobs do no harm (npm)
 	$(MAKE) compatibility MEASURED='$(BIN)/twins/lancedb-0.37.1 $(BIN)/twins/node-0.15.0 $(BIN)/twins/lancedb-0.15.0' IDENTIFIED= \
-		ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo|handles)|0.15.0 guards (BTREE|INVERTED)|node-0.15.0 (TABLE|IVF_FLAT)$$$$'
-	git diff --exit-code -- '*/compatibility.json'
+		ONLY='0.37.1 (BTREE|IVF_SQ|repair|undo|handles|plans)|0.15.0 guards (BTREE|INVERTED)|node-0.15.0 (TABLE|IVF_FLAT)$$$$'
+	git diff --exit-code -- '*/compatibility.json' '*/plans.json'
 
 $(BIN)/twins/lancedb-%/done:
 	python3 -m venv --clear '$(@D)'

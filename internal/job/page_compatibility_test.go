@@ -33,6 +33,8 @@ func TestCompatibilityPage(t *testing.T) {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.Lance.Version().Number(), r.LanceDB, r.Node,
 			map[bool]string{true: "bypasses it", false: "gets its distances"}[r.ChecksMetric], bitRanges(r.Flags.Reader), bitRanges(r.Flags.Writer))
 	}
+	b.WriteString(compatibilityBetween)
+	writePlanLogs(t, &b)
 	b.WriteString(compatibilityMethod)
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
@@ -115,9 +117,11 @@ The last columns have the bits that each release accepts; where all are, it does
 |---|---|---|---|---|---|
 `
 
-const compatibilityMethod = `
+const compatibilityBetween = `
 A release between two rows counts as the one before it. The tables of one before the first row only get cleanup.
+`
 
+const compatibilityMethod = `
 ## The worker's own Lance
 
 A worker refuses every job on a table with an index segment that its pylance ignores, such as one in a newer format.

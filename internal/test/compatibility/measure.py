@@ -23,6 +23,7 @@ import lance
 import findings
 import guards
 import handles
+import plans
 import repairs
 from cases import CASES, VECTOR_SEARCH, Case
 from client import Client
@@ -177,7 +178,8 @@ def main() -> None:
     identified = [e for e in args.identify if re.search(args.only, e.name)]
     guarded = {e: cases for e in newest_first if (cases := guards.selected(e, args.only))}
     held = [e for e in newest_first if handles.is_selected(e, args.only)]
-    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held]):
+    logging = [e for e in [*newest_first, *args.identify] if plans.is_selected(e, args.only)]
+    if work and not any([*work.values(), *scenarios.values(), identified, guarded, held, logging]):
         parser.error("nothing to run; check --only")
     for environment, cases in work.items():
         if cases:
@@ -193,6 +195,8 @@ def main() -> None:
         checks += [pool.submit(repairs.check, *table, names) for table, names in scenarios.items() if names]
         checks += [pool.submit(handles.check, environment) for environment in held]
         harmful = sum(check.result() for check in checks)
+    if wrong := plans.measure(logging):
+        sys.exit(f"the plan reader has {wrong} faults")
     if harmful:
         sys.exit(f"{harmful} guarded jobs have failed or done harm")
 

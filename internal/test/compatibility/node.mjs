@@ -38,11 +38,13 @@ const current = {
     return (inserts ? merge.whenNotMatchedInsertAll() : merge).execute(decode(rows));
   },
 
-  async query(table, { vector, text, metric, ef, range, where, select, limit, offset }) {
+  async query(table, { vector, text, metric, ef, refine, range, where, postfilter, select, limit, offset }) {
     let query = table.query();
     if (text) query = query.fullTextSearch(text, { columns: "value" });
     if (vector) query = query.nearestTo(vector).column("vector").distanceType(metric);
     if (ef && query.ef) query = query.ef(ef);
+    if (refine) query = query.refineFactor(refine);
+    if (postfilter) query = query.postfilter();
     if (range) query = query.distanceRange(range[0] ?? undefined, range[1] ?? undefined);
     if (where) query = query.where(where);
     if (offset) query = query.offset(offset);
@@ -66,10 +68,10 @@ const vectordb = {
     return table.createIndex({ type: "ivf_pq", column, num_partitions: numPartitions, num_sub_vectors: numSubVectors, metric_type: distanceType });
   },
 
-  async query(table, { vector, text, metric, range, where, select, limit, offset }) {
+  async query(table, { vector, text, metric, range, where, postfilter, select, limit, offset }) {
     if (text || range || offset) throw new Error("it has no such query");
     let query = table.search(vector);
-    if (vector) query = query.metricType(metric).prefilter(true);
+    if (vector) query = query.metricType(metric).prefilter(!postfilter);
     if (where) query = query.where(where);
     return { rows: await query.select(select).limit(limit).execute() };
   },

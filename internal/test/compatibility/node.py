@@ -63,8 +63,7 @@ class Query:
         return Query(**self.parts | parts)
 
     def where(self, sql: str, prefilter: bool = True) -> Query:
-        assert prefilter
-        return self._with(where=sql)
+        return self._with(where=sql, postfilter=not prefilter)
 
     def select(self, columns: list[str]) -> Query:
         return self._with(select=columns)
@@ -77,6 +76,9 @@ class Query:
 
     def distance_type(self, metric: str) -> Query:
         return self._with(metric=metric)
+
+    def refine_factor(self, factor: int) -> Query:
+        return self._with(refine=factor)
 
     def ef(self, beam: int) -> Query:
         return self._with(ef=beam)
