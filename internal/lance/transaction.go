@@ -97,7 +97,12 @@ func (r *writeReader) readFile(ctx context.Context, in folder) error {
 // decode takes in a transaction. The numbers are those of the fields in Lance's transaction.proto.
 func (r *writeReader) decode(transaction *section) error {
 	const property = 4
-	wanted := func(field int32) bool { return field == property || field == opDelete || field == opUpdate }
+	wanted := func(field int32) bool {
+		if field >= opFirst { // it is noted here, since a walk visits no field that it skips
+			r.write.operation = field
+		}
+		return field == property || field == opDelete || field == opUpdate
+	}
 	return transaction.walk(wanted, func(field int32, v value) error {
 		f := r.fields(v)
 		switch field {
@@ -106,13 +111,17 @@ func (r *writeReader) decode(transaction *section) error {
 		case opDelete:
 			r.write.predicate = f.text(3)
 		case opUpdate:
-			// Since Lance 0.39, update() lists here the columns that it sets, and an upsert all or none.
-			set, _ := f.last(6).int32s(nil, maxMessage)
-			r.write.upsert = len(set) == 0 || len(set) >= r.topLevel
-		}
-		if field >= opFirst {
-			r.write.operation = field
+			r.write.upsert = r.mayBeUpsert(f)
 		}
 		return r.err
 	})
+}
+
+// mayBeUpsert goes by the columns that an Update lists since Lance 0.39: update() those that it sets, an upsert all or none.
+func (r *writeReader) mayBeUpsert(update fields) bool {
+	var listed []int32
+	for _, v := range update[6] {
+		listed, _ = v.int32s(listed, maxMessage) // of a damaged list, its beginning counts
+	}
+	return len(listed) == 0 || len(listed) >= r.topLevel
 }

@@ -37,6 +37,7 @@ class Verified:
     unknown_commits: int  # lost, too, with rows that cannot be counted; then `rows_lost` is a lower bound
     job: int | None  # of a repair: what `undo` takes
     raw: JSON = field(repr=False)
+    key: JSON | None = None  # its columns and duplicates, if it is known
 
     @classmethod
     def of(cls, t: JSON) -> Verified:
@@ -52,6 +53,7 @@ class Verified:
             unknown_commits=loss.get("unknown_commits", 0),
             job=t.get("job_id"),
             raw=t,
+            key=report.get("key"),
         )
 
 

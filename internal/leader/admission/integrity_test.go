@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/test/pylance"
 )
 
@@ -167,4 +169,27 @@ func TestACleanupKeepsAllVersionsForAWaitingRepairOrItsUndo(t *testing.T) {
 	expectKept("no job", 3)
 	admit(job.Submission{Actor: "alice", Mutation: mutation.Undo, Undo: repair.ID})
 	expectKept("an undo", 1)
+}
+
+func TestWhichVerificationsLookForTheKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		actor       string
+		asked, want integrity.Options
+	}{
+		"a person's":       {"alice", integrity.Options{}, integrity.Options{Key: []string{"id"}, CountKeys: true}},
+		"a scheduled one":  {job.ActorSystem, integrity.Options{ReadBytes: 1}, integrity.Options{ReadBytes: 1, Key: []string{"id"}, CountKeys: true}},
+		"before a cleanup": {job.ActorSystem, integrity.Options{}, integrity.Options{}},
+		"only for the key": {"alice", integrity.Options{KeyOnly: true}, integrity.Options{Key: []string{"id"}, KeyOnly: true}},
+	} {
+		cluster := newCluster(t)
+		cluster.catalog(catalog.Catalog{Name: "rooted", Root: dataset(t, ""), Refresher: catalog.Refresher{Kind: catalog.RefresherNone}})
+		keyed := rule.Rule{Tables: "rooted/**", Learned: []rule.Use{{Column: "id", Key: true}}}
+		cluster.must(job.ChangeRules{Header: job.Header{At: 7000, Actor: "ops"}, Put: []rule.Rule{keyed}})
+
+		out, err := cluster.service.Submit(t.Context(), job.Submission{Actor: c.actor, Mutation: mutation.Verify, Table: "rooted/behind", Integrity: c.asked})
+
+		if err != nil || !reflect.DeepEqual(out.Job.Spec.Integrity, c.want) {
+			t.Errorf("%s: %+v, %v", name, out.Job, err)
+		}
+	}
 }

@@ -253,3 +253,18 @@ func TestARuleDoesNotRedoAnUndoneBuild(t *testing.T) {
 		})
 	}
 }
+
+func TestALookForTheKeyIsNoVerification(t *testing.T) {
+	play(t, func(w *world) {
+		verifying(w)
+		w.fill(2)
+		w.keep(rule.Rule{Tables: "lake/t", Never: []string{"CLEANUP"}})
+
+		w.ask(job.Submission{Mutation: mutation.Verify, Integrity: integrity.Options{KeyOnly: true}})
+
+		w.expectOrder(time.Hour, "verify")
+		if verified := w.show("t").Verified; verified != nil {
+			t.Errorf("the table counts as verified by job %d", verified.Job)
+		}
+	})
+}
