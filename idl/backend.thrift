@@ -114,6 +114,13 @@ struct TLanceIndexJobDispatch {
   20025: optional bool routine
   /** OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any. */
   20026: optional i64 merge_room_bytes
+  /**
+   * The limits of the application's vector queries, other than 10. A build commits no
+   * index that misses min_recall there, and a CHECK measures them.
+   */
+  20027: optional list<i64> limits
+  /** With choose: only a type that returns exact distances, since queries have distance ranges. */
+  20028: optional bool exact_distances
 }
 
 /**

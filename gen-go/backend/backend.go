@@ -89,6 +89,10 @@ var _ = shared.GoUnusedProtection__
 // failure. A compaction rewrites only fragments below the floor.
 //   - Routine: CHECK: a rule has ordered it, and needs the verdict on min_recall, but no table of query options.
 //   - MergeRoomBytes: OPTIMIZE: the most bytes that it may write to make a large index one segment. Absent: any.
+//   - Limits: The limits of the application's vector queries, other than 10. A build commits no
+//
+// index that misses min_recall there, and a CHECK measures them.
+//   - ExactDistances: With choose: only a type that returns exact distances, since queries have distance ranges.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -136,6 +140,8 @@ type TLanceIndexJobDispatch struct {
 	MergeOnly            *bool             `thrift:"merge_only,20024" db:"merge_only" json:"merge_only,omitempty"`
 	Routine              *bool             `thrift:"routine,20025" db:"routine" json:"routine,omitempty"`
 	MergeRoomBytes       *int64            `thrift:"merge_room_bytes,20026" db:"merge_room_bytes" json:"merge_room_bytes,omitempty"`
+	Limits               []int64           `thrift:"limits,20027" db:"limits" json:"limits,omitempty"`
+	ExactDistances       *bool             `thrift:"exact_distances,20028" db:"exact_distances" json:"exact_distances,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -474,6 +480,21 @@ func (p *TLanceIndexJobDispatch) GetMergeRoomBytes() int64 {
 	}
 	return *p.MergeRoomBytes
 }
+
+var TLanceIndexJobDispatch_Limits_DEFAULT []int64
+
+func (p *TLanceIndexJobDispatch) GetLimits() []int64 {
+	return p.Limits
+}
+
+var TLanceIndexJobDispatch_ExactDistances_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetExactDistances() bool {
+	if !p.IsSetExactDistances() {
+		return TLanceIndexJobDispatch_ExactDistances_DEFAULT
+	}
+	return *p.ExactDistances
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -604,6 +625,14 @@ func (p *TLanceIndexJobDispatch) IsSetRoutine() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetMergeRoomBytes() bool {
 	return p.MergeRoomBytes != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetLimits() bool {
+	return p.Limits != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetExactDistances() bool {
+	return p.ExactDistances != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1088,6 +1117,26 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20026:
 			if fieldTypeId == thrift.I64 {
 				if err := p.ReadField20026(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20027:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20027(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20028:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20028(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1616,6 +1665,37 @@ func (p *TLanceIndexJobDispatch) ReadField20026(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20027(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]int64, 0, size)
+	p.Limits = tSlice
+	for i := 0; i < size; i++ {
+		var _elem6 int64
+		if v, err := iprot.ReadI64(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem6 = v
+		}
+		p.Limits = append(p.Limits, _elem6)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobDispatch) ReadField20028(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20028: ", err)
+	} else {
+		p.ExactDistances = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1754,6 +1834,12 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20026(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20027(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20028(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2455,6 +2541,44 @@ func (p *TLanceIndexJobDispatch) writeField20026(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20027(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetLimits() {
+		if err := oprot.WriteFieldBegin(ctx, "limits", thrift.LIST, 20027); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20027:limits: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.I64, len(p.Limits)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.Limits {
+			if err := oprot.WriteI64(ctx, int64(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20027:limits: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobDispatch) writeField20028(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetExactDistances() {
+		if err := oprot.WriteFieldBegin(ctx, "exact_distances", thrift.BOOL, 20028); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20028:exact_distances: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.ExactDistances)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.exact_distances (20028) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20028:exact_distances: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2525,8 +2649,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.StorageOptions {
-		_src6 := other.StorageOptions[k]
-		if _tgt != _src6 {
+		_src7 := other.StorageOptions[k]
+		if _tgt != _src7 {
 			return false
 		}
 	}
@@ -2606,8 +2730,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.KeepVersions {
-		_src7 := other.KeepVersions[i]
-		if _tgt != _src7 {
+		_src8 := other.KeepVersions[i]
+		if _tgt != _src8 {
 			return false
 		}
 	}
@@ -2623,8 +2747,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for k, _tgt := range p.UnreadableIndexTypes {
-		_src8 := other.UnreadableIndexTypes[k]
-		if _tgt != _src8 {
+		_src9 := other.UnreadableIndexTypes[k]
+		if _tgt != _src9 {
 			return false
 		}
 	}
@@ -2688,8 +2812,8 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 		return false
 	}
 	for i, _tgt := range p.FilterColumns {
-		_src9 := other.FilterColumns[i]
-		if _tgt != _src9 {
+		_src10 := other.FilterColumns[i]
+		if _tgt != _src10 {
 			return false
 		}
 	}
@@ -2762,6 +2886,23 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.MergeRoomBytes) != (*other.MergeRoomBytes) {
+			return false
+		}
+	}
+	if len(p.Limits) != len(other.Limits) {
+		return false
+	}
+	for i, _tgt := range p.Limits {
+		_src11 := other.Limits[i]
+		if _tgt != _src11 {
+			return false
+		}
+	}
+	if p.ExactDistances != other.ExactDistances {
+		if p.ExactDistances == nil || other.ExactDistances == nil {
+			return false
+		}
+		if (*p.ExactDistances) != (*other.ExactDistances) {
 			return false
 		}
 	}
@@ -3133,13 +3274,13 @@ func (p *TMasterInfo) ReadField20001(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.CancelledInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem10 string
+		var _elem12 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem10 = v
+			_elem12 = v
 		}
-		p.CancelledInvocations = append(p.CancelledInvocations, _elem10)
+		p.CancelledInvocations = append(p.CancelledInvocations, _elem12)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3155,13 +3296,13 @@ func (p *TMasterInfo) ReadField20002(ctx context.Context, iprot thrift.TProtocol
 	tSlice := make([]string, 0, size)
 	p.AbandonedInvocations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem11 string
+		var _elem13 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem11 = v
+			_elem13 = v
 		}
-		p.AbandonedInvocations = append(p.AbandonedInvocations, _elem11)
+		p.AbandonedInvocations = append(p.AbandonedInvocations, _elem13)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -3433,8 +3574,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.CancelledInvocations {
-		_src12 := other.CancelledInvocations[i]
-		if _tgt != _src12 {
+		_src14 := other.CancelledInvocations[i]
+		if _tgt != _src14 {
 			return false
 		}
 	}
@@ -3442,8 +3583,8 @@ func (p *TMasterInfo) Equals(other *TMasterInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.AbandonedInvocations {
-		_src13 := other.AbandonedInvocations[i]
-		if _tgt != _src13 {
+		_src15 := other.AbandonedInvocations[i]
+		if _tgt != _src15 {
 			return false
 		}
 	}
@@ -4386,13 +4527,13 @@ func (p *TBackendInfo) ReadField20001(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.IndexTypes = tSlice
 	for i := 0; i < size; i++ {
-		var _elem14 string
+		var _elem16 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem14 = v
+			_elem16 = v
 		}
-		p.IndexTypes = append(p.IndexTypes, _elem14)
+		p.IndexTypes = append(p.IndexTypes, _elem16)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4435,11 +4576,11 @@ func (p *TBackendInfo) ReadField20006(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]*TLanceIndexJobProgress, 0, size)
 	p.Jobs = tSlice
 	for i := 0; i < size; i++ {
-		_elem15 := &TLanceIndexJobProgress{}
-		if err := _elem15.Read(ctx, iprot); err != nil {
-			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem15), err)
+		_elem17 := &TLanceIndexJobProgress{}
+		if err := _elem17.Read(ctx, iprot); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T error reading struct: ", _elem17), err)
 		}
-		p.Jobs = append(p.Jobs, _elem15)
+		p.Jobs = append(p.Jobs, _elem17)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4464,13 +4605,13 @@ func (p *TBackendInfo) ReadField20008(ctx context.Context, iprot thrift.TProtoco
 	tSlice := make([]string, 0, size)
 	p.Mutations = tSlice
 	for i := 0; i < size; i++ {
-		var _elem16 string
+		var _elem18 string
 		if v, err := iprot.ReadString(ctx); err != nil {
 			return thrift.PrependError("error reading field 0: ", err)
 		} else {
-			_elem16 = v
+			_elem18 = v
 		}
-		p.Mutations = append(p.Mutations, _elem16)
+		p.Mutations = append(p.Mutations, _elem18)
 	}
 	if err := iprot.ReadListEnd(ctx); err != nil {
 		return thrift.PrependError("error reading list end: ", err)
@@ -4849,8 +4990,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.IndexTypes {
-		_src17 := other.IndexTypes[i]
-		if _tgt != _src17 {
+		_src19 := other.IndexTypes[i]
+		if _tgt != _src19 {
 			return false
 		}
 	}
@@ -4882,8 +5023,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Jobs {
-		_src18 := other.Jobs[i]
-		if !_tgt.Equals(_src18) {
+		_src20 := other.Jobs[i]
+		if !_tgt.Equals(_src20) {
 			return false
 		}
 	}
@@ -4899,8 +5040,8 @@ func (p *TBackendInfo) Equals(other *TBackendInfo) bool {
 		return false
 	}
 	for i, _tgt := range p.Mutations {
-		_src19 := other.Mutations[i]
-		if _tgt != _src19 {
+		_src21 := other.Mutations[i]
+		if _tgt != _src21 {
 			return false
 		}
 	}
@@ -5160,17 +5301,17 @@ func (p *BackendServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Dispatch
 func (p *BackendServiceClient) SubmitLanceIndexJob(ctx context.Context, dispatch *TLanceIndexJobDispatch) (_r *shared.TStatus, _err error) {
-	var _args20 BackendServiceSubmitLanceIndexJobArgs
-	_args20.Dispatch = dispatch
-	var _result22 BackendServiceSubmitLanceIndexJobResult
-	var _meta21 thrift.ResponseMeta
-	_meta21, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args20, &_result22)
-	p.SetLastResponseMeta_(_meta21)
+	var _args22 BackendServiceSubmitLanceIndexJobArgs
+	_args22.Dispatch = dispatch
+	var _result24 BackendServiceSubmitLanceIndexJobResult
+	var _meta23 thrift.ResponseMeta
+	_meta23, _err = p.Client_().Call(ctx, "submit_lance_index_job", &_args22, &_result24)
+	p.SetLastResponseMeta_(_meta23)
 	if _err != nil {
 		return
 	}
-	if _ret23 := _result22.GetSuccess(); _ret23 != nil {
-		return _ret23, nil
+	if _ret25 := _result24.GetSuccess(); _ret25 != nil {
+		return _ret25, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "submit_lance_index_job failed: unknown result")
 }
@@ -5195,9 +5336,9 @@ func (p *BackendServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFun
 
 func NewBackendServiceProcessor(handler BackendService) *BackendServiceProcessor {
 
-	self24 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self24.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
-	return self24
+	self26 := &BackendServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self26.processorMap["submit_lance_index_job"] = &backendServiceProcessorSubmitLanceIndexJob{handler: handler}
+	return self26
 }
 
 func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -5210,12 +5351,12 @@ func (p *BackendServiceProcessor) Process(ctx context.Context, iprot, oprot thri
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x25 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x27 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x25.Write(ctx, oprot)
+	x27.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x25
+	return false, x27
 
 }
 
@@ -5224,7 +5365,7 @@ type backendServiceProcessorSubmitLanceIndexJob struct {
 }
 
 func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err26 error
+	var _write_err28 error
 	args := BackendServiceSubmitLanceIndexJobArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -5270,21 +5411,21 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc27 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
+		_exc29 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing submit_lance_index_job: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err26 = thrift.WrapTException(err2)
+			_write_err28 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc27.Write(ctx, oprot); _write_err26 == nil && err2 != nil {
-			_write_err26 = thrift.WrapTException(err2)
+		if err2 := _exc29.Write(ctx, oprot); _write_err28 == nil && err2 != nil {
+			_write_err28 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err26 == nil && err2 != nil {
-			_write_err26 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err28 == nil && err2 != nil {
+			_write_err28 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err26 == nil && err2 != nil {
-			_write_err26 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err28 == nil && err2 != nil {
+			_write_err28 = thrift.WrapTException(err2)
 		}
-		if _write_err26 != nil {
-			return false, thrift.WrapTException(_write_err26)
+		if _write_err28 != nil {
+			return false, thrift.WrapTException(_write_err28)
 		}
 		return true, err
 	} else {
@@ -5292,19 +5433,19 @@ func (p *backendServiceProcessorSubmitLanceIndexJob) Process(ctx context.Context
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "submit_lance_index_job", thrift.REPLY, seqId); err2 != nil {
-		_write_err26 = thrift.WrapTException(err2)
+		_write_err28 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err26 == nil && err2 != nil {
-		_write_err26 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err28 == nil && err2 != nil {
+		_write_err28 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err26 == nil && err2 != nil {
-		_write_err26 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err28 == nil && err2 != nil {
+		_write_err28 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err26 == nil && err2 != nil {
-		_write_err26 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err28 == nil && err2 != nil {
+		_write_err28 = thrift.WrapTException(err2)
 	}
-	if _write_err26 != nil {
-		return false, thrift.WrapTException(_write_err26)
+	if _write_err28 != nil {
+		return false, thrift.WrapTException(_write_err28)
 	}
 	return true, err
 }
@@ -5571,17 +5712,17 @@ func (p *HeartbeatServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) 
 // Parameters:
 //   - MasterInfo
 func (p *HeartbeatServiceClient) Heartbeat(ctx context.Context, master_info *TMasterInfo) (_r *THeartbeatResult_, _err error) {
-	var _args28 HeartbeatServiceHeartbeatArgs
-	_args28.MasterInfo = master_info
-	var _result30 HeartbeatServiceHeartbeatResult
-	var _meta29 thrift.ResponseMeta
-	_meta29, _err = p.Client_().Call(ctx, "heartbeat", &_args28, &_result30)
-	p.SetLastResponseMeta_(_meta29)
+	var _args30 HeartbeatServiceHeartbeatArgs
+	_args30.MasterInfo = master_info
+	var _result32 HeartbeatServiceHeartbeatResult
+	var _meta31 thrift.ResponseMeta
+	_meta31, _err = p.Client_().Call(ctx, "heartbeat", &_args30, &_result32)
+	p.SetLastResponseMeta_(_meta31)
 	if _err != nil {
 		return
 	}
-	if _ret31 := _result30.GetSuccess(); _ret31 != nil {
-		return _ret31, nil
+	if _ret33 := _result32.GetSuccess(); _ret33 != nil {
+		return _ret33, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "heartbeat failed: unknown result")
 }
@@ -5606,9 +5747,9 @@ func (p *HeartbeatServiceProcessor) ProcessorMap() map[string]thrift.TProcessorF
 
 func NewHeartbeatServiceProcessor(handler HeartbeatService) *HeartbeatServiceProcessor {
 
-	self32 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self32.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
-	return self32
+	self34 := &HeartbeatServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self34.processorMap["heartbeat"] = &heartbeatServiceProcessorHeartbeat{handler: handler}
+	return self34
 }
 
 func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -5621,12 +5762,12 @@ func (p *HeartbeatServiceProcessor) Process(ctx context.Context, iprot, oprot th
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x33 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x35 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x33.Write(ctx, oprot)
+	x35.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x33
+	return false, x35
 
 }
 
@@ -5635,7 +5776,7 @@ type heartbeatServiceProcessorHeartbeat struct {
 }
 
 func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err34 error
+	var _write_err36 error
 	args := HeartbeatServiceHeartbeatArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -5681,21 +5822,21 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc35 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
+		_exc37 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing heartbeat: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err34 = thrift.WrapTException(err2)
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc35.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
-			_write_err34 = thrift.WrapTException(err2)
+		if err2 := _exc37.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
-			_write_err34 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
-			_write_err34 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
+			_write_err36 = thrift.WrapTException(err2)
 		}
-		if _write_err34 != nil {
-			return false, thrift.WrapTException(_write_err34)
+		if _write_err36 != nil {
+			return false, thrift.WrapTException(_write_err36)
 		}
 		return true, err
 	} else {
@@ -5703,19 +5844,19 @@ func (p *heartbeatServiceProcessorHeartbeat) Process(ctx context.Context, seqId 
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "heartbeat", thrift.REPLY, seqId); err2 != nil {
-		_write_err34 = thrift.WrapTException(err2)
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err34 == nil && err2 != nil {
-		_write_err34 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err34 == nil && err2 != nil {
-		_write_err34 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err34 == nil && err2 != nil {
-		_write_err34 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err36 == nil && err2 != nil {
+		_write_err36 = thrift.WrapTException(err2)
 	}
-	if _write_err34 != nil {
-		return false, thrift.WrapTException(_write_err34)
+	if _write_err36 != nil {
+		return false, thrift.WrapTException(_write_err36)
 	}
 	return true, err
 }

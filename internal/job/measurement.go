@@ -1,8 +1,11 @@
 package job
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -13,6 +16,7 @@ const (
 	MaxQueryOptions = 8
 	MaxWarnings     = 7 // one is for a wrong scale
 	MaxFilterTrials = 12
+	MaxLimitTrials  = 2 * indextype.MaxLimits // each without and with filters
 )
 
 // Measurement is what a worker found when it queried an index: before its commit, or in a CHECK. The engine writes it in
@@ -54,6 +58,35 @@ type Measurement struct {
 	DistanceScale float64 `cbor:"26,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"with wrong: the rows are right, but distances are so many times the exact ones"`
 
 	LongTexts bool `cbor:"27,keyasint,omitzero" json:"long_texts,omitzero" level:"3" doc:"the column holds long texts, and the index finds only whole values; the first warning says so"`
+
+	Limits []LimitTrial `cbor:"28,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"the recall at the limits of the goal"`
+}
+
+// LimitTrial is the recall of vector queries with another limit than 10.
+type LimitTrial struct {
+	Limit       int64   `cbor:"1,keyasint" json:"limit"`
+	Filtered    bool    `cbor:"2,keyasint,omitzero" json:"filtered,omitzero" doc:"under the worst of the filters; tried only if the goal has filter columns"`
+	Recall      float64 `cbor:"3,keyasint,omitzero" json:"recall"`
+	RecallError float64 `cbor:"4,keyasint,omitzero" json:"recall_error,omitzero" doc:"half the width of its 95 % confidence interval"`
+}
+
+// Label names the figure, as "filtered recall@50".
+func (t LimitTrial) Label() string {
+	if t.Filtered {
+		return fmt.Sprintf("filtered recall@%d", t.Limit)
+	}
+	return fmt.Sprintf("recall@%d", t.Limit)
+}
+
+// Misses reports whether the recall is below a target by more than its error.
+func (t LimitTrial) Misses(target float64) bool { return t.Recall+t.RecallError < target }
+
+// WorstLimit returns the trial that is the first to miss a target, or nil.
+func (m Measurement) WorstLimit() *LimitTrial {
+	if len(m.Limits) == 0 {
+		return nil
+	}
+	return new(slices.MinFunc(m.Limits, func(a, b LimitTrial) int { return cmp.Compare(a.Recall+a.RecallError, b.Recall+b.RecallError) }))
 }
 
 // FilterTrial is the recall of vector queries under one kind of filter.
@@ -80,6 +113,7 @@ func (m Measurement) Bounded() Measurement {
 	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, safetext.SanitizeMessage)
 	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
 	m.Filters = nilIfEmpty(slices.Clone(m.Filters[:min(len(m.Filters), MaxFilterTrials)]))
+	m.Limits = nilIfEmpty(m.Limits[:min(len(m.Limits), MaxLimitTrials)])
 	for i := range m.Filters {
 		f := &m.Filters[i]
 		f.Filter = safetext.Cut(boundName(f.Filter), maxFilterText)

@@ -37,6 +37,8 @@ type Quality struct {
 
 	// ChosenRows are those of the table when a worker chose the definition. 0: it did not, or a release up to 0.4.0 did.
 	ChosenRows int64 `cbor:"9,keyasint,omitzero" level:"4"`
+	// AskedExact says that its build was to choose a type with exact distances, which an older worker does not do.
+	AskedExact bool `cbor:"10,keyasint,omitzero" level:"5"`
 }
 
 // Sample is the part of a Measurement that a table's status keeps.
@@ -65,6 +67,9 @@ type Sample struct {
 	ColdBytes           int64    `cbor:"19,keyasint,omitzero" json:"cold_bytes,omitzero" level:"3" doc:"what the first query of a freshly opened table reads"`
 	FetchesRows         bool     `cbor:"20,keyasint,omitzero" json:"fetches_rows,omitzero" level:"3" doc:"the times are of a query that fetches its rows; otherwise of the search alone"`
 	DistanceScale       float64  `cbor:"21,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"its distances are so many times the exact ones; missing: their scale is right"`
+
+	Limits     []int64     `cbor:"22,keyasint,omitzero" json:"-" level:"5"` // of the job's goal, whether or not its worker knew of limits
+	WorstLimit *LimitTrial `cbor:"23,keyasint,omitzero" json:"worst_limit,omitzero" level:"5" doc:"the lowest recall at the limits of the application's queries"`
 }
 
 // MeasuredUnder reports whether the sample's job had exactly these filter columns.
@@ -78,6 +83,8 @@ func superseded(s Sample) Sample {
 	s.FilterKey = 0
 	s.ColdBytes = 0
 	s.DistanceScale = 0
+	s.Limits = nil
+	s.WorstLimit = nil
 	return s
 }
 
@@ -156,6 +163,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next := q.Voided()
 	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
 	next.BuiltFor = goal.Recall
+	next.AskedExact = goal.Choose && goal.ExactDistances
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
 	if goal.Choose {
 		next.BuiltFor = cmp.Or(goal.Recall, indextype.DefaultRecall)
@@ -233,6 +241,7 @@ func SampleOf(r *Record, m Measurement) Sample {
 		Version: r.Snapshot.DatasetVersion, Transaction: r.Snapshot.Transaction,
 		FilteredRecall: m.FilteredRecall, FilteredRecallError: m.FilteredRecallError, FilterKey: indextype.FilterKey(r.Spec.Goal.Filters),
 		ColdBytes: m.ColdBytes, FetchesRows: m.FetchesRows, DistanceScale: m.DistanceScale,
+		Limits: r.Spec.Goal.Limits, WorstLimit: m.WorstLimit(),
 	}
 	for _, pair := range m.Set {
 		if name, ok := strings.CutPrefix(safetext.Lower(pair), "metric="); ok {

@@ -24,6 +24,9 @@ func Brief(j api.Job) string {
 		if m.Recall != nil {
 			text = fmt.Sprintf("%s, recall %s%s", m.Index, job.FormatRecall(*m.Recall), underFilters(*m.Recall, m.FilteredRecall))
 		}
+		if worst := m.WorstLimit(); worst != nil {
+			text += fmt.Sprintf(", %s %s", worst.Label(), job.FormatRecall(worst.Recall))
+		}
 		if j.Spec.Mutation == mutation.Create && m.QueryMillis > 0 && m.ScanMillis > 0 { // a rebuild replaces no scan
 			text += fmt.Sprintf(", query %s → %s", strings.TrimSuffix(Millis(m.ScanMillis), " ms"), Millis(m.QueryMillis))
 		}

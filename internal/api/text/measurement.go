@@ -76,7 +76,14 @@ func Measured(m job.Measurement, j api.Job) []Line {
 		l.add(m.Wrong == "" && m.Queries > 0, "rows", "the same as a scan's, in %s", queries(m.Queries))
 	}
 	l.addFilters(m)
-	if m.RecallAt100 != nil {
+	for _, t := range m.Limits {
+		under := ""
+		if t.Filtered {
+			under = " under the worst filter"
+		}
+		l.add(true, fmt.Sprintf("recall@%d", t.Limit), "%s%s", withError(t.Recall, t.RecallError), under)
+	}
+	if m.RecallAt100 != nil && !slices.ContainsFunc(m.Limits, func(t job.LimitTrial) bool { return t.Limit == indextype.MaxLimit }) {
 		l.add(true, "recall@100", "%s", job.FormatRecall(*m.RecallAt100))
 	}
 	l.addDistances(m)
@@ -172,7 +179,7 @@ func queryTime(m job.Measurement) string {
 }
 
 func (l *lines) addAdvice(m job.Measurement, j api.Job) {
-	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j))
+	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j), limitShortfall(m, j))
 	l.add(problem != "", "problem", "%s", problem)
 	if o, found := remedy(m, aim(m, j)); found {
 		l.add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
@@ -205,6 +212,15 @@ func filteredShortfall(m job.Measurement, j api.Job) string {
 		command += " --filter " + safetext.Quoted(FormatColumns([]string{column}))
 	}
 	return fmt.Sprintf("filtered recall is below %g; for an index that holds it, run: %s", target, command)
+}
+
+// limitShortfall is shortfall at the limits of the application's queries.
+func limitShortfall(m job.Measurement, j api.Job) string {
+	worst := m.WorstLimit()
+	if !Checked(j) || worst == nil || !worst.Misses(j.Targets[m.Index]) {
+		return ""
+	}
+	return fmt.Sprintf("%s is below the index's target of %g", worst.Label(), j.Targets[m.Index])
 }
 
 // shortfall says that a check has found a low recall, or nothing. A build says so in its message or in a warning.

@@ -17,6 +17,9 @@ func IndexRecall(q planner.IndexQuality) string {
 		if s := q.Current; s.FilteredRecall != nil {
 			parts = append(parts, "filtered "+withError(*s.FilteredRecall, s.FilteredRecallError))
 		}
+		if worst := q.Current.WorstLimit; worst != nil {
+			parts = append(parts, worst.Label()+" "+withError(worst.Recall, worst.RecallError))
+		}
 	} else if q.OwnQueries == nil && (q.Target != 0 || EarlierRecall(q) != "") {
 		parts = append(parts, "not measured")
 	}
@@ -28,6 +31,9 @@ func IndexRecall(q planner.IndexQuality) string {
 	}
 	if len(q.Filters) > 0 {
 		parts = append(parts, "also under "+indextype.FilterWords(q.Filters))
+	}
+	if len(q.Limits) > 0 && q.Target != 0 {
+		parts = append(parts, "also at "+indextype.LimitWords(q.Limits))
 	}
 	return strings.Join(parts, ", ")
 }

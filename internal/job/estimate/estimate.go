@@ -106,7 +106,7 @@ func likelyChoice(b Build, c indextype.Column) candidate {
 }
 
 func candidates(b Build, c indextype.Column) (all []candidate) {
-	if c.ElementBytes() == 1 {
+	if c.ElementBytes() == 1 || b.Goal.ExactDistances {
 		return []candidate{{kind: indextype.IVFFlat}}
 	}
 	if c.Rows <= LosslessRows || b.Goal.Recall == 1 {

@@ -1,6 +1,7 @@
 package indextype
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -22,17 +23,22 @@ type Goal struct {
 	// Inherited keeps the job from setting a target: one that came from a rule or the default must end with that.
 	Inherited bool `cbor:"5,keyasint,omitzero" json:"inherited,omitzero" doc:"the request names no recall, so the job has that of the index that it replaces"`
 
-	// Filters are all that a CHECK takes.
+	// Filters and Limits are all that a CHECK takes.
 	Filters []string `cbor:"6,keyasint,omitzero" json:"filters,omitzero" level:"3" doc:"columns by which queries filter; the recall must hold under such filters, too"`
 	// InheritedFilters is Inherited for the filters.
 	InheritedFilters bool `cbor:"7,keyasint,omitzero" json:"inherited_filters,omitzero" level:"3" doc:"the request names no filters, so the job has those of the index"`
 	// NoFilters tells an empty list from a missing one, which leaves the index its filter columns.
 	NoFilters bool `cbor:"8,keyasint,omitzero" json:"no_filters,omitzero" level:"3" doc:"the request has an empty list of filters, so those of the index do not apply"`
+
+	// Limits and ExactDistances come from the table's rule. They bind no dispatch, so older workers ignore them.
+	Limits         []int64 `cbor:"9,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"of the application's queries, other than 10; the recall must hold there, too"`
+	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries have distance ranges, so the worker chooses no type that estimates distances"`
 }
 
 // IsZero reports whether nothing is asked for.
 func (g Goal) IsZero() bool {
-	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters
+	return !g.Choose && !g.Binding() && !g.NoWorse && !g.Inherited && !g.InheritedFilters && !g.NoFilters &&
+		len(g.Limits) == 0 && !g.ExactDistances
 }
 
 // Binding reports whether somebody has set a bound, which only a worker can keep. Choose alone aims at DefaultRecall on a
@@ -46,7 +52,9 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 		return nil
 	case len(g.Filters) > 0 && !m.Builds() && m != mutation.Check:
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no filter columns", m), "leave them out")
-	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters) == 0 && !g.NoFilters):
+	case len(g.Limits) > 0 && !m.Builds() && m != mutation.Check, g.ExactDistances && !m.Builds():
+		return refuse.Invalid("%s takes no limits or distance ranges", m)
+	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters)+len(g.Limits) == 0 && !g.NoFilters):
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")
@@ -63,7 +71,7 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 	return nil
 }
 
-// CheckBounds refuses a recall, a size or a filter column that is none. 0 stands for one that is not set.
+// CheckBounds refuses a recall, a size, a filter column or a limit that is none. 0 stands for one that is not set.
 func (g Goal) CheckBounds() *refuse.Refusal {
 	const share = "the recall is a share above 0 and at most 1, not %v"
 	switch {
@@ -74,5 +82,5 @@ func (g Goal) CheckBounds() *refuse.Refusal {
 	case g.MaxSize < 0:
 		return refuse.Invalid("the size bound is negative")
 	}
-	return checkFilters(g.Filters)
+	return cmp.Or(checkFilters(g.Filters), checkLimits(g.Limits))
 }

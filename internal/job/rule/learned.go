@@ -14,9 +14,7 @@ const (
 	// LearnedLevel is the feature level that added Rule.Learned.
 	LearnedLevel = 5
 	// MaxLimit is the largest limit of a query under which recall is measured.
-	MaxLimit = 100
-	// maxLimits are the smallest and the largest one.
-	maxLimits = 2
+	MaxLimit = indextype.MaxLimit
 )
 
 // Use says how an application was seen to use one column. The column gets the index that serves it.
@@ -99,8 +97,5 @@ func (u Use) check() *refuse.Refusal {
 			return refuse.Invalid("the operator %+q is unknown or repeated; there are %v", safetext.Clipped(string(operator)), predicate.Operators())
 		}
 	}
-	if len(u.Limits) > maxLimits || slices.ContainsFunc(u.Limits, func(limit int64) bool { return limit < 1 || limit > MaxLimit }) {
-		return refuse.Invalid("limits takes the smallest and the largest one, from 1 to %d", MaxLimit)
-	}
-	return indextype.Goal{Filters: u.Filters}.CheckBounds()
+	return indextype.Goal{Filters: u.Filters, Limits: u.Limits}.CheckBounds()
 }

@@ -31,6 +31,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 			return "", err
 		}
 		p.bindRecall()
+		s.takeUse(p, nil)
 		return "", s.guardReaders(ctx, p, nil)
 	}
 	d, err := s.tables.Open(ctx, p.target)
@@ -54,6 +55,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 		return "", err
 	}
 	p.bindRecall()
+	s.takeUse(p, d)
 	p.warnOfMetric(d)
 	return "", s.guardReaders(ctx, p, d)
 }

@@ -67,11 +67,14 @@ func (p *planner) checkOf(st job.IndexStatus) Chore {
 		return c
 	}
 	filters := p.quality(st.Name).Filters
+	limits := p.quality(st.Name).Limits
 	switch changed := p.changedSince(st, last.Rows, last.AddedRows); {
 	case last.Rows == 0 && !last.Built:
 		c.Reason, c.At = "the last check has measured nothing", times.MillisOf(last.At.Time().Add(checkAgain))
 	case len(filters) > 0 && !last.MeasuredUnder(filters):
 		c.Reason = "it has not been measured under " + indextype.FilterWords(filters)
+	case len(limits) > 0 && !slices.Equal(last.Limits, limits):
+		c.Reason = "it has not been measured at " + indextype.LimitWords(limits)
 	case float64(changed) >= max(checkShare*float64(p.report.Rows), 1):
 		c.Reason = fmt.Sprintf("%s changed since it was measured, and the table has %d", counted(changed, "row"), p.report.Rows)
 	case p.quality(st.Name).Current == nil:

@@ -24,11 +24,12 @@ type IndexQuality struct {
 	Index      string       `json:"index"`
 	Target     float64      `json:"target,omitzero" doc:"the recall that a rule keeps"`
 	Filters    []string     `json:"filters,omitzero" doc:"the columns under whose filters the target must hold, too"`
+	Limits     []int64      `json:"limits,omitzero" doc:"of the application's queries, other than 10; the target must hold there, too"`
 	Ignored    string       `json:"ignored_filters,omitzero" doc:"which of its filter columns the table lacks"`
 	Current    *job.Sample  `json:"current,omitempty" doc:"the newest measurement; missing: there is none, the index covers no rows, or somebody else has replaced it since"`
 	OwnQueries *job.Sample  `json:"own_queries,omitempty" doc:"the newest measurement with a caller's vectors"`
 	History    []job.Sample `json:"history,omitzero" doc:"the last 8 measurements, the oldest first, also of the indexes that it has replaced"`
-	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, also under its filters, or clearly below what it had"`
+	Low        string       `json:"low,omitzero" doc:"how its recall is below its target, also under its filters or at its limits, or clearly below what it had"`
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows or distances differ from a scan's"`
 	OwnScale   string       `json:"own_scale,omitzero" doc:"how the distances of an index that the application has built differ from a scan's; it gets the same without maintenance"`
 
@@ -91,6 +92,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 		if holdsVectors(d, st.Column) {
 			q.Target = targetOf(wanted[st.Name], st.Quality.Goal)
 			q.Filters = filtersOf(d, wanted[st.Name].Filters, st.Quality.Goal.Filters, appFilters(d, wanted[st.Name], st.Quality.Goal))
+			q.Limits = indextype.OtherLimits(r.UseOf(st.Column).Limits)
 			q.Ignored = ignoredFilters(d, slices.Concat(askedFor(r, st.Column, st.Name).Filters, st.Quality.Goal.Filters))
 			q.Goal = indextype.Goal{
 				Choose: leftToWorker(wanted[st.Name], st.Quality.Goal), Recall: q.Target, MaxSize: st.Quality.Goal.MaxSize, Filters: q.Filters,
@@ -107,7 +109,7 @@ func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list 
 				q.OwnScale = q.Wrong
 				q.Wrong = ""
 			}
-			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters())
+			q.Low = cmp.Or(low(newest, st.Quality.Baseline, q.Target), q.lowUnderFilters(), q.lowAtLimits())
 		}
 		if q.Target != 0 || len(q.History) > 0 || q.OwnQueries != nil || q.Ignored != "" {
 			list = append(list, q)
@@ -168,6 +170,18 @@ func (q IndexQuality) lowUnderFilters() string {
 	}
 	return fmt.Sprintf("filtered recall %s, and its target is %g, also under %s",
 		job.FormatRecall(*s.FilteredRecall), q.Target, indextype.FilterWords(q.Filters))
+}
+
+// lowAtLimits is low for the limits of the application's queries.
+func (q IndexQuality) lowAtLimits() string {
+	worst := q.Current.WorstLimit
+	if worst == nil || !slices.Contains(q.Limits, worst.Limit) || !worst.Misses(q.Target) {
+		return ""
+	}
+	if worst.Filtered && (len(q.Filters) == 0 || !q.Current.MeasuredUnder(q.Filters)) {
+		return ""
+	}
+	return fmt.Sprintf("%s of %s, and its target is %g", worst.Label(), job.FormatRecall(worst.Recall), q.Target)
 }
 
 func fallen(s, baseline *job.Sample) bool {

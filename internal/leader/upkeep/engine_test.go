@@ -33,12 +33,15 @@ type engine struct {
 	scale      float64         // of the distances that checks find; 0: the right one
 	set        []string        // further parameters of what it builds
 	fetches    bool            // its queries fetch their rows
+
+	limited   float64         // the recall at other limits of an index that was not built for them; 0: it knows no limits or ranges
+	forLimits map[string]bool // the indexes that were
 }
 
 // measuring gives the worker an engine.
 func measuring(w *world) *engine {
 	w.service.Stop()
-	w.engine = &engine{best: 0.98, trained: map[string]int64{}, recall: map[string]float64{}, forFilters: map[string]bool{}}
+	w.engine = &engine{best: 0.98, trained: map[string]int64{}, recall: map[string]float64{}, forFilters: map[string]bool{}, forLimits: map[string]bool{}}
 	w.restart()
 	return w.engine
 }
@@ -54,6 +57,7 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	switch {
 	case rec.Spec.Mutation == mutation.Check:
 		m := e.measure(d.Indexes[old], e.now(d.Indexes[old], d), d)
+		m.Limits = e.atLimits(rec, *m.Recall)
 		if e.checks, m.Wrong = e.checks+1, e.wrong; rec.Spec.Queries != "" {
 			m.Recall = new(e.own)
 		}
@@ -73,13 +77,15 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	}
 	rec, goal := rec.Clone(), rec.Spec.Goal
 	if goal.Choose {
-		if rec.Spec.IndexType = indextype.IVFRQ; d.Rows < 5000 {
+		if rec.Spec.IndexType = indextype.IVFRQ; d.Rows < 5000 || goal.ExactDistances && e.limited != 0 {
 			rec.Spec.IndexType = indextype.IVFFlat
 		}
 	}
 	recall := e.fresh(rec.Spec.IndexType)
 	e.forFilters[name] = len(goal.Filters) > 0
 	measured := []job.Measurement{e.measure(lance.Index{Name: name, Type: rec.Spec.IndexType, Metric: metricOf(rec)}, recall, d)}
+	e.forLimits[name] = len(goal.Limits) > 0
+	measured[0].Limits = e.atLimits(rec, recall)
 	if recall < goal.Recall || goal.NoWorse && recall+recallError < e.now(d.Indexes[old], d) {
 		return nil, measured
 	}
@@ -87,6 +93,19 @@ func (e *engine) do(rec *job.Record, d *lance.Dataset) (*job.Record, []job.Measu
 	measured[0].Set = append(measured[0].Set, e.set...)
 	e.trained[name], e.recall[name] = written(d), recall
 	return rec, measured
+}
+
+func (e *engine) atLimits(rec *job.Record, recall float64) (trials []job.LimitTrial) {
+	if e.limited == 0 {
+		return nil
+	}
+	if !e.forLimits[rec.Target.IndexName] {
+		recall = e.limited
+	}
+	for _, limit := range rec.Spec.Goal.Limits {
+		trials = append(trials, job.LimitTrial{Limit: limit, Recall: recall, RecallError: recallError})
+	}
+	return trials
 }
 
 func (e *engine) fresh(kind indextype.Type) float64 {

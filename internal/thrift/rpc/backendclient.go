@@ -269,6 +269,10 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 		d.Choose, d.MinRecall, d.MaxIndexBytes, d.NoWorse = &goal.Choose, &goal.Recall, &goal.MaxSize, &goal.NoWorse
 	}
 	d.FilterColumns = spec.Goal.Filters
+	d.Limits = spec.Goal.Limits
+	if spec.Goal.ExactDistances {
+		d.ExactDistances = new(true)
+	}
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

@@ -61,6 +61,8 @@ class Request(TypedDict, total=False):
     max_index_bytes: int
     no_worse: bool
     filter_columns: list[str]
+    limits: list[int]
+    exact_distances: bool
     queries: str
     integrity_json: str
     undoes_json: str
@@ -89,6 +91,13 @@ class FilteredRecall(TypedDict, total=False):
     infinite_distances: bool
 
 
+class LimitRecall(TypedDict, total=False):
+    limit: int
+    filtered: bool
+    recall: float
+    recall_error: float
+
+
 class Measurement(TypedDict, total=False):
     """What queries of an index have shown. internal/job/measurement.go explains each field."""
 
@@ -105,6 +114,7 @@ class Measurement(TypedDict, total=False):
     filtered_recall: float
     filtered_recall_error: float
     filters: list[FilteredRecall]
+    limits: list[LimitRecall]
     filter_options: QueryOptions
     distance_error: float
     distance_relative_error: float

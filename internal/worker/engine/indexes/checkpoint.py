@@ -28,7 +28,7 @@ TRAINED_ON = 0.5  # of the rows must have been there when the models were traine
 # What a worker's choice of an index depends on.
 GOAL = (
     "choose", "properties_json", "min_recall", "max_index_bytes", "no_worse", "filter_columns", "oldest_reader",
-    "max_num_partitions",
+    "max_num_partitions", "limits", "exact_distances",
 )  # fmt: skip
 
 

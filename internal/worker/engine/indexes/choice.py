@@ -102,7 +102,7 @@ class Chooser:
                 yield from self.finest(barely)
             if self.too_coarse(candidate) or not (trial := self.trial(candidate, filters)):
                 continue
-            self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.plain.value
+            self.recalls[candidate] = trial.worst if self.bar.binds_filters else trial.unfiltered
             if self.bar.cleared(trial):
                 barely.clear()
                 yield candidate
@@ -213,6 +213,8 @@ class Chooser:
         return list(found.values())
 
     def usable(self, candidate: Candidate) -> bool:
+        if self.job.request.get("exact_distances") and candidate.type != "IVF_FLAT":
+            return False
         if candidate.type == "IVF_RQ" and self.space.dimension % 8:
             return False
         if candidate.graph and self.space.reader < GOOD_GRAPHS:
@@ -249,12 +251,12 @@ class Chooser:
             return True
         aim = max(self.bar.aim, self.bar.floor)
         narrow = self.trial(Candidate("IVF_FLAT", NARROW), False)
-        if candidate.bits and candidate.partition > NARROW and narrow and narrow.plain.value >= max(ALL_FOUND, aim):
+        if candidate.bits and candidate.partition > NARROW and narrow and narrow.unfiltered >= max(ALL_FOUND, aim):
             return False
         if candidate.graph or self.partitions(candidate) == 1:
             return True
         probes = self.trial(Candidate("IVF_FLAT", candidate.partition), False)
-        return not probes or probes.plain.value - probes.plain.error >= min(aim, ALL_FOUND)
+        return not probes or min(probes.plain.value - probes.plain.error, probes.limited) >= min(aim, ALL_FOUND)
 
     def recipe(self, candidate: Candidate) -> Recipe:
         partitions = self.partitions(candidate)

@@ -1,6 +1,6 @@
 """Chooses the index of a column that holds no vectors.
 
-Both candidates answer equality and ranges. BLOOMFILTER is safe for more of the older readers, but LanceDB cannot list it.
+Both candidates answer equality and ranges. BLOOMFILTER harms fewer of the older readers, but LanceDB cannot list it.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from engine.indexes.recipe import Recipe
 from engine.lancelib import errors, fieldpaths
-from engine.quality import columns, sampling, truth, vectors
+from engine.quality import columns, limits, sampling, truth, vectors
 from engine.quality.query import Query
 from engine.quality.selection import Selection
 from engine.quality.space import Space
@@ -22,6 +22,7 @@ from engine.quality.truth import Recall
 from engine.quality.workload import Workload
 
 RANDOM_ROWS = 2000  # in the sample, beside the neighbourhoods
+LIMIT_ROWS, FILTERED_LIMIT_ROWS = 10_000, 1500  # of the neighbourhoods at another limit: plain, and under each filter
 HEADROOM = 0.015
 GLANCE = 30  # queries, after which a candidate that is far off is given up
 
@@ -31,10 +32,15 @@ class Trial:
     plain: Recall
     probed: float  # the share of the partitions that a query searches
     filtered: float = 1  # under the worst filter, if they were tried
+    limited: float = 1  # at the worst of the other limits, likewise
+
+    @property
+    def unfiltered(self) -> float:
+        return min(self.plain.value, self.limited)
 
     @property
     def worst(self) -> float:
-        return min(self.plain.value, self.filtered)
+        return min(self.unfiltered, self.filtered)
 
 
 @dataclass(frozen=True)
@@ -51,33 +57,33 @@ class Bar:
         return self.target + min(HEADROOM, (1 - self.target) / 3)
 
     def cleared(self, trial: Trial) -> bool:
-        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and trial.filtered >= self.aim
+        others = min(trial.filtered, trial.limited) >= self.aim
+        return trial.plain.value >= max(self.aim + trial.plain.error, self.floor) and others
 
-    def depends_on_filters(self, unfiltered: Trial) -> bool:
-        return self.cleared(unfiltered) or (self.binds_filters and unfiltered.plain.value >= self.target)
+    def depends_on_filters(self, trial: Trial) -> bool:
+        return self.cleared(trial) or (self.binds_filters and trial.unfiltered >= self.target)
 
     def barely_cleared(self, trial: Trial, even_chance: bool) -> bool:
         margin = 0 if even_chance else trial.plain.error / 2
         filtered = trial.filtered >= self.target or not self.binds_filters
-        return trial.plain.value >= max(self.target + margin, self.floor) and filtered
+        return trial.plain.value >= max(self.target + margin, self.floor) and filtered and trial.limited >= self.target
 
 
 class Sample:
     def __init__(self, space: Space, workload: Workload, filters: bool) -> None:
         """Copy the rows. With filters, it has their neighbourhoods too, and suits only candidates that probe all."""
-        plain, with_near_copies = workload.plain[: truth.QUERIES], workload.with_near_copies[: truth.QUERIES]
-        cases = workload.filtered if filters else []
-        queries = list(dict.fromkeys([*plain, *with_near_copies, *(query for c in cases for query in c.queries)]))
+        tried = Workload(
+            plain=workload.plain[: truth.QUERIES],
+            with_near_copies=workload.with_near_copies[: truth.QUERIES],
+            filtered=workload.filtered if filters else [],
+            at_limits={limit: bounded(queries, filters) for limit, queries in workload.at_limits.items()},
+        )
+        queries = list(dict.fromkeys(queries_of(tried)))
         drawn = columns.sample(space.ds, fieldpaths.quoted(space.column), RANDOM_ROWS)["id"].to_pylist()
         self.source = space
         self.rows = space.read([*drawn, *(row for query in queries for row in query.nearest)])
         places = {row: place for place, row in enumerate(self.rows["id"].to_pylist())}
-        here = {query: moved(query, places) for query in queries}
-        self.workload = Workload(
-            plain=[here[query] for query in plain],
-            with_near_copies=[here[query] for query in with_near_copies],
-            filtered=[replace(case, queries=[here[query] for query in case.queries]) for case in cases],
-        )
+        self.workload = replaced(tried, {query: moved(query, places) for query in queries})
 
     def trial(self, recipe: Recipe, bar: Bar) -> Trial | None:
         """Return how an index does here, or None if Lance does not build it on such vectors."""
@@ -92,12 +98,42 @@ class Sample:
 
             graded = truth.hardest(sampling.graded(space, self.workload.plain_lists, sampling.Stop(GLANCE, far_off)))
             trial = Trial(truth.recall(graded), statistics.fmean(one.answer.partitions for one in graded) / partitions)
+            if trial.plain.value >= bar.target:
+                trial = replace(trial, limited=limits.lowest(limits.measure(space, self.workload, bar.aim)))
             if far_off(trial.plain) or not bar.depends_on_filters(trial):
                 return trial
             stop = sampling.for_filter(space, bar.aim, trial.plain, bar.binds_filters)
             cases = [sampling.graded(space, [case.queries], stop)[0] for case in self.workload.filtered]
             return replace(trial, filtered=min((truth.recall(case).value for case in cases), default=1))
         return None
+
+
+def bounded(workload: Workload, filters: bool) -> Workload:
+    """Keep the first queries at a limit, since each trial builds an index of all their neighbourhoods."""
+
+    def first(queries: list[Query], rows: int) -> list[Query]:
+        return queries[: max(truth.LEAST_ASKED, rows // max(len(query.nearest) for query in queries))]
+
+    cases = [replace(case, queries=first(case.queries, FILTERED_LIMIT_ROWS)) for case in workload.filtered if filters]
+    return Workload(first(workload.plain, LIMIT_ROWS), first(workload.with_near_copies, LIMIT_ROWS), filtered=cases)
+
+
+def queries_of(workload: Workload) -> Iterator[Query]:
+    yield from workload.plain
+    yield from workload.with_near_copies
+    for case in workload.filtered:
+        yield from case.queries
+    for queries in workload.at_limits.values():
+        yield from queries_of(queries)
+
+
+def replaced(workload: Workload, by: dict[Query, Query]) -> Workload:
+    return Workload(
+        plain=[by[query] for query in workload.plain],
+        with_near_copies=[by[query] for query in workload.with_near_copies],
+        filtered=[replace(case, queries=[by[query] for query in case.queries]) for case in workload.filtered],
+        at_limits={limit: replaced(queries, by) for limit, queries in workload.at_limits.items()},
+    )
 
 
 def moved(query: Query, places: dict[int, int]) -> Query:

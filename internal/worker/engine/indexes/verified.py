@@ -21,7 +21,7 @@ from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, widths
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
-from engine.quality import options, preview, scores, vectors
+from engine.quality import limits, options, preview, scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
@@ -105,9 +105,9 @@ class Verifier:
         return least_memory(recipe, column) <= budget.LIBRARIES + granted.partitions
 
     def binding_recall(self, found: Measurement) -> float:
-        """Return the recall that has to reach the target: with named filter columns, also that under filters."""
+        """Return the recall that has to reach the target: also at other limits, and under named filters."""
         filtered = found.get("filtered_recall", 1) if self.job.request.get("filter_columns") else 1
-        return min(found.get("recall", 1), filtered)
+        return min(found.get("recall", 1), filtered, limits.lowest(found.get("limits", [])))
 
     def measure(self, recipe: Recipe, segment: Index) -> Measurement:
         partitions = recipe.settings.get("num_partitions", 0)
@@ -166,6 +166,9 @@ class Verifier:
         measured = f"as {recipe.type} it has a recall of {share(found['recall'], 3)} ± {found['recall_error']:.3f}"
         if found["recall"] < self.target:
             return f"{measured}, and the target is {self.target:g}; {self.ways_out(found)}"
+        if limits.lowest(found.get("limits", [])) < self.target:
+            missed = limits.words(limits.worst(found["limits"]), 3)
+            return f"as {recipe.type} it has {missed}, and the target is {self.target:g}; {self.way_out()}"
         if self.binding_recall(found) < self.target:
             return self.misses_under_filters(recipe, found)
         old = self.old(recipe.settings.get("metric", "l2"))

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from engine.quality import truth
-from engine.quality.query import Query
+from engine.quality.query import K, Query
 from engine.quality.space import Space
 from engine.quality.truth import Graded, Recall
 
@@ -50,6 +50,16 @@ def for_filter(space: Space, target: float, plain: Recall, binding: bool) -> Sto
         return recall.value - recall.error >= target
 
     return Stop(LEAST_FILTERED_IF_EXHAUSTIVE if space.exhaustive else LEAST_FILTERED, certain)
+
+
+def for_limit(limit: int, target: float) -> Stop:
+    """Each row of an answer is a trial, so a small limit takes more queries."""
+
+    def certain(recall: Recall) -> bool:
+        flawless = recall.value == 1 and recall.error <= OVERSTATED
+        return flawless or abs(recall.value - target) >= CLEAR * recall.error
+
+    return Stop(LEAST if limit < K else LEAST_FILTERED, certain)
 
 
 def cautious(recall: Recall, bar: float) -> float:

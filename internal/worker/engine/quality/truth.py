@@ -31,6 +31,7 @@ class Recall:
     """The recall of each query."""
 
     each: list[float]
+    limit: int = K
 
     @property
     def value(self) -> float:
@@ -40,7 +41,7 @@ class Recall:
     def error(self) -> float:
         """Half the 95 % confidence interval. Without a single miss, it is the rule of three."""
         spread = statistics.stdev(self.each) if len(self.each) > 1 else 0
-        return max(Z * spread / math.sqrt(len(self.each)), 3 / (K * len(self.each)))
+        return max(Z * spread / math.sqrt(len(self.each)), 3 / (min(self.limit, K) * len(self.each)))
 
 
 def stored(space: Space, times: int = 1) -> list[Query]:
@@ -148,7 +149,7 @@ def grade(space: Space, queries: Sequence[Query], answers: Sequence[Answer]) -> 
 
 
 def recall(graded: Sequence[Graded]) -> Recall:
-    return Recall([one.recall for one in graded])
+    return Recall([one.recall for one in graded], graded[0].query.k)
 
 
 def graded_lists(

@@ -19,11 +19,11 @@ from engine.lancelib.descriptions import type_of
 from engine.lancelib.errors import brief
 from engine.outcome import share
 from engine.protocol import FilteredRecall, Measurement, Request
-from engine.quality import columns, sampling, scores, timing, truth
+from engine.quality import columns, limits, sampling, scores, timing, truth
 from engine.quality.query import K, Query
 from engine.quality.space import CURRENT, FIXED_PROBES, Space
 from engine.quality.truth import Graded, Recall
-from engine.quality.workload import Case, Workload
+from engine.quality.workload import LONG, Case, Workload
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -145,8 +145,18 @@ def examine(request: Request, space: Space, index: IndexDescription, workload: W
     found |= filtered(workload.filtered, answers, recall, target)
     (long,) = sampling.graded(space, [workload.long], replace(stop, least=truth.LEAST_ASKED), reads(index))
     found["recall_at_100"] = round(truth.recall(long).value, 4)
+    found |= at_limits(space, index, workload, target)
     if factor := scores.other_scale(request, space, index, workload.plain):
         found |= {"wrong": f"its distances are {factor:.1f} times the exact ones", "distance_scale": factor}
+    return found
+
+
+def at_limits(space: Space, index: IndexDescription, workload: Workload, target: float) -> Measurement:
+    results = list(limits.measure(space, workload, target, reads(index)))
+    found: Measurement = {"limits": results} if results else {}
+    for result in results:
+        if result["limit"] == LONG and "filtered" not in result:  # it rests on more queries
+            found["recall_at_100"] = result["recall"]
     return found
 
 
@@ -157,7 +167,8 @@ def finds_right_rows(found: Measurement) -> bool:
 
 def summary(found: Measurement) -> str:
     filtered_too = f", {share(found['filtered_recall'])} with filters" if "filtered_recall" in found else ""
-    return f"recall {share(found['recall'])}{filtered_too}"
+    limited = f", {limits.words(limits.worst(found['limits']))}" if "limits" in found else ""
+    return f"recall {share(found['recall'])}{filtered_too}{limited}"
 
 
 def reads(index: IndexDescription) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
@@ -16,9 +17,10 @@ LONG = 100  # the limit of a query for many rows
 # Neighbours that are kept beyond the limit: for the trials of plain queries, for other trials, and against rounding.
 SPARE, FEW_SPARE, LEAST_SPARE = 22, 10, 4
 DEPTH = copies.MOST + LONG + FEW_SPARE
-FILTERED_DEPTH = copies.MOST + K + FEW_SPARE
 REPEATED = 0.25  # of the queries have many copies in a table of duplicates
-MORE = 4  # times as many queries there, since each gets all of its rows or none
+MORE = 4  # times as many queries there, since each gets all of its rows or none; likewise for a small limit
+
+Options = dict[Query, list[Query]]  # each query with the selections of one kind of filter
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,7 @@ class Workload:
     with_near_copies: list[Query] = field(default_factory=list)
     long: list[Query] = field(default_factory=list)
     filtered: list[Case] = field(default_factory=list)
+    at_limits: dict[int, Workload] = field(default_factory=dict)  # the same for the application's other limits
 
     @property
     def plain_lists(self) -> list[list[Query]]:
@@ -56,23 +59,71 @@ def draw(space: Space, request: Request, progress: Progress = lambda _: None, fe
         drawn = drawn[: sampling.LEAST_IF_EXACT]
     if not drawn:
         return Workload()
-    filters = prefilters.choose(space, request.get("filter_columns", []))
-    probes = {query: replace(query, k=DEPTH) for query in drawn}
-    tries = [{query: filtered(query, n, kind) for n, query in enumerate(share(drawn, kind))} for kind in filters]
-    asked = [*probes.values(), *(option for kind in tries for options in kind.values() for option in options)]
-    found = dict(zip(asked, shortlist.find(space, asked, progress), strict=True))
-    lists = {query: found[probe] for query, probe in probes.items()}
+    limits = [limit for limit in request.get("limits", []) if limit != K]
+    named = request.get("filter_columns", [])
+    pool = drawn if few or own else [*drawn, *further(space, drawn, min(limits, default=K))]
+    filters = prefilters.choose(space, named)
+    depth = copies.MOST + max([K, *limits] if named else [K]) + FEW_SPARE
+    tries = [(kind, filtered(pool if named else drawn, kind, depth)) for kind in filters]
+    neighbours = Neighbours(space, pool, tries, progress)
+    lists = {query: neighbours.lists[query] for query in drawn}
     repeated = sum(len(found.copies) > K // 2 for found in lists.values())
     if repeated > REPEATED * len(drawn) and shortlist.possible(space) and not few:
         rows = {query.own for query in drawn}
         more = [query for query in truth.stored(space, MORE) if query.own not in rows]
         lists |= zip(more, shortlist.find(space, [replace(query, k=DEPTH) for query in more]), strict=True)
     spare, few_spare = (SPARE, FEW_SPARE) if request.get("choose") else (LEAST_SPARE, LEAST_SPARE)
-    cases = [
-        Case(kind.name, kind.column, answerable(truth.solved(space, *under_filter(options, lists, found), few_spare)))
-        for kind, options in zip(filters, tries, strict=True)
-    ]
-    return replace(unfiltered(space, lists, spare), filtered=[case for case in cases if case.queries])
+    plain = unfiltered(space, lists, K, spare)
+    at_limits = {limit: neighbours.at(limit, request) for limit in limits}
+    return replace(
+        plain,
+        long=long_queries(space, lists),
+        filtered=neighbours.cases(drawn, K, few_spare),
+        at_limits={limit: queries for limit, queries in at_limits.items() if queries.plain},
+    )
+
+
+def further(space: Space, drawn: Sequence[Query], limit: int) -> list[Query]:
+    """Draw the queries that a small limit needs beside the usual ones, if they can share a pass."""
+    if limit >= K or not shortlist.possible(space):
+        return []
+    rows = {query.own for query in drawn}
+    others = [query for query in truth.stored(space, MORE) if query.own not in rows]
+    return others[: wanted(limit) - len(drawn)]
+
+
+def wanted(limit: int) -> int:
+    """Return how many queries measure a limit about as precisely as the usual one."""
+    return truth.QUERIES // 2 if limit > K else truth.QUERIES * min(MORE, math.ceil(K / limit))
+
+
+class Neighbours:
+    """What one pass over the column has found for some queries, without and with filters."""
+
+    def __init__(
+        self, space: Space, queries: list[Query], tries: list[tuple[Prefilter, Options]], progress: Progress
+    ) -> None:
+        self.space = space
+        self.tries = tries
+        probes = {query: replace(query, k=DEPTH) for query in queries}
+        asked = [*probes.values(), *(option for _, kind in tries for options in kind.values() for option in options)]
+        self.found = dict(zip(asked, shortlist.find(space, asked, progress), strict=True))
+        self.lists = {query: self.found[probe] for query, probe in probes.items()}
+
+    def at(self, limit: int, request: Request) -> Workload:
+        """Return the queries with a limit. Only filters that bind are worth more of them."""
+        queries = list(self.lists)[: wanted(limit)]
+        spare = max(FEW_SPARE, limit) if request.get("choose") else LEAST_SPARE
+        plain = unfiltered(self.space, {query: self.lists[query] for query in queries}, limit, spare)
+        return replace(plain, filtered=self.cases(queries, limit, spare)) if request.get("filter_columns") else plain
+
+    def cases(self, queries: Sequence[Query], limit: int, spare: int) -> list[Case]:
+        cases = []
+        for kind, options in self.tries:
+            asked, hits = under_filter({q: options[q] for q in share(queries, kind)}, self.lists, self.found)
+            solved = truth.solved(self.space, [replace(query, k=limit) for query in asked], hits, spare)
+            cases.append(Case(kind.name, kind.column, answerable(solved)))
+        return [case for case in cases if case.queries]
 
 
 def share(queries: Sequence[Query], kind: Prefilter) -> Sequence[Query]:
@@ -80,31 +131,39 @@ def share(queries: Sequence[Query], kind: Prefilter) -> Sequence[Query]:
     return queries[: max(truth.LEAST_ASKED, len(queries) // (2 if len(kind.selections) > 1 else 5))]
 
 
-def filtered(query: Query, number: int, kind: Prefilter) -> list[Query]:
-    """Return a query with two selections, since it is not known yet which one holds its neighbourhood."""
-    selections = [kind.selections[(number + step) % len(kind.selections)] for step in (0, 1)]
-    return [replace(query, k=FILTERED_DEPTH, among=among) for among in dict.fromkeys(selections)]
+def filtered(queries: Sequence[Query], kind: Prefilter, depth: int) -> Options:
+    """Give each query two selections, since it is not known yet which one holds its neighbourhood."""
+    options = {}
+    for number, query in enumerate(share(queries, kind)):
+        selections = [kind.selections[(number + step) % len(kind.selections)] for step in (0, 1)]
+        options[query] = [replace(query, k=depth, among=among) for among in dict.fromkeys(selections)]
+    return options
 
 
 def hiding(query: Query, found: Shortlist) -> Query:
     return replace(query, hidden=found.copies | copies.near(query, found.hits))
 
 
-def unfiltered(space: Space, lists: dict[Query, Shortlist], spare: int) -> Workload:
+def unfiltered(space: Space, lists: dict[Query, Shortlist], limit: int, spare: int) -> Workload:
     hits = [found.hits for found in lists.values()]
-    plain = truth.solved(space, [hiding(query, found) for query, found in lists.items()], hits, spare)
+    asked = [replace(hiding(query, found), k=limit) for query, found in lists.items()]
+    plain = truth.solved(space, asked, hits, spare)
     exact = [found.copies for found in lists.values()]
     places = [place for place, query in enumerate(plain) if query.hidden != exact[place]]
     shown = [replace(plain[place], hidden=exact[place]) for place in places]
     instead = dict(zip(places, truth.solved(space, shown, [hits[place] for place in places], spare), strict=True))
     with_near_copies = [instead.get(place, query) for place, query in enumerate(plain)]
-    count = max(truth.LEAST_ASKED, truth.QUERIES // 8)
-    long = truth.solved(space, [replace(query, k=LONG) for query in plain[:count]], hits[:count], LEAST_SPARE)
-    return Workload(answerable(plain), answerable(with_near_copies), answerable(long))
+    return Workload(answerable(plain), answerable(with_near_copies))
+
+
+def long_queries(space: Space, lists: dict[Query, Shortlist]) -> list[Query]:
+    first = list(lists.items())[: max(truth.LEAST_ASKED, truth.QUERIES // 8)]
+    asked = [replace(hiding(query, found), k=LONG) for query, found in first]
+    return answerable(truth.solved(space, asked, [found.hits for _, found in first], LEAST_SPARE))
 
 
 def under_filter(
-    options: dict[Query, list[Query]], lists: dict[Query, Shortlist], found: dict[Query, Shortlist]
+    options: Options, lists: dict[Query, Shortlist], found: dict[Query, Shortlist]
 ) -> tuple[list[Query], list[Hits]]:
     queries, hits = [], []
     for query, (first, *others) in options.items():

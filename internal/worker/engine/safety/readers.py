@@ -31,6 +31,8 @@ class Build:
         self.features = Features(ds, job.request["column_name"])
         self.chooses = job.request.get("choose", False)
         self.features.any_order = self.chooses  # with a choice, it takes no risk
+        if job.request.get("exact_distances"):  # they were seen, whatever is known of the application
+            self.features.distance_ranges = True
 
     def objection(self, index_type: str, parameters: Parameters) -> str:
         why = objection(self.request, "build", index_type, self.features, parameters)

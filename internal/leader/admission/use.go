@@ -1,0 +1,44 @@
+package admission
+
+import (
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// takeUse gives a build or a check of a vector index what the table's rule has learned of the queries on its column. The
+// dataset is nil if this master cannot read it.
+func (s *Service) takeUse(p *plan, d *lance.Dataset) {
+	goal := &p.spec.Goal
+	switch {
+	case p.onlyOthers:
+	case p.sub.Mutation.Builds() && p.spec.IndexType.IsVector():
+		use := s.ruleOf(p).UseOf(p.spec.Column)
+		goal.Limits = indextype.OtherLimits(use.Limits)
+		goal.ExactDistances = use.Ranges
+	case p.sub.Mutation == mutation.Check && d != nil:
+		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
+	}
+}
+
+// checkedLimits returns those of the vector indexes that a check measures if all have the same, since a job has one list.
+func checkedLimits(p *plan, d *lance.Dataset, r *rule.Rule) []int64 {
+	var lists [][]int64
+	for _, x := range d.Indexes {
+		if !p.checks(x.Name) || len(x.FieldIDs) == 0 {
+			continue
+		}
+		limits := indextype.OtherLimits(r.UseOf(d.PathOf(x.FieldIDs[0])).Limits)
+		if x.Vector() || len(limits) > 0 { // an old manifest does not tell the type
+			lists = append(lists, limits)
+		}
+	}
+	lists = slices.CompactFunc(lists, slices.Equal)
+	if len(lists) != 1 {
+		return nil
+	}
+	return lists[0]
+}
