@@ -36,12 +36,6 @@ func (o Options) Check(kind mutation.Kind) *refuse.Refusal {
 		return refuse.Invalid("integrity goes with VERIFY and REPAIR only, not with %s", kind)
 	case o.Accept != "" && kind != mutation.Repair:
 		return refuse.Invalid("accept goes with REPAIR only; a VERIFY changes nothing")
-	case o.aboutKey() && kind != mutation.Verify:
-		return refuse.Invalid("key, count_keys and key_only go with VERIFY only")
-	case o.KeyOnly && o.aboutDamage():
-		return refuse.Invalid("key_only looks for no damage, so it goes only with key and count_keys")
-	case len(o.Key) > MaxKeyColumns:
-		return refuse.Invalid("the key has %d columns; at most %d are allowed", len(o.Key), MaxKeyColumns)
 	case !(o.ReadShare >= 0 && o.ReadShare <= 1): // NaN fails both
 		return refuse.Invalid("read_share is %v; it must be between 0 and 1", o.ReadShare)
 	case o.ReadBytes < 0 || o.ReadFrom < 0:
@@ -58,12 +52,24 @@ func (o Options) Check(kind mutation.Kind) *refuse.Refusal {
 			return refusal
 		}
 	}
+	return cmp.Or(o.checkKey(kind), refuse.CheckLine("the copy's URI", o.Copy, safetext.MaxName), refuse.CheckLine("accept", o.Accept, maxPlanID))
+}
+
+func (o Options) checkKey(kind mutation.Kind) *refuse.Refusal {
+	switch {
+	case o.aboutKey() && kind != mutation.Verify:
+		return refuse.Invalid("key, count_keys and key_only go with VERIFY only")
+	case o.KeyOnly && o.aboutDamage():
+		return refuse.Invalid("key_only looks for no damage, so it goes only with key and count_keys")
+	case len(o.Key) > MaxKeyColumns:
+		return refuse.Invalid("the key has %d columns; at most %d are allowed", len(o.Key), MaxKeyColumns)
+	}
 	for _, column := range o.Key {
 		if refusal := refuse.CheckName("a column of the key", column); refusal != nil {
 			return refusal
 		}
 	}
-	return cmp.Or(refuse.CheckLine("the copy's URI", o.Copy, safetext.MaxName), refuse.CheckLine("accept", o.Accept, maxPlanID))
+	return nil
 }
 
 // Parse reads a report, clips it to the bounds of the journal and masks likely credentials. It returns nil for what is
@@ -98,7 +104,7 @@ func Parse(data []byte, redact func(string) string) *Report {
 		r.Plan = r.Plan.bounded(name, prose)
 	}
 	if r.Key != nil {
-		r.Key = r.Key.bounded(name)
+		r.Key.clip(name)
 	}
 	return r
 }

@@ -32,12 +32,11 @@ type Key struct {
 // HasDuplicates reports whether some were counted. The key may be nil.
 func (k *Key) HasDuplicates() bool { return k != nil && k.Duplicates != nil && *k.Duplicates > 0 }
 
-func (k Key) bounded(name func(string) string) *Key {
+func (k *Key) clip(name func(string) string) {
 	names := func(columns []string) []string { return firstOf(columns, MaxKeyColumns, name) }
 	k.Columns = names(k.Columns)
 	k.Source = KeySource(name(string(k.Source)))
 	k.Candidates = firstOf(k.Candidates, MaxCandidates, names)
-	return &k
 }
 
 // AtLevel returns the report without what a feature level does not know. The report may be nil.

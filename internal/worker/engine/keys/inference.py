@@ -47,7 +47,7 @@ def infer(ds: LanceDataset, history: Upserts) -> Key | None:
 
 def best_fits(history: Upserts) -> dict[Columns, Fit]:
     """Return the keys that fit best, of which none is a part of another."""
-    fits = {}
+    fits: dict[Columns, Fit] = {}
     parts = []
     for column in history.columns:
         if found := fit((column,), history.by_row):
@@ -135,6 +135,6 @@ def undecided(candidates: list[Columns]) -> Key | None:
 
 
 def likeliest(candidates: list[Columns]) -> list[Columns]:
-    singles = {columns[0].lower(): columns for columns in candidates if len(columns) == 1}
+    singles: dict[str, Columns] = {columns[0].lower(): columns for columns in candidates if len(columns) == 1}
     named = [singles[name] for name in NAMES if name in singles]
     return named[:1] or [columns for name, columns in singles.items() if name.endswith("_id")]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -44,40 +45,39 @@ class Upserts:
     by_row: list[Upsert] = field(default_factory=list)  # the newest first
     in_place: bool = False  # one has rewritten columns, and the key is among those that stayed equal
     certain: bool = False  # before Lance 0.39, update() commits the same as an upsert that only replaces rows
+    room: int = 0  # for more hashes
+
+    def add_by_row(self, before: LanceDataset, after: LanceDataset, update: Any) -> None:
+        upsert = by_row(before, after, update, self.columns, self.room // len(scalars(after)) + 1)
+        self.by_row.append(upsert)
+        self.certain |= bool(update.fields_for_preserving_frag_bitmap) or before.count_rows() != after.count_rows()
+        for rows in (upsert.removed, upsert.written, upsert.kept):
+            self.room -= sum(map(len, rows.values()))
+
+    def add_in_place(self, before: LanceDataset, after: LanceDataset, fragment: int, columns: list[str]) -> None:
+        equal = unchanged(before, after, fragment, [name for name in columns if name in self.columns])
+        if equal:  # else it was a backfill
+            self.columns = equal
+            self.in_place = True
+            self.certain = True
 
 
 def recent(table: Table, ds: LanceDataset) -> Upserts:
-    found = Upserts()
-    cells = budget.current().share(8, 8 * budget.MB, 128 * budget.MB) // hashes.WORD
+    found = Upserts(room=budget.current().share(8, 8 * budget.MB, 128 * budget.MB) // hashes.WORD)
     schema = None
-    used = 0
-    for before, after, update in updates(table, ds):
+    for before, after, update in itertools.islice(updates(table, ds), MOST):
         if schema is None and scalars(after).items() <= scalars(ds).items():
             schema = scalars(after)
             found.columns = [name for name in schema if widths.of_row(after, name) <= LONGEST]
-        if scalars(after) != schema or not found.columns or used == MOST or cells <= 0:
+        if scalars(after) != schema or not found.columns or found.room <= 0:
             break
-        used += 1
-        with contextlib.suppress(OSError):  # a cleanup has removed its files
-            cells -= add(found, table, before, after, update, cells)
+        with contextlib.suppress(OSError, ValueError):  # old files may be cleaned up meanwhile, or lost
+            columns = rewritten(before, after, update)
+            if update.new_fragments and not columns:
+                found.add_by_row(before, after, update)
+            elif columns and manifest.stored(table, after.version)[1].writer_major < OMITS_KEY:
+                found.add_in_place(before, after, update.updated_fragments[0].id, columns)
     return found if found.certain else Upserts()
-
-
-def add(found: Upserts, table: Table, before: LanceDataset, after: LanceDataset, update: Any, cells: int) -> int:
-    """Take in an upsert, and return how many hashes that keeps."""
-    if update.new_fragments and not rewritten(before, after, update):
-        upsert = by_row(before, after, update, found.columns, cells // len(scalars(after)) + 1)
-        found.by_row.append(upsert)
-        found.certain |= bool(update.fields_for_preserving_frag_bitmap) or before.count_rows() != after.count_rows()
-        return sum(len(column) for rows in (upsert.removed, upsert.written, upsert.kept) for column in rows.values())
-    columns = [name for name in rewritten(before, after, update) if name in found.columns]
-    if not columns or manifest.stored(table, after.version)[1].writer_major >= OMITS_KEY:
-        return 0
-    if equal := unchanged(before, after, update.updated_fragments[0].id, columns):  # else it was a backfill
-        found.columns = equal
-        found.in_place = True
-        found.certain = True
-    return 0
 
 
 def scalars(ds: LanceDataset) -> dict[str, pa.DataType]:
