@@ -48,12 +48,17 @@ func (t Table) schema() rule.Schema {
 	return s
 }
 
-func (t Table) checkFilter(column string) *refuse.Refusal {
+// Columns returns a manifest that has only the table's fields, to resolve paths in.
+func (t Table) Columns() *lance.Dataset {
 	d := &lance.Dataset{Version: t.Version}
 	for _, f := range t.Fields {
 		d.Fields = append(d.Fields, lance.Field{ID: f.ID, ParentID: f.ParentID, Name: f.Name, LogicalType: f.Type})
 	}
-	_, refusal := planner.FilterColumn(d, column)
+	return d
+}
+
+func (t Table) checkFilter(column string) *refuse.Refusal {
+	_, refusal := planner.FilterColumn(t.Columns(), column)
 	return refusal
 }
 

@@ -161,7 +161,14 @@ func (s *Server) forecast(ctx context.Context, cleanup *job.Record, out *Submitt
 // comesBack says that a rule asks for the index that is dropped.
 func comesBack(l *job.Live, t job.Target) string {
 	r := job.RuleOf(l.Rules(), l.Catalogs(), t)
-	if r == nil || !slices.ContainsFunc(r.Indexes, func(x rule.Index) bool { return indextype.NormalizeName(x.IndexName()) == t.IndexKey }) {
+	if r == nil {
+		return ""
+	}
+	isDropped := func(x rule.Index) bool { return indextype.NormalizeName(x.IndexName()) == t.IndexKey }
+	if slices.ContainsFunc(r.Learned, func(u rule.Use) bool { return isDropped(rule.Index{Column: u.Column}) }) {
+		return fmt.Sprintf("the rule for %s has learned this column, so its index may be built again; take it out of learned, and apply the rule", r.Tables)
+	}
+	if !slices.ContainsFunc(r.Indexes, isDropped) {
 		return ""
 	}
 	return fmt.Sprintf("the rule for %s asks for this index, so it will be built again; change the rule with: lancemaster keep", r.Tables)

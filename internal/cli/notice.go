@@ -33,6 +33,7 @@ type notice struct {
 	why     reason.Reason // its next step counts if the message has none
 	next    string
 	topic   string // identifies the notice from run to run, if its message does not
+	once    bool   // a warning that is not repeated, also without --quiet
 }
 
 // figures begin a word, unlike the digits in a name.

@@ -41,7 +41,7 @@ func (l *noticeLog) choose(all []notice, quiet, wide bool) (chosen []notice) {
 		case noticeDeferred:
 			show = !quiet
 		case noticeWarning, noticeRefused, noticeSkipped:
-			show = !quiet || wide || !l.has(n)
+			show = !quiet && !n.once || wide || !l.has(n)
 		default:
 			show = true
 		}

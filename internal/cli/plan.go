@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -154,6 +156,9 @@ func planText(out *page, p planResult, follows, follow string) {
 		t.wraps = true
 		for _, w := range shown {
 			text := w.Text
+			if w.Metric != "" {
+				text += ", for " + w.Metric + " " + w.MetricSource.Words()
+			}
 			if w.Waits != "" {
 				text += "; it waits: " + w.Waits
 			}
@@ -163,6 +168,9 @@ func planText(out *page, p planResult, follows, follow string) {
 	}
 	if more := len(p.Work) + p.More - len(shown); more > 0 {
 		fmt.Fprintf(out, "and %d more; see them with -o wide\n", more)
+	}
+	if slices.ContainsFunc(p.Work, func(w report.PlannedJob) bool { return !w.Stuck && w.MetricSource == indextype.MetricUnknown }) {
+		out.printf("note: an index for another metric than your queries send goes unused; lancemaster learn finds out which that is\n")
 	}
 	workWarningsText(out, p.Plan)
 	for _, f := range p.Failed[:min(len(p.Failed), worstShown)] {

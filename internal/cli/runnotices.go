@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
@@ -18,7 +19,7 @@ import (
 // advice returns what a run says once, as a list for each topic.
 func (r *runner) advice(out *page) [][]notice {
 	return [][]notice{
-		r.result.applicationAdvice(), r.result.buildAdvice(), r.handleAdvice(out.wide), r.result.ruleAdvice(), r.result.Space.advice(out.wide), r.indexAdvice(),
+		r.result.applicationAdvice(), r.buildAdvice(), r.handleAdvice(out.wide), r.result.ruleAdvice(), r.result.Space.advice(out.wide), r.indexAdvice(),
 		r.writeAdvice(out.wide),
 	}
 }
@@ -33,25 +34,27 @@ func andOthers(first string, count int) string {
 
 func (res *runResult) applicationAdvice() (list []notice) {
 	for _, app := range res.Applications {
-		queries := "send " + app.Metric
-		if app.Metric == application.NoMetric {
-			queries = "name no metric"
+		message := fmt.Sprintf("recognized %s, whose queries send %s", app.Name, app.Metric)
+		switch app.Metric {
+		case application.NoMetric:
+			message = fmt.Sprintf("recognized %s, whose queries name no metric", app.Name)
+		case application.UnknownMetric:
+			message = fmt.Sprintf("has the columns of %s, which do not tell its metric", app.Name)
 		}
-		message := fmt.Sprintf("recognized %s, whose queries %s", app.Name, queries)
 		list = append(list, notice{kind: noticeAdvice, subject: andOthers(app.Tables[0], app.Count), message: message})
 	}
 	return list
 }
 
 // buildAdvice says what queries must know of the new vector indexes. A rebuild warns of what it changes.
-func (res *runResult) buildAdvice() (list []notice) {
+func (r *runner) buildAdvice() (list []notice) {
 	tables := map[string][]string{} // by message
-	for _, j := range res.Jobs {
+	for _, j := range r.result.Jobs {
 		if j.Spec.Mutation != mutation.Create || j.State != job.StateCommitted {
 			continue
 		}
 		table := text.TableName(j.Target)
-		for _, message := range indexEffects(j, res.Applications.Has(table)) {
+		for _, message := range r.indexEffects(j) {
 			if !slices.Contains(tables[message], table) {
 				tables[message] = append(tables[message], table)
 			}
@@ -63,12 +66,12 @@ func (res *runResult) buildAdvice() (list []notice) {
 	return list
 }
 
-func indexEffects(j api.Job, recognized bool) (messages []string) {
-	switch metric := text.Metric(j); {
-	case metric == "", recognized:
-	case metric == "l2":
-		messages = append(messages, "built for l2 (for cosine queries, run with --metric cosine)")
-	default:
+func (r *runner) indexEffects(j api.Job) (messages []string) {
+	switch metric, source := text.Metric(j), j.Spec.MetricSource; {
+	case metric == "", source.IsSent(metric):
+	case source == indextype.MetricUnknown, source == "" && metric == "l2": // an older master keeps no source
+		messages = append(messages, fmt.Sprintf("built for %s, and %s; to find it out, run: %s -- COMMAND", metric, text.MayGoUnused, r.learnCommand()))
+	case metric != "l2":
 		messages = append(messages, "built for "+metric+", which queries without a metric adopt")
 	}
 	if slices.ContainsFunc(text.Measurements(j), func(m job.Measurement) bool { return m.DistanceError != nil && *m.DistanceError > 0 }) {
@@ -141,7 +144,7 @@ func (r *runner) indexAdvice() []notice {
 
 // remaining returns the work that the run has left, and its warnings.
 func (res *runResult) remaining(out *page) [][]notice {
-	var unwanted, deferred, skipped, refused, warnings []notice
+	var unwanted, deferred, skipped, refused, warnings, guessed []notice
 	for _, w := range res.Later {
 		n := notice{kind: noticeDeferred, subject: w.Table + ": " + w.Text, message: cmp.Or(w.Waits, w.Reason)}
 		if w.Refused {
@@ -149,7 +152,7 @@ func (res *runResult) remaining(out *page) [][]notice {
 			refused = append(refused, notice{kind: noticeRefused, subject: w.Table, message: w.Refusal(), why: w.Why.For(w.Table), topic: topic})
 			continue
 		}
-		if w.Why.Code == reason.TooFewRows || w.Why.Code == reason.JobUndone { // it may wait for ever, and that is fine
+		if w.Why.Code == reason.TooFewRows || w.Why.Code == reason.JobUndone || w.Optional && w.Stuck { // it may wait for ever, and that is fine
 			unwanted = append(unwanted, notice{kind: noticeAdvice, subject: w.Table + ", " + w.Index, message: n.message, topic: string(w.Why.Code)})
 			continue
 		}
@@ -166,14 +169,23 @@ func (res *runResult) remaining(out *page) [][]notice {
 		skipped = append(skipped, notice{kind: noticeSkipped, subject: s.Table, message: s.Reason})
 	}
 	for _, warning := range slices.Concat(res.IndexWarnings, res.Warnings) {
-		n := notice{kind: noticeWarning, message: warning}
-		if subject, message, found := strings.Cut(warning, ": "); found && len(clauses(subject)) == 1 {
-			n.subject = subject
-			n.message = message
-		}
-		warnings = append(warnings, n)
+		warnings = append(warnings, warningNotice(warning))
 	}
-	return [][]notice{unwanted, deferred, skipped, refused, warnings}
+	for _, warning := range res.Guessed {
+		n := warningNotice(warning)
+		n.once = true
+		guessed = append(guessed, n)
+	}
+	return [][]notice{unwanted, deferred, skipped, refused, warnings, guessed}
+}
+
+func warningNotice(warning string) notice {
+	n := notice{kind: noticeWarning, message: warning}
+	if subject, message, found := strings.Cut(warning, ": "); found && len(clauses(subject)) == 1 {
+		n.subject = subject
+		n.message = message
+	}
+	return n
 }
 
 // troubles returns what every run shows. It repeats what the repairs have cost, which many lines of jobs would hide.

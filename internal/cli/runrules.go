@@ -16,9 +16,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-// name is what the run's folder is called in its catalog.
-func (r *runner) name() string {
-	return r.catalog.Name + uri.UnescapePath(strings.TrimPrefix(string(r.folder), r.catalog.Root))
+// name is what the session's folder is called in its catalog.
+func (s *folderSession) name() string {
+	return s.catalog.Name + uri.UnescapePath(strings.TrimPrefix(string(s.folder), s.catalog.Root))
 }
 
 // pattern returns what --tables or the tables of a rule stand for. Without a catalog or a path, they are in the run's folder.
@@ -60,13 +60,13 @@ func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err err
 		return nil, err
 	}
 	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, r.allTables) })
-	r.first = len(standing) == 0
+	r.first = !slices.ContainsFunc(standing, func(stored rule.Rule) bool { return !stored.OnlyLearned() })
 
 	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
 	flags := r.edit
 	flags.NeverMode = rule.NeverAdd
 	flags.ProtectNarrower = true
-	if len(r.tables) == 0 && (r.flagged || len(r.edits)+len(standing) == 0) {
+	if len(r.tables) == 0 && (r.flagged || len(r.edits) == 0 && r.first) {
 		flags.Tables = r.allTables
 		r.edits = append(r.edits, flags)
 	}

@@ -120,7 +120,7 @@ func (r *runner) resultText(out *page) {
 			fmt.Fprintln(out)
 			spaced = true
 		}
-		out.notices(list, r.quiet || list[0].kind == noticeLoss) // no later run would show the rest
+		out.notices(list, r.quiet || list[0].once || list[0].kind == noticeLoss) // no later run would show the rest
 	}
 	r.masterHint(out)
 }
@@ -130,10 +130,10 @@ func (res *runResult) summary() string {
 	switch {
 	case res.Failed > 0:
 		did += fmt.Sprintf(", of which %d failed", res.Failed)
-	case len(res.Jobs)+len(res.Later)+len(res.Attention) == 0 && res.Finished:
+	case len(res.Jobs)+len(res.Attention) == 0 && res.Finished && !slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Optional }):
 		did = "nothing was due"
 	}
-	if res.Finished && slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Refused }) {
+	if res.Finished && slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Refused && !w.Optional }) {
 		did += ", some work deferred"
 	}
 	if len(res.Refused) > 0 {

@@ -208,3 +208,8 @@ func (s *folderSession) tell(people func(*page)) error {
 	_, err := to.Write(p.text.Bytes())
 	return err
 }
+
+// learnCommand is the start of a learn on the same folder, with the same master.
+func (s *folderSession) learnCommand() string {
+	return "lancemaster learn " + safetext.Quoted(s.folder.String()) + s.sameMaster()
+}

@@ -108,6 +108,8 @@ type Spec struct {
 	OrphanAge times.Duration `cbor:"23,keyasint,omitzero" json:"orphan_age,omitzero" level:"4" doc:"CLEANUP: files that no version names go once none of them was written for so long"`
 
 	Routine Routine `cbor:"24,keyasint,omitzero" json:"routine,omitzero" level:"4" doc:"of a rule's OPTIMIZE, COMPACT or CHECK"`
+
+	MetricSource indextype.MetricSource `cbor:"25,keyasint,omitzero" json:"metric_source,omitzero" level:"5" enum:"request,rule,queries,index,application,unknown" doc:"of the build of a vector index: the evidence for its metric"`
 }
 
 // Routine is what a rule's plan tells a job, so that it does no more than pays.

@@ -20,29 +20,31 @@ import (
 // Submission is a request to change an index or to keep a table healthy, as its caller made it. CREATE and REPLACE need a
 // table and a column, DROP a table and an index, and the others only a table.
 type Submission struct {
-	Actor           string               `json:"-"` // who asks; becomes the job's creator
-	Access          Access               `json:"-"`
-	Origin          Origin               `json:"-"`
-	Routine         Routine              `json:"-"`
-	RequestID       string               `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
-	Table           string               `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
-	Column          string               `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
-	IndexName       string               `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
-	Mutation        mutation.Kind        `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job"`
-	IfNotExists     bool                 `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
-	IfExists        bool                 `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
-	IndexType       string               `json:"index_type,omitempty" doc:"default: follows from the column"`
-	Properties      map[string]string    `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
-	Recall          float64              `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
-	MaxSize         int64                `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
-	Filters         []string             `json:"filters,omitzero" doc:"of a vector index: up to 4 columns by which queries filter; the recall must hold under such filters, too. REPLACE and CHECK: default: those of the index; an empty list: none"`
-	Queries         [][]float32          `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
-	Engine          string               `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
-	ExecuteDeadline times.Duration       `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
-	OlderThan       times.Duration       `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
-	FreshHandles    bool                 `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
-	OldestReader    readers.LanceVersion `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says"`
-	DryRun          bool                 `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
+	Actor   string  `json:"-"` // who asks; becomes the job's creator
+	Access  Access  `json:"-"`
+	Origin  Origin  `json:"-"`
+	Routine Routine `json:"-"`
+
+	MetricSource    indextype.MetricSource `json:"-"` // of a rule's build
+	RequestID       string                 `json:"request_id,omitempty" doc:"makes it safe to send the request again: the same id gives the same job"`
+	Table           string                 `json:"table" doc:"CATALOG/NAME, an address such as s3://bucket/items.lance, or an absolute path; for UNDO it may be empty"`
+	Column          string                 `json:"column,omitempty" doc:"the column to index; a nested one as in meta.source"`
+	IndexName       string                 `json:"index_name,omitempty" doc:"default: COLUMN_idx; DROP needs it; OPTIMIZE: default: each index of the table"`
+	Mutation        mutation.Kind          `json:"mutation,omitzero" doc:"CREATE (the default), REPLACE or DROP an index; OPTIMIZE: index new rows; COMPACT: rewrite small fragments; CLEANUP: remove old versions; CHECK: query indexes and compare with a scan; VERIFY: look for damaged files; REPAIR them; UNDO a job"`
+	IfNotExists     bool                   `json:"if_not_exists,omitempty" doc:"CREATE: do nothing if the index is there"`
+	IfExists        bool                   `json:"if_exists,omitempty" doc:"DROP: do nothing if the index is not there"`
+	IndexType       string                 `json:"index_type,omitempty" doc:"default: follows from the column"`
+	Properties      map[string]string      `json:"properties,omitempty" doc:"parameters of the index type; what is left out follows from the table"`
+	Recall          float64                `json:"recall,omitempty" doc:"of a vector index: the least recall@10 of a query without options; default: 0.95 if no type or parameter is named"`
+	MaxSize         int64                  `json:"max_size,omitempty" doc:"the most bytes that the index may have"`
+	Filters         []string               `json:"filters,omitzero" doc:"of a vector index: up to 4 columns by which queries filter; the recall must hold under such filters, too. REPLACE and CHECK: default: those of the index; an empty list: none"`
+	Queries         [][]float32            `json:"queries,omitempty" doc:"CHECK: up to 200 vectors to measure recall with, 73,728 numbers in all; default: a sample of the table's own"`
+	Engine          string                 `json:"engine,omitempty" enum:"ray" doc:"CREATE and REPLACE: ray: only a worker that spreads builds over a Ray cluster; default: any worker"`
+	ExecuteDeadline times.Duration         `json:"execute_deadline,omitzero" doc:"how long the job may run, such as 90m; default: the setting dispatch.execute_deadline"`
+	OlderThan       times.Duration         `json:"older_than,omitzero" doc:"CLEANUP: remove versions older than this; default: 168h"`
+	FreshHandles    bool                   `json:"fresh_handles,omitempty" doc:"CLEANUP: no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says"`
+	OldestReader    readers.LanceVersion   `json:"oldest_reader,omitzero" doc:"the oldest library that uses the table, as lancedb-0.30.0, node-0.26.2 or lance-3.0; default: its oldest recent writer, or what its rule says"`
+	DryRun          bool                   `json:"dry_run,omitempty" doc:"check the request and show the job, but start nothing"`
 
 	Reclaim   bool           `json:"reclaim,omitempty" doc:"free space at once. CLEANUP: older_than defaults to 0, and a dry run says what holds the table's space; COMPACT: it may use the disk's reserve"`
 	OrphanAge times.Duration `json:"orphan_age,omitzero" doc:"CLEANUP: remove the files that no version names, once none of them was written for so long; default: each after 7 days"`

@@ -39,6 +39,9 @@ type Quality struct {
 	ChosenRows int64 `cbor:"9,keyasint,omitzero" level:"4"`
 	// AskedExact says that its build was to choose a type with exact distances, which an older worker does not do.
 	AskedExact bool `cbor:"10,keyasint,omitzero" level:"5"`
+
+	// MetricSource is that of its build. Empty: a release up to 0.5.0 has built it, or somebody else.
+	MetricSource indextype.MetricSource `cbor:"11,keyasint,omitzero" level:"5"`
 }
 
 // Sample is the part of a Measurement that a table's status keeps.
@@ -132,7 +135,7 @@ func (q Quality) Voided() Quality {
 	for i := range history {
 		history[i].Version = 0
 	}
-	return Quality{Goal: q.Goal, History: history, ChosenRows: q.ChosenRows}
+	return Quality{Goal: q.Goal, History: history, ChosenRows: q.ChosenRows, MetricSource: q.MetricSource}
 }
 
 func (q Quality) with(s Sample) Quality {
@@ -164,6 +167,7 @@ func (q Quality) afterBuild(r *Record) Quality {
 	next.Set = safetext.Cut(strings.Join(m.Set, " "), maxSampleText)
 	next.BuiltFor = goal.Recall
 	next.AskedExact = goal.Choose && goal.ExactDistances
+	next.MetricSource = r.Spec.MetricSource
 	next.Repaired = r.Creator == ActorSystem && (q.wrongRows() || q.Repaired)
 	if goal.Choose {
 		next.BuiltFor = cmp.Or(goal.Recall, indextype.DefaultRecall)

@@ -29,7 +29,7 @@ func (d *Dataset) Application() application.Application {
 // Features returns what the manifest shows of the table and its application, for the findings on older readers.
 func (d *Dataset) Features() readers.Features {
 	have := readers.TableFeatures(d.ReaderFlags)
-	if app := d.Application(); app.Name == "" || app.DistanceRanges {
+	if d.Application().MayBoundDistances() {
 		have = append(have, readers.DistanceRanges)
 	}
 	return have

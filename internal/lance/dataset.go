@@ -152,6 +152,11 @@ func (d *Dataset) Column(path string) (Column, error) {
 	return column, nil
 }
 
+// HoldsVectors reports whether the column has vectors or multivectors.
+func (c Column) HoldsVectors() bool {
+	return c.Type().Kind == VectorKind || ParseLogicalType(c.Items).Kind == VectorKind
+}
+
 // PlainPath takes the backticks away with which Lance writes a name that has other characters than letters. A name with a
 // dot keeps them.
 func PlainPath(path string) string {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 )
 
@@ -27,7 +28,8 @@ func Brief(j api.Job) string {
 		if worst := m.WorstLimit(); worst != nil {
 			text += fmt.Sprintf(", %s %s", worst.Label(), job.FormatRecall(worst.Recall))
 		}
-		if j.Spec.Mutation == mutation.Create && m.QueryMillis > 0 && m.ScanMillis > 0 { // a rebuild replaces no scan
+		used := j.Spec.MetricSource != indextype.MetricUnknown
+		if j.Spec.Mutation == mutation.Create && used && m.QueryMillis > 0 && m.ScanMillis > 0 { // a rebuild replaces no scan
 			text += fmt.Sprintf(", query %s → %s", strings.TrimSuffix(Millis(m.ScanMillis), " ms"), Millis(m.QueryMillis))
 		}
 		indexes = append(indexes, text)

@@ -16,6 +16,9 @@ type Gain struct {
 	Poor       bool // it tells of a low recall
 }
 
+// MayGoUnused is said of an index for which nothing shows that the application sends its metric.
+const MayGoUnused = "it may go unused, as the metric of your queries is not known"
+
 // shownIndexGains is how many indexes have a line of their own.
 const shownIndexGains = 5
 
@@ -23,7 +26,11 @@ const shownIndexGains = 5
 func Measures(g report.Gains) (list []Gain) {
 	shown, more := BestIndexes(g)
 	for _, x := range shown {
-		list = append(list, Gain{Figure: Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), Of: indexGain(x)})
+		gain := Gain{Figure: Millis(x.ScanMillis) + " → " + Millis(x.QueryMillis), Of: indexGain(x)}
+		if x.MetricUnknown {
+			gain = Gain{Figure: Millis(x.QueryMillis), Of: gain.Of + "; " + MayGoUnused}
+		}
+		list = append(list, gain)
 	}
 	if more == 1 {
 		list = append(list, Gain{Figure: "1", Of: "more index, which saves less time"})

@@ -50,10 +50,22 @@ func RuleExtras(r rule.Rule) string {
 		}
 		says = append(says, strings.Join(strings.Fields(strings.Join(words, " ")), " "))
 	}
+	if len(r.Learned) > 0 {
+		says = append(says, learned(r.Learned))
+	}
 	for _, f := range rule.Fields() {
 		says = append(says, f.Describe(&r)...)
 	}
 	return strings.Join(says, ", ")
+}
+
+// learned names the columns that an application was seen to use, and the metrics of its searches.
+func learned(uses []rule.Use) string {
+	var columns []string
+	for _, u := range uses {
+		columns = append(columns, strings.TrimSpace(u.Column+" "+strings.Join(u.Metrics, " and ")))
+	}
+	return "learned (" + strings.Join(columns, ", ") + ")"
 }
 
 // ForVectors says what a rule asks of an index only if its column holds vectors, or nothing. A rule does not know the

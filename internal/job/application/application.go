@@ -22,9 +22,10 @@ type Application struct {
 	Columns []string `json:"columns"` // that every such table has
 	Only    bool     `json:"only"`    // the table has no other top-level column
 
-	Vector  string   `json:"vector"`  // the column that it searches
-	Metric  string   `json:"metric"`  // that its queries name, or NoMetric
-	Filters []string `json:"filters"` // the columns by which they commonly prefilter
+	Vector  string   `json:"vector"`   // the column that it searches
+	Metric  string   `json:"metric"`   // that the queries of every release name, NoMetric or UnknownMetric
+	MaySend string   `json:"may_send"` // of an unknown one: what only some releases name
+	Filters []string `json:"filters"`  // the columns by which they commonly prefilter
 
 	DistanceRanges bool `json:"distance_ranges"` // its queries have bounds on the distance
 
@@ -32,8 +33,12 @@ type Application struct {
 	ReplacesTextIndex bool   `json:"replaces_text_index"` // within a search
 }
 
-// NoMetric is the metric of an application whose queries name none, and so adopt the index's.
-const NoMetric = "none"
+const (
+	// NoMetric is the metric of an application whose queries name none, and so adopt the index's.
+	NoMetric = "none"
+	// UnknownMetric is that of columns which do not tell: its releases differ, or other programs have such tables, too.
+	UnknownMetric = "unknown"
+)
 
 var known = read()
 
@@ -71,15 +76,20 @@ func (a Application) topLevel() int {
 	return len(names)
 }
 
-// Searches reports whether its vector queries go to a column, so that their metric is known.
+// Searches reports whether its vector queries go to a column.
 func (a Application) Searches(column string) bool { return a.Name != "" && column == a.Vector }
 
-// SentMetric returns the metric that its queries on a column name, or nothing.
-func (a Application) SentMetric(column string) string {
-	if !a.Searches(column) || a.Metric == NoMetric {
-		return ""
+// MetricOn returns the metric that its queries on a column name, NoMetric or UnknownMetric.
+func (a Application) MetricOn(column string) string {
+	if !a.Searches(column) {
+		return UnknownMetric
 	}
 	return a.Metric
+}
+
+// MayBoundDistances reports whether the table's queries may have distance ranges.
+func (a Application) MayBoundDistances() bool {
+	return a.Name == "" || a.DistanceRanges || a.Metric == UnknownMetric
 }
 
 // FreshHandles reports whether it sees the commits of others without a restart.

@@ -26,7 +26,7 @@ func TestEachApplicationIsRecognizedByItsColumns(t *testing.T) {
 		if got := recognize(append(slices.Clone(a.Columns), "more")...); !a.Only && got.Name != a.Name {
 			t.Errorf("with one more column, the table of %s is taken for one of %q", a.Name, got.Name)
 		}
-		if !slices.Contains([]string{application.NoMetric, "l2", "cosine", "dot"}, a.Metric) || a.Handles != "open" && !a.FreshHandles() ||
+		if !slices.Contains([]string{application.NoMetric, application.UnknownMetric, "l2", "cosine", "dot"}, a.Metric) || a.Handles != "open" && !a.FreshHandles() ||
 			a.Source == "" || a.Vector == "" {
 			t.Errorf("a fact is missing or misspelled: %+v", a)
 		}

@@ -35,12 +35,20 @@ func sameUse(a, b Use) bool {
 		slices.Equal(a.Limits, b.Limits) && a.Ranges == b.Ranges && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key
 }
 
+// IsOf reports whether a path names the column. As in Lance, quotes and case do not matter.
+func (u Use) IsOf(path string) bool {
+	return strings.EqualFold(strings.ReplaceAll(u.Column, "`", ""), strings.ReplaceAll(path, "`", ""))
+}
+
+// Has reports whether the column is compared by an operator.
+func (u Use) Has(operator predicate.Operator) bool { return slices.Contains(u.Operators, operator) }
+
 // UseOf returns what was learned of a column, or the zero value. The rule may be nil.
 func (r *Rule) UseOf(column string) Use {
 	if r == nil {
 		return Use{}
 	}
-	if i := slices.IndexFunc(r.Learned, func(u Use) bool { return sameColumn(u.Column, column) }); i >= 0 {
+	if i := slices.IndexFunc(r.Learned, func(u Use) bool { return u.IsOf(column) }); i >= 0 {
 		return r.Learned[i]
 	}
 	return Use{}
@@ -59,11 +67,6 @@ func (r *Rule) Key() (columns []string) {
 	return columns
 }
 
-// sameColumn compares two paths as Lance resolves them: without regard to quotes and case.
-func sameColumn(a, b string) bool {
-	return strings.EqualFold(strings.ReplaceAll(a, "`", ""), strings.ReplaceAll(b, "`", ""))
-}
-
 func (r *Rule) checkLearned(of string) *refuse.Refusal {
 	if len(r.Learned) > MaxIndexes {
 		return refuse.Invalid("%s has learned of %d columns; at most %d are allowed", of, len(r.Learned), MaxIndexes)
@@ -72,7 +75,7 @@ func (r *Rule) checkLearned(of string) *refuse.Refusal {
 		if refusal := refuse.CheckName("a learned column in "+of, u.Column); refusal != nil {
 			return refusal
 		}
-		if slices.ContainsFunc(r.Learned[:i], func(earlier Use) bool { return sameColumn(earlier.Column, u.Column) }) {
+		if slices.ContainsFunc(r.Learned[:i], func(earlier Use) bool { return u.IsOf(earlier.Column) }) {
 			return refuse.Invalid("%s has the learned column %+q twice; keep one", of, safetext.Clipped(u.Column))
 		}
 		if refusal := u.check(); refusal != nil {

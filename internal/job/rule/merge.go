@@ -30,7 +30,7 @@ func (e *Edit) NeedsSchema() bool { return !e.Pattern() && e.Vectors.setsAny() }
 
 // Merged is the outcome of some edits.
 type Merged struct {
-	// Rules are the edited rules as they are to be, and then the narrower ones that have gained a protection.
+	// Rules are the edited rules as they are to be, and then the narrower ones that have gained a protection or follow them.
 	Rules []Rule
 
 	stored   []Rule
@@ -63,8 +63,9 @@ func Merge(stored []Rule, edits []Edit, lookups Lookups) (Merged, *refuse.Refusa
 			}
 		}
 	}
+	edited := m.Rules
 	for _, old := range stored {
-		r := old
+		r := follow(old, stored, edited)
 		for _, asked := range passedOn {
 			asked.passTo(&r)
 		}

@@ -3,8 +3,6 @@ package admission
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -125,34 +123,6 @@ func (s *Service) qualities(p *plan, d *lance.Dataset) ([]planner.IndexQuality, 
 		return nil, err
 	}
 	return planner.Qualities(s.ruleOf(p), d, stored.PlannerStatus()), nil
-}
-
-// takeSentMetric gives a new index the metric that the table's application sends, unless the request names one.
-func (p *plan) takeSentMetric(d *lance.Dataset, column lance.Column) {
-	app := d.Application()
-	metric := planner.SentMetric(app, d, column.Path)
-	named := slices.ContainsFunc(slices.Collect(maps.Keys(p.sub.Properties)), func(name string) bool { return strings.EqualFold(name, indextype.Metric) })
-	exists := slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return slices.Contains(x.FieldIDs, column.ID) })
-	if metric == "" || named || exists {
-		return
-	}
-	properties := map[string]string{indextype.Metric: metric}
-	maps.Copy(properties, p.sub.Properties)
-	p.sub.Properties = properties
-	p.warnings = append(p.warnings, fmt.Sprintf("the index gets the metric %s, which the queries of %s send; --metric names another", metric, app.Name))
-}
-
-// warnOfMetric notes that the job changes the metric of queries that name none.
-func (p *plan) warnOfMetric(d *lance.Dataset) {
-	var warning string
-	if p.spec.Mutation == mutation.Drop {
-		warning = planner.DropChangesMetric(d, p.target.IndexName)
-	} else if p.spec.IndexType.IsVector() {
-		warning = planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, p.spec.Properties()[indextype.Metric])
-	}
-	if warning != "" {
-		p.warnings = append(p.warnings, warning)
-	}
 }
 
 func (s *Service) ruleOf(p *plan) (rule *rule.Rule) {

@@ -113,6 +113,7 @@ func (p *plan) keepGoal() {
 		choose := p.spec.Goal.Choose
 		p.spec.Goal, p.detail = p.retries.Spec.Goal, ""
 		p.spec.Goal.Choose = choose
+		p.sub.MetricSource = p.retries.Spec.MetricSource
 	}
 }
 

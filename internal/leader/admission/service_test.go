@@ -174,6 +174,7 @@ func TestAdmitsAgainstARealDataset(t *testing.T) {
 			Mutation: mutation.Create, IndexType: indextype.IVFPQ, Column: "vec",
 			PropertiesJSON:   `{"index_type":"IVF_PQ","metric":"l2","num_bits":"8","num_partitions":"2","num_sub_vectors":"4"}`,
 			MaxNumPartitions: 4096, MaxNumSubVectors: 256, ExecuteDeadline: times.Duration(24 * time.Hour), OldestReader: readers.Lance(8, 0),
+			MetricSource: indextype.MetricUnknown,
 		},
 		Snapshot: job.Snapshot{
 			DatasetVersion: 1, Transaction: "87af1188-a5d0-4bb7-a170-ed45060c7ab6", SchemaContract: vecContract, Source: job.SnapshotManifest,

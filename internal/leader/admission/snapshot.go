@@ -56,7 +56,7 @@ func (s *Service) takeSnapshot(ctx context.Context, p *plan) (noop string, err e
 	}
 	p.bindRecall()
 	s.takeUse(p, d)
-	p.warnOfMetric(d)
+	p.noteMetric(d)
 	return "", s.guardReaders(ctx, p, d)
 }
 
@@ -74,7 +74,9 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		if err != nil {
 			return "", DatasetRefusal(err)
 		}
-		p.takeSentMetric(d, column)
+		if err := s.takeMetric(p, d, column); err != nil {
+			return "", err
+		}
 		if err := s.defineOver(p, d, column, contract); err != nil {
 			return "", err
 		}

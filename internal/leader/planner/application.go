@@ -1,50 +1,21 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
-// What a rule leaves open follows from the table's application, if that is recognized.
-
-// SentMetric returns the metric that the application's queries on a column name, or nothing.
-func SentMetric(app application.Application, d *lance.Dataset, path string) string {
-	column, err := d.Column(path)
-	if err != nil || !choosesMetric(column) {
-		return ""
-	}
-	return app.SentMetric(column.Path)
-}
-
-// choosesMetric reports whether queries on a column have several metrics to choose from. Bits and multivectors have one.
-func choosesMetric(column lance.Column) bool {
-	return column.Type().Kind == lance.VectorKind && unindexedMetric(column) == string(lance.L2)
-}
-
-// withSentMetric gives an index of the rule the metric that the application sends. One that somebody else has defined stays as it is.
-func (p *planner) withSentMetric(x rule.Index) rule.Index {
-	metric := SentMetric(p.app, p.Manifest, x.Column)
-	if metric == "" || sets(x.Set, indextype.Metric) {
-		return x
-	}
-	if m, found := seek(x, p.Manifest, map[string]bool{}); found && !p.builtByRule(m.index.Name) {
-		return x
-	}
-	x.Set = append(slices.Clip(x.Set), indextype.Metric+"="+metric)
-	return x
-}
-
-// builtByRule reports whether a worker has chosen an index, and no person has set its goal.
-func (p *planner) builtByRule(index string) bool {
-	q := p.index(index).Quality
-	return q.Built() && q.Goal.Choose && !q.Goal.Binding()
-}
+// What a rule leaves open follows from what is known of the table's application.
 
 // appFilters returns the columns by which the application prefilters its queries, if the worker chooses their index.
 func appFilters(d *lance.Dataset, x rule.Index, remembered indextype.Goal) []string {
@@ -55,37 +26,108 @@ func appFilters(d *lance.Dataset, x rule.Index, remembered indextype.Goal) []str
 	return nil
 }
 
-// guessesMetric reports whether an index for the default metric could give the application distances that it has not asked for.
-func (p *planner) guessesMetric(x rule.Index) bool {
-	column, err := p.Manifest.Column(x.Column)
-	return err == nil && choosesMetric(column) && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric) && !p.app.Searches(column.Path)
+// metricOf returns the metric for one of the table's indexes, or for one that it is to get.
+func (p *planner) metricOf(column, index string) MetricChoice {
+	x := askedFor(p.Rule, column, index)
+	x.Column = column
+	if _, there := p.health(index); there {
+		x.Name = index
+	}
+	return MetricEvidence{Manifest: p.Manifest, Rule: p.Rule, Status: p.status, Reader: p.reader}.Choose(x)
+}
+
+// withMetric gives an index of the rule the metric that the queries are known to send. Any other is inherited, or the default.
+func (p *planner) withMetric(x rule.Index) rule.Index {
+	choice := p.metricOf(x.Column, x.IndexName())
+	sent := choice.Source == indextype.MetricOfQueries || choice.Source == indextype.MetricOfApplication
+	if !sent || choice.Metric == "" || sets(x.Set, indextype.Metric) {
+		return x
+	}
+	if m, found := seek(x, p.Manifest, map[string]bool{}); found { // a search would not use a second index on the column
+		x.Name = m.index.Name
+	}
+	x.Set = append(slices.Clip(x.Set), indextype.Metric+"="+choice.Metric)
+	return x
+}
+
+// changesScores says why a new index could give the application distances that it has not asked for, or nothing.
+func (p *planner) changesScores(x rule.Index) reason.Reason {
+	switch choice := p.metricOf(x.Column, x.Name); {
+	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
+		return reason.MetricUnknown.With(p.mixedMetrics(x.Column) + ", and any index would change the scores of some; " + sameMetric)
+	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
+		return reason.MetricUnknown.With(p.metricChoice())
+	}
+	return reason.Reason{}
+}
+
+const sameMetric = "once all send the same, give the rule that --metric"
+
+func (p *planner) mixedMetrics(column string) string {
+	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(p.Rule.UseOf(column).Metrics, " and "))
 }
 
 // metricChoice asks a person what the application sends.
 func (p *planner) metricChoice() string {
 	return fmt.Sprintf("%s answers a query from the index whatever metric it names, and returns the index's distances;"+
-		" give the rule --metric cosine if your queries send that, or --metric l2 if they name none", p.reader)
+		" find it out with lancemaster learn, or give the rule --metric cosine if your queries send that, or --metric l2 if they name none", p.reader)
 }
 
-// metricWarnings names our indexes that are, or may be, for another metric than the application sends, and that stay.
+// metricWarnings names the indexes that are, or may be, for another metric than the application sends, and that stay.
 func (p *planner) metricWarnings() (list []string) {
 	for _, x := range p.report.Indexes {
 		st := p.index(x.Name)
-		has := indextype.PairsToProperties(st.Set)[indextype.Metric]
+		has := metricIn(st.Set)
 		if has == "" || p.differs(x.Name) {
 			continue
 		}
-		asked := askedFor(p.Rule, st.Column, x.Name)
-		named := ""
-		if asked.Column == "" {
-			named = ", with --index " + safetext.Quoted(st.Column)
+		source := p.metricOf(st.Column, x.Name).Source
+		sender, sent := p.sentMetrics(st.Column)
+		switch {
+		case len(sent) > 1 && source != indextype.MetricOfRule:
+			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s, so some %s; %s",
+				x.Name, has, p.mixedMetrics(st.Column), p.reader.OtherMetricEffect(), sameMetric))
+		case len(sent) == 1 && sent[0] != has && sent[0] != l2:
+			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s send %s and %s; give the rule --metric %[4]s%[6]s",
+				x.Name, has, sender, sent[0], p.reader.OtherMetricEffect(), p.indexFlag(st)))
+		case has == l2 && source == indextype.MetricUnknown && p.reader.IgnoresMetric():
+			list = append(list, fmt.Sprintf("index %s is for the metric l2: %s%s", x.Name, p.metricChoice(), p.indexFlag(st)))
 		}
-		asked.Column = st.Column
-		if sent := SentMetric(p.app, p.Manifest, st.Column); sent != "" && sent != has {
-			list = append(list, fmt.Sprintf("index %s is for the metric %s, but the queries of %s send %s and %s; give the rule --metric %[4]s%[6]s",
-				x.Name, has, p.app.Name, sent, p.reader.OtherMetricEffect(), named))
-		} else if has == string(lance.L2) && st.Quality.Built() && p.guessesMetric(asked) {
-			list = append(list, fmt.Sprintf("index %s is for the metric l2: %s%s", x.Name, p.metricChoice(), named))
+	}
+	return list
+}
+
+// sentMetrics returns whose queries on a column are known to name which metrics.
+func (p *planner) sentMetrics(column string) (sender string, metrics []string) {
+	if observed := p.Rule.UseOf(column).Metrics; len(observed) > 0 {
+		return "the observed queries", observed
+	}
+	if sent := p.app.MetricOn(column); sent != application.NoMetric && sent != application.UnknownMetric {
+		return "the queries of " + p.app.Name, []string{sent}
+	}
+	return "", nil
+}
+
+// indexFlag is what a rule needs beside --metric to reach an index, as the end of a sentence.
+func (p *planner) indexFlag(st job.IndexStatus) string {
+	if askedFor(p.Rule, st.Column, st.Name).Column != "" {
+		return ""
+	}
+	return ", with --index " + safetext.Quoted(st.Column)
+}
+
+// guessedMetrics names the indexes to which release 0.5.0 may have given a metric that only some releases of the application
+// send. They stay, since the application may have been tuned to their scores since.
+func (p *planner) guessedMetrics() (list []string) {
+	for _, x := range p.report.Indexes {
+		st := p.index(x.Name)
+		source := p.metricOf(st.Column, x.Name).Source
+		settled := source == indextype.MetricOfRule || source == indextype.MetricOfQueries
+		ours := st.Quality.Built() && cmp.Or(st.Quality.MetricSource, indextype.MetricUnknown) == indextype.MetricUnknown
+		if ours && !settled && p.app.Searches(st.Column) && p.app.MaySend != "" && metricIn(st.Set) == p.app.MaySend {
+			list = append(list, fmt.Sprintf("index %s may be for %s only because the table has the columns of %s, of which some releases name no"+
+				" metric, and then get other scores; give the rule --metric l2 if yours names none, or --metric %[2]s if it sends that%[4]s",
+				x.Name, p.app.MaySend, p.app.Name, p.indexFlag(st)))
 		}
 	}
 	return list

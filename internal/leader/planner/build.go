@@ -32,8 +32,17 @@ func (p *planner) build() (list []Chore) {
 	}
 	for i := range list {
 		list[i].HoldBack(p.status)
+		p.describe(&list[i])
 	}
 	return list
+}
+
+// describe adds the column of a build, and its metric with the evidence for it.
+func (p *planner) describe(c *Chore) {
+	choice := p.metricOf(c.build.Column, c.Index)
+	c.Column = c.build.Column
+	c.Metric = choice.Metric
+	c.MetricSource = choice.Source
 }
 
 func (p *planner) create(m missing) Chore {
@@ -44,6 +53,10 @@ func (p *planner) create(m missing) Chore {
 		Rows: max(p.report.Rows, 0), build: &m.index, kind: m.kind,
 	}
 	c.WaitFor(m.waits)
+	if p.optional(m.index) {
+		c.Optional = true
+		c.Reason = "the application finds rows by " + m.index.Column
+	}
 	if m.former != "" {
 		c.Reason = fmt.Sprintf("index %s is gone, and %s", m.former, c.Reason)
 	}

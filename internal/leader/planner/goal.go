@@ -25,7 +25,7 @@ func forColumn(x rule.Index, d *lance.Dataset) rule.Index {
 
 func holdsVectors(d *lance.Dataset, path string) bool {
 	column, err := d.Column(path)
-	return err == nil && (column.Type().Kind == lance.VectorKind || lance.ParseLogicalType(column.Items).Kind == lance.VectorKind)
+	return err == nil && column.HoldsVectors()
 }
 
 func isMetric(pair string) bool { return sets([]string{pair}, "metric") }
@@ -67,7 +67,11 @@ func retargetTo(recall float64, table string, r *rule.Rule, column, index string
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.
 func Target(r *rule.Rule, st job.IndexStatus) float64 {
-	return targetOf(askedFor(r, st.Column, st.Name), st.Quality.Goal)
+	x := askedFor(r, st.Column, st.Name)
+	if use := r.UseOf(st.Column); use.Column != "" && indextype.Type(st.Type).IsVector() {
+		x = forSearches(x, use, &job.PlannerStatus{Indexes: []job.IndexStatus{st}})
+	}
+	return targetOf(x, st.Quality.Goal)
 }
 
 // askedFor returns what a rule says of an index, which may be nothing. The rule may be nil.

@@ -30,13 +30,14 @@ type missing struct {
 // compare finds the indexes of the rule that the table does not have, and those that only the table has.
 func (p *planner) compare() {
 	asked := map[string]bool{}
-	for _, x := range p.Rule.Indexes {
+	for _, x := range wantedIndexes(p.Rule, p.Manifest, p.Status) {
 		x = forColumn(x, p.Manifest)
-		m, found := seek(p.withSentMetric(x), p.Manifest, asked)
+		m, found := seek(p.withMetric(x), p.Manifest, asked)
 		if !found {
 			m.because = "the rule says "
 			if isMetric(m.instead) && !sets(x.Set, indextype.Metric) {
-				m.because = "the queries of " + p.app.Name + " send "
+				sender, _ := p.sentMetrics(x.Column)
+				m.because = sender + " send "
 			}
 			p.define(&m)
 			p.missing = append(p.missing, m)
@@ -101,6 +102,7 @@ const enoughRows = 1 << 20
 func (p *planner) define(m *missing) {
 	was, remembered := p.remembered(m.index)
 	m.index.Name = m.index.IndexName()
+	m.waits = cmp.Or(m.waits, p.doesNotPay(m.index))
 	if m.waits.Code != "" {
 		return
 	}
@@ -134,9 +136,9 @@ func (p *planner) define(m *missing) {
 	} else {
 		m.kind = kind
 	}
-	if m.waits.Code == "" && m.instead == "" && p.guessesMetric(m.index) && p.checkReader(mutation.Create, m.kind) == nil {
-		m.waits = reason.MetricUnknown.With(p.metricChoice())
-		m.refused = true
+	if m.waits.Code == "" && m.instead == "" && p.checkReader(mutation.Create, m.kind) == nil {
+		m.waits = p.changesScores(m.index)
+		m.refused = m.waits.Code != ""
 	}
 	if len(m.index.Filters) == 0 && p.Level >= indextype.FilterLevel && p.measures() {
 		m.index.Filters = filtersOf(p.Manifest, appFilters(p.Manifest, m.index, indextype.Goal{Choose: true}))

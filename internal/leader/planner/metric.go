@@ -23,9 +23,6 @@ func BuildChangesMetric(d *lance.Dataset, index, path, metric string) string {
 	if metric == "" && slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return isNamed(x, index) && isOn(x, column) }) {
 		return ""
 	}
-	if metric != "" && strings.EqualFold(metric, d.Application().SentMetric(column.Path)) { // its queries name one
-		return ""
-	}
 	if column.Items != "" { // multivectors have no other
 		metric = "cosine"
 	}

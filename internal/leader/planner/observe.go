@@ -102,6 +102,9 @@ func (p *planner) observeQuality(st *job.IndexStatus, redefined bool) {
 	if foreign || newest.At < p.overwritten() {
 		st.Quality = st.Quality.Voided()
 	}
+	if foreign {
+		st.Quality.MetricSource = ""
+	}
 	if foreign && restored != nil && st.Quality.ChosenRows > 0 {
 		st.Quality.ChosenRows = max(restored.Rows, 1)
 		st.Quality.Set = strings.Join(st.Set, " ")

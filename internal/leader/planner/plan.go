@@ -77,6 +77,8 @@ type Plan struct {
 	Application application.Application
 	// Warnings say what a person should know of its indexes, and fail nothing.
 	Warnings []string
+	// Guessed are warnings of indexes whose metric an earlier release may have guessed.
+	Guessed []string
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -140,6 +142,10 @@ func For(in Input) Plan {
 	}
 	out.Application = p.app
 	out.Warnings = append(p.metricWarnings(), p.scaleWarnings()...)
+	out.Guessed = p.guessedMetrics()
+	for i, q := range out.Quality {
+		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
+	}
 	out.Damage = p.damage()
 	out.VerifyAt = p.nextVerification()
 	out.Status, out.Transition = p.nextStatus()
@@ -179,7 +185,8 @@ func (p *planner) tasks() []Chore {
 	}
 	list = slices.Concat(first, p.withoutRepeatedAdvice(list))
 	for i, c := range list {
-		list[i].Refused = c.Refused || c.Wrong
+		list[i].Wrong = c.Wrong && !c.Optional
+		list[i].Refused = (c.Refused || c.Wrong) && !c.Optional
 		list[i].Why = c.Why.For(p.Table)
 	}
 	return list

@@ -33,6 +33,8 @@ type IndexQuality struct {
 	Wrong      string       `json:"wrong,omitzero" doc:"a query that failed, or whose rows or distances differ from a scan's"`
 	OwnScale   string       `json:"own_scale,omitzero" doc:"how the distances of an index that the application has built differ from a scan's; it gets the same without maintenance"`
 
+	MetricSource indextype.MetricSource `json:"metric_source,omitzero" enum:"request,rule,queries,index,application,unknown" doc:"the evidence that queries use its metric; only in a table's health"`
+
 	// Goal is what a rebuild has to achieve: the target, the filters, a person's size bound, and whether the worker may choose.
 	Goal indextype.Goal `json:"-"`
 	// Empty says that the index covers no rows, so that no measurement describes it.
@@ -75,7 +77,7 @@ func (q IndexQuality) Poor() string {
 // and the manifest need not be whole.
 func Qualities(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) (list []IndexQuality) {
 	wanted := map[string]rule.Index{}
-	for _, x := range cmp.Or(r, &rule.Rule{}).Indexes {
+	for _, x := range wantedIndexes(r, d, status) {
 		if m, found := seek(forColumn(x, d), d, map[string]bool{}); found {
 			wanted[m.index.Name] = m.index
 		}

@@ -30,6 +30,11 @@ type Chore struct {
 	Refused  bool          `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
 	Warnings []string      `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
 
+	Column       string                 `json:"column,omitzero" doc:"of a build"`
+	Metric       string                 `json:"metric,omitzero" doc:"that the vector index gets"`
+	MetricSource indextype.MetricSource `json:"metric_source,omitzero" enum:"request,rule,queries,index,application,unknown" doc:"the evidence for that metric"`
+	Optional     bool                   `json:"optional,omitzero" doc:"the index would serve observed queries, and no rule names it; it fails nothing if it cannot be built"`
+
 	Rows      int64          `json:"-"` // that wait for it
 	OlderThan times.Duration `json:"-"` // of a cleanup
 	AnyHour   bool           `json:"-"` // it may begin outside of the rule's hours
@@ -101,7 +106,7 @@ func (c *Chore) leavesChoice() bool {
 
 // Warn notes that the task changes the metric of queries that name none.
 func (c *Chore) Warn(d *lance.Dataset) {
-	if warning := c.changesMetric(d); warning != "" {
+	if warning := c.changesMetric(d); warning != "" && !c.MetricSource.IsSent(c.Metric) {
 		c.Warnings = append(c.Warnings, warning)
 	}
 }
@@ -129,6 +134,7 @@ func (c *Chore) Submission(table job.Target, rule *rule.Rule) job.Submission {
 		s.Column, s.IndexType, s.Properties = c.build.Column, string(c.build.Type), c.build.Properties()
 		s.Recall, s.MaxSize = c.build.Recall, c.build.MaxSize
 		s.Filters = c.build.Filters
+		s.MetricSource = c.MetricSource
 	}
 	return s
 }

@@ -10,7 +10,7 @@ import (
 // Recognized is an application that some tables' columns show.
 type Recognized struct {
 	Name   string   `json:"name"`
-	Metric string   `json:"metric" doc:"that its queries send, or none"`
+	Metric string   `json:"metric" doc:"that its queries send, none, or unknown"`
 	Tables []string `json:"tables" doc:"the first 10"`
 	Count  int      `json:"count" doc:"of the tables"`
 
@@ -46,9 +46,4 @@ func (list *Applications) FreshTables() (n int) {
 		}
 	}
 	return n
-}
-
-// Has reports whether a table is among those that are named.
-func (list *Applications) Has(table string) bool {
-	return slices.ContainsFunc(*list, func(r Recognized) bool { return slices.Contains(r.Tables, table) })
 }

@@ -51,6 +51,7 @@ type Remainder struct {
 	IndexAdvice
 
 	Applications Applications `json:"applications,omitzero" doc:"those that the tables' columns show"`
+	Guessed      []string     `json:"guessed_metrics,omitzero" doc:"warnings of indexes whose metric release 0.5.0 may have taken from the table's columns; at most 100"`
 }
 
 // Progress is how far a catch-up has come with a table.
@@ -64,6 +65,9 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	m.Applications.Add(t.Name, t.Outlook.Application)
 	for _, warning := range t.Outlook.Warnings {
 		m.Warnings = append(m.Warnings, t.Name+": "+warning)
+	}
+	for _, warning := range t.Outlook.Guessed {
+		m.Guessed = append(m.Guessed, t.Name+": "+warning)
 	}
 	poor := t.poorRecall()
 	var trouble string
@@ -127,6 +131,8 @@ func (m *Remainder) Finish(lacking, ignored map[string][]string) {
 	for why, tables := range ignored {
 		m.Warnings = append(m.Warnings, firstNames(tables)+": "+why)
 	}
+	slices.Sort(m.Guessed)
+	m.Guessed = m.Guessed[:min(len(m.Guessed), maxRemaining)]
 	slices.Sort(m.Warnings)
 	m.Warnings = m.Warnings[:min(len(m.Warnings), maxRemaining)]
 	for _, column := range slices.Sorted(maps.Keys(lacking)) {

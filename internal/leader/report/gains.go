@@ -38,6 +38,8 @@ type IndexGain struct {
 	Index   string `json:"index"`
 	Type    string `json:"type,omitzero"`
 	Metric  string `json:"metric,omitzero" doc:"the gain holds for queries that send it, or name none"`
+	// MetricUnknown is why the text claims no gain.
+	MetricUnknown bool `json:"metric_unknown,omitzero" doc:"nothing shows that the application's queries do, so the index may go unused"`
 
 	ScanMillis  float64 `json:"scan_ms" doc:"the median time of a query without the index"`
 	QueryMillis float64 `json:"query_ms" doc:"the same with it"`
@@ -84,6 +86,7 @@ func (t *Tally) Add(r *job.Record) {
 	}
 	for _, m := range r.Result.Measurements {
 		t.note(r.Target.DisplayName(), r.Target.Locator, m.Index, job.SampleOf(r, m))
+		t.SetMetricSource(r.Target.Locator, m.Index, r.Spec.MetricSource)
 	}
 }
 
@@ -106,7 +109,16 @@ func (t *Tally) AddRecord(table string, c *job.TableRecord, since times.Millis) 
 		}
 		if s := x.Quality.Newest(); s != nil && s.Version != 0 && !x.CoversNothing() && (c.Status.GoneAt == 0 || s.At >= since) {
 			t.note(table, c.Locator, x.Name, *s)
+			t.SetMetricSource(c.Locator, x.Name, x.Quality.MetricSource)
 		}
+	}
+}
+
+// SetMetricSource notes whether the queries are known to use the metric of an index that was measured.
+func (t *Tally) SetMetricSource(locator, index string, source indextype.MetricSource) {
+	if x, measured := t.newest[indexKey{locator, index}]; measured && source != "" {
+		x.MetricUnknown = source == indextype.MetricUnknown
+		t.newest[indexKey{locator, index}] = x
 	}
 }
 

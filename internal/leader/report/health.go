@@ -125,7 +125,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 	v := TableHealth{
 		Name: t.Name, Locator: t.Locator, Health: o.Report, Problems: []string{}, Next: append([]planner.Chore{}, o.Tasks...), Blocked: o.Blocked,
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), Error: t.Failed.Detail, Halted: d.Halted,
-		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: o.Warnings, Troubles: t.Troubles(now),
+		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: slices.Concat(o.Warnings, o.Guessed), Troubles: t.Troubles(now),
 		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
 	}
 	if d.Record != nil && len(d.Record.Days) > 0 {

@@ -38,7 +38,8 @@ type UnknownColumn struct {
 // AddUnindexed notes the unindexed vector columns of a table, unless its rule asks for their indexes.
 func (a *IndexAdvice) AddUnindexed(table string, r *rule.Rule, h health.Report) {
 	for _, column := range h.Unindexed {
-		if !slices.ContainsFunc(r.Indexes, func(x rule.Index) bool { return strings.EqualFold(lance.PlainPath(x.Column), column) }) {
+		named := slices.ContainsFunc(r.Indexes, func(x rule.Index) bool { return strings.EqualFold(lance.PlainPath(x.Column), column) })
+		if !named && r.UseOf(column).Column == "" {
 			a.Unindexed = append(a.Unindexed, UnindexedColumn{Column: column, Rule: r.Tables, Tables: []string{table}, Count: 1, Vectors: h.Rows})
 		}
 	}

@@ -41,6 +41,7 @@ type Outlook struct {
 	OldestReader readers.LanceVersion
 	Application  application.Application
 	Warnings     []string
+	Guessed      []string
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
 }
@@ -49,7 +50,8 @@ type Outlook struct {
 func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
-		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, StaleSince: StaleSince(p.Status, p.AppManaged),
+		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, Guessed: p.Guessed,
+		StaleSince: StaleSince(p.Status, p.AppManaged),
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 var (
 	anythingLLM = []string{"text", "docSource", "docAuthor"}
+	openClaw    = []string{"text", "importance", "category", "createdAt", "agentId"}
 	memoryPro   = []string{"text", "category", "scope", "importance", "timestamp", "metadata"}
 )
 
@@ -54,19 +55,30 @@ func (w *world) expectMetrics(want ...string) {
 	}
 }
 
-func TestARecognizedApplicationGetsItsMetricAndItsFilters(t *testing.T) {
+func TestARecognizedApplicationGetsItsFilters(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w)
 		w.fill(20)
-		w.withColumns(memoryPro...)
+		w.withColumns(openClaw...)
+		w.keep(vectorRule())
+		w.wait(day)
+		w.expectMetrics("l2")
+		if filters := w.builds()[0].Goal.Filters; !slices.Equal(filters, []string{"agentId"}) || w.engine.checks > 0 {
+			t.Errorf("the index is for the filters %q, and was checked %d times", filters, w.engine.checks)
+		}
+	})
+}
+
+func TestARecognizedApplicationGetsItsMetric(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns(anythingLLM...)
 		w.keep(vectorRule())
 		_, b := w.catchUp("s3://lake", nil)
 		w.wait(day)
 		w.expectMetrics("cosine")
-		if filters := w.builds()[0].Goal.Filters; !slices.Equal(filters, []string{"scope"}) || w.engine.checks > 0 {
-			t.Errorf("the index is for the filters %q, and was checked %d times", filters, w.engine.checks)
-		}
-		if apps := b.Report.Applications; len(apps) != 1 || apps[0].Name != "memory-lancedb-pro" || len(b.Report.Warnings) > 0 {
+		if apps := b.Report.Applications; len(apps) != 1 || apps[0].Name != "AnythingLLM" || len(b.Report.Warnings) > 0 {
 			t.Errorf("the run reports %+v", b.Report)
 		}
 
@@ -129,10 +141,63 @@ func TestARuleGuessesNoMetricForALanceThatIgnoresIt(t *testing.T) {
 		if v := w.show("t"); v.Condition != report.Healthy || len(v.Warnings) > 0 {
 			t.Errorf("the table is %s: %q", v.Condition, v.Warnings)
 		}
+	})
+}
 
-		w.keep(vectorRule()) // as earlier releases have left it
+func TestAGuessedMetricIsNamedOnceAnOldLanceAppears(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns()
+		w.keep(vectorRule())
+		w.wait(day)
+		w.writtenBy(readers.Lance(1, 0))
+		w.write("t", 10)
+		w.wait(day)
 		if warnings := w.show("t").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "--metric cosine") {
 			t.Errorf("the warnings are %q", warnings)
+		}
+	})
+}
+
+func TestColumnsThatDoNotTellTheMetricChangeNoScore(t *testing.T) {
+	for _, c := range []struct {
+		columns []string
+		writer  readers.LanceVersion
+		metrics []string
+	}{
+		{memoryPro, readers.Lance(2, 0), []string{"l2"}},
+		{[]string{"_metadata_json"}, readers.Lance(2, 0), []string{"l2"}},
+		{memoryPro, readers.Lance(0, 39), nil},
+		{[]string{"payload"}, readers.Lance(0, 39), nil},
+		{openClaw, readers.Lance(0, 39), nil},
+	} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(20)
+			w.withColumns(c.columns...)
+			w.writtenBy(c.writer)
+			w.keep(vectorRule())
+			w.wait(day)
+			w.expectMetrics(c.metrics...)
+			if len(c.metrics) > 0 && w.builds()[0].MetricSource != indextype.MetricUnknown {
+				t.Errorf("with %q the build is %+v", c.columns, w.builds()[0])
+			}
+		})
+	}
+}
+
+func TestAnApplicationsOwnIndexKeepsItsMetricThroughARebuild(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.fill(20)
+		w.withColumns(anythingLLM...)
+		w.foreign(indextype.IVFPQ)
+		w.keep(vectorRule())
+		w.wait(3 * day)
+		w.expectMetrics("l2")
+		if v := w.show("t"); v.Condition != report.Healthy || len(v.Warnings) != 1 {
+			t.Errorf("the table is %s: %q, next are %+v", v.Condition, v.Warnings, v.Next)
 		}
 	})
 }

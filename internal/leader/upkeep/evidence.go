@@ -133,7 +133,7 @@ func (v *visit) readSegments() {
 				x.Bytes = s.bytes
 			}
 		}
-		if d.Definitions[x.Name].Set == nil && (x.Vector() || x.TypeURL == "") && len(v.rule.Indexes) > 0 {
+		if d.Definitions[x.Name].Set == nil && (x.Vector() || x.TypeURL == "") && len(v.rule.Indexes)+len(v.rule.Learned) > 0 {
 			if s.definition == nil {
 				s.definition = v.definition(x.UUID)
 			}

@@ -59,6 +59,7 @@ func (s *Service) tally(ctx context.Context, scope rule.Scope) (report.Gains, er
 			}
 			t.AddRecord(shown, c, since)
 			for _, q := range qualities {
+				t.SetMetricSource(c.Locator, q.Index, q.MetricSource)
 				if q.Empty {
 					t.Forget(c.Locator, q.Index)
 				}

@@ -170,6 +170,9 @@ func (w *world) change(rec *job.Record, before *lance.Dataset) (folded int64) {
 		if rec.Spec.Mutation.Builds() {
 			d.Indexes = slices.DeleteFunc(d.Indexes, func(x lance.Index) bool { return x.Name == name })
 			x := lance.Index{Name: name, Type: rec.Spec.IndexType, FieldIDs: []int32{0}, DatasetVersion: before.Version}
+			if column, err := d.Column(rec.Spec.Column); err == nil {
+				x.FieldIDs = []int32{column.ID}
+			}
 			if strings.HasPrefix(rec.Spec.Column, "vec") {
 				x.FieldIDs, x.Metric = []int32{1}, lance.L2
 			}

@@ -77,7 +77,7 @@ class Features:
     @functools.cached_property
     def distance_ranges(self) -> bool:
         facts = applications.searching(self.ds, self.column)
-        return not facts or bool(facts.get("distance_ranges"))
+        return not facts or facts["metric"] == "unknown" or bool(facts.get("distance_ranges"))
 
     @functools.cached_property
     def nulls(self) -> bool:

@@ -1,0 +1,35 @@
+package indextype
+
+// MetricSource says on what evidence a vector index gets its metric.
+type MetricSource string
+
+// MetricSourceLevel is the feature level from which the journal keeps the source.
+const MetricSourceLevel = 5
+
+// The sources, the strongest first. The journal stores them, so their spelling stays.
+const (
+	MetricOfRequest     MetricSource = "request"     // a person's build has named it
+	MetricOfRule        MetricSource = "rule"        // the rule names it
+	MetricOfQueries     MetricSource = "queries"     // they were observed to send it
+	MetricOfIndex       MetricSource = "index"       // an index that somebody else has defined has it
+	MetricOfApplication MetricSource = "application" // every release of the recognized application sends it
+	MetricUnknown       MetricSource = "unknown"     // nothing shows which one the queries send
+)
+
+// Words names the source after a metric, as in "cosine, as the rule says".
+func (s MetricSource) Words() string {
+	return map[MetricSource]string{
+		MetricOfRequest:     "as it was asked for",
+		MetricOfRule:        "as the rule says",
+		MetricOfQueries:     "as the observed queries send",
+		MetricOfIndex:       "as the table's own index has it",
+		MetricOfApplication: "as the recognized application sends",
+		MetricUnknown:       "since the metric of the queries is not known",
+	}[s]
+}
+
+// IsSent reports whether the evidence is that the queries name the metric, so that none adopts it from the index. A logged l2
+// may stand for none.
+func (s MetricSource) IsSent(metric string) bool {
+	return (s == MetricOfQueries || s == MetricOfApplication) && metric != "l2"
+}

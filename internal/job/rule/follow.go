@@ -1,0 +1,44 @@
+package rule
+
+import "slices"
+
+// Only the most specific rule counts for a table, so what is learned of one table needs a copy of the wider rule. As long as
+// nobody has changed that copy, it follows the wider rule, and the flags of a later run still reach the table.
+
+// OnlyLearned reports whether the rule says nothing but what was learned.
+func (r *Rule) OnlyLearned() bool { return r.onlyAddsTo(&defaults) }
+
+func (r *Rule) onlyAddsTo(wider *Rule) bool {
+	followed := r.following(wider)
+	return len(r.Learned) > 0 && Same(r, &followed)
+}
+
+// following returns a wider rule with this one's tables and what it has learned.
+func (r *Rule) following(wider *Rule) Rule {
+	copied := *wider
+	copied.Tables = r.Tables
+	copied.Learned = r.Learned
+	copied.UpdatedAt = r.UpdatedAt
+	copied.UpdatedBy = r.UpdatedBy
+	return copied
+}
+
+// follow returns a stored rule as it is once some others are edited.
+func follow(r Rule, stored, edited []Rule) Rule {
+	if len(r.Learned) == 0 || !r.onlyAddsTo(r.widerIn(stored)) {
+		return r
+	}
+	untouched := slices.DeleteFunc(slices.Clone(stored), func(old Rule) bool { return Find(edited, old.Tables) != nil })
+	return r.following(r.widerIn(slices.Concat(edited, untouched)))
+}
+
+// widerIn returns the rule that would count without this one, or else the defaults.
+func (r *Rule) widerIn(rules []Rule) *Rule {
+	wider := &defaults
+	for i := range rules {
+		if rules[i].contains(r) && (wider == &defaults || MoreSpecific(rules[i].Tables, wider.Tables)) {
+			wider = &rules[i]
+		}
+	}
+	return wider
+}

@@ -1,0 +1,114 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// The first versions of Lance that answer these filters from a scalar index.
+var (
+	indexesNestedFields = readers.Lance(0, 39)
+	indexesPrefixes     = readers.Lance(4, 0)
+)
+
+// wantedIndexes returns those that a rule names, and those that serve what it has learned. The rule and the status may be nil.
+func wantedIndexes(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) []rule.Index {
+	r = cmp.Or(r, &rule.Rule{})
+	list := slices.Clone(r.Indexes)
+	for _, use := range r.Learned {
+		column, err := d.Column(use.Column)
+		if err != nil { // it was dropped since, and so were its queries
+			continue
+		}
+		at := slices.IndexFunc(list, func(x rule.Index) bool { return use.IsOf(x.Column) })
+		switch {
+		case !holdsVectors(d, use.Column):
+			x, serves := scalarIndex(use, r)
+			if slices.ContainsFunc(d.Indexes, func(has lance.Index) bool { return isOn(has, column) }) {
+				x.Type = "" // other queries may need the type that it has
+			}
+			if serves && at < 0 {
+				list = append(list, x)
+			}
+		case at < 0:
+			list = append(list, forSearches(rule.Index{Column: use.Column}, use, status))
+		default:
+			list[at] = forSearches(list[at], use, status)
+		}
+	}
+	return list
+}
+
+// forSearches holds a vector index to a recall target, also under the observed filters. One whose definition the rule
+// gives is built as it says.
+func forSearches(x rule.Index, use rule.Use, status *job.PlannerStatus) rule.Index {
+	if !indextype.LeavesChoice(string(x.Type), x.Properties()) {
+		return x
+	}
+	for _, st := range cmp.Or(status, &job.PlannerStatus{}).Indexes {
+		if use.IsOf(st.Column) {
+			x.Recall = cmp.Or(x.Recall, st.Quality.Goal.Recall)
+		}
+	}
+	x.Recall = cmp.Or(x.Recall, indextype.DefaultRecall)
+	for _, column := range use.Filters {
+		if !slices.Contains(x.Filters, column) && len(x.Filters) < indextype.MaxFilters {
+			x.Filters = append(slices.Clip(x.Filters), column)
+		}
+	}
+	return x
+}
+
+// scalarIndex returns the index that answers a column's operators. Without a type, the worker chooses BTREE or BITMAP.
+func scalarIndex(use rule.Use, r *rule.Rule) (x rule.Index, serves bool) {
+	x = rule.Index{Column: use.Column}
+	switch {
+	case use.Has(predicate.Labels):
+		x.Type = indextype.LabelList
+	case use.Has(predicate.Equals), use.Has(predicate.Range), use.Key && len(r.Key()) == 1:
+	case use.Has(predicate.Contains):
+		x.Type = indextype.NGram
+	case use.Has(predicate.Prefix):
+		x.Type = indextype.BTree
+	default:
+		return x, false
+	}
+	return x, true
+}
+
+// optional reports whether a scalar index is wanted only for observed queries. Nobody has named it, so it may wait for ever.
+func (p *planner) optional(x rule.Index) bool {
+	use := p.Rule.UseOf(x.Column)
+	return use.Column != "" && !holdsVectors(p.Manifest, x.Column) &&
+		!slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return use.IsOf(named.Column) })
+}
+
+// doesNotPay says why a learned scalar index would cost its maintenance and gain nothing, or nothing.
+func (p *planner) doesNotPay(x rule.Index) reason.Reason {
+	if !p.optional(x) {
+		return reason.Reason{}
+	}
+	column, _ := p.Manifest.Column(x.Column) // wantedIndexes has found it
+	switch {
+	case p.report.Rows < rule.ScalarRows:
+		return reason.TooFewRows.With(fmt.Sprintf("an index on %s pays for its maintenance from %d rows on", x.Column, rule.ScalarRows))
+	case column.ParentID != lance.TopLevel && p.reader.Before(indexesNestedFields):
+		return p.unusedByReader("a nested field", indexesNestedFields)
+	case x.Type == indextype.BTree && p.reader.Before(indexesPrefixes):
+		return p.unusedByReader("a prefix", indexesPrefixes)
+	}
+	return reason.Reason{}
+}
+
+func (p *planner) unusedByReader(filter string, since readers.LanceVersion) reason.Reason {
+	return reason.ReaderTooOld.With(fmt.Sprintf("%s uses no index for a filter on %s; that needs %s", p.reader, filter, since))
+}

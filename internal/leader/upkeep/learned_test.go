@@ -1,0 +1,119 @@
+package upkeep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func learnedRule(uses ...rule.Use) rule.Rule { return rule.Rule{Tables: "lake/t", Learned: uses} }
+
+func searches(metrics ...string) rule.Use { return rule.Use{Column: "vector", Metrics: metrics} }
+
+func compared(column string, operator predicate.Operator) rule.Use {
+	return rule.Use{Column: column, Operators: []predicate.Operator{operator}}
+}
+
+func TestTheOrderOfEvidenceForAMetric(t *testing.T) {
+	old, current := readers.Lance(0, 39), readers.Lance(12, 0)
+	ownIndex := func(w *world) { w.foreign(indextype.IVFSQ) }
+	guessed := func(w *world) { w.keep(vectorRule()) }
+	requested := func(w *world) {
+		w.ask(job.Submission{Column: "vector", Properties: map[string]string{"metric": "dot"}})
+	}
+	for name, c := range map[string]struct {
+		writer   readers.LanceVersion
+		columns  []string
+		before   func(*world)
+		flag     string
+		observed []string
+		builds   []string
+		says     string
+	}{
+		"queries":                          {writer: current, observed: []string{"cosine"}, builds: []string{"cosine"}},
+		"queries on an old Lance":          {writer: old, observed: []string{"l2"}, builds: []string{"l2"}},
+		"queries before the list":          {writer: current, columns: anythingLLM, observed: []string{"l2"}, builds: []string{"l2"}},
+		"queries before a guess":           {writer: current, before: guessed, observed: []string{"cosine"}, builds: []string{"l2", "cosine"}},
+		"queries before an unused index":   {writer: current, before: ownIndex, observed: []string{"cosine"}, builds: []string{"cosine"}},
+		"an index that an old Lance uses":  {writer: old, before: ownIndex, observed: []string{"cosine"}, says: "the observed queries send cosine"},
+		"a flag before queries":            {writer: current, flag: "metric=l2", observed: []string{"cosine"}, builds: []string{"l2"}, says: "bypass"},
+		"a request before queries":         {writer: current, before: requested, observed: []string{"cosine"}, builds: []string{"dot"}, says: "bypass"},
+		"two metrics, of which one is l2":  {writer: current, observed: []string{"cosine", "l2"}, builds: []string{"l2"}, says: "cosine and l2"},
+		"two metrics without l2":           {writer: current, columns: anythingLLM, observed: []string{"cosine", "dot"}, says: "cosine and dot"},
+		"two metrics on an old Lance":      {writer: old, observed: []string{"cosine", "l2"}, says: "cosine and l2"},
+		"two metrics leave an index alone": {writer: current, columns: anythingLLM, before: guessed, observed: []string{"cosine", "l2"}, builds: []string{"cosine"}, says: "cosine and l2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(w *world) {
+				measuring(w)
+				w.fill(20)
+				w.withColumns(c.columns...)
+				w.writtenBy(c.writer)
+				if c.before != nil {
+					c.before(w)
+					w.wait(day)
+				}
+				r := learnedRule(searches(c.observed...))
+				if c.flag != "" {
+					r.Indexes = vectorRule(c.flag).Indexes
+				}
+				w.keep(r)
+				w.wait(3 * day)
+
+				w.expectMetrics(c.builds...)
+				v := w.show("t")
+				said := strings.Join(v.Warnings, "\n")
+				for _, task := range v.Next {
+					said += task.Refusal()
+				}
+				if v.Condition == report.Attention || !strings.Contains(said, c.says) || c.says == "" && said != "" {
+					t.Errorf("the table is %s, and it is said: %s", v.Condition, said)
+				}
+			})
+		})
+	}
+}
+
+func TestLearnedScalarIndexesWaitUntilTheyPay(t *testing.T) {
+	play(t, func(w *world) {
+		measuring(w)
+		w.write("t", 5000)
+		w.withColumns("tenant", "path", "body", "note")
+		w.writtenBy(readers.Lance(3, 0))
+		w.keep(learnedRule(
+			rule.Use{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"tenant"}},
+			compared("tenant", predicate.Equals),
+			compared("path", predicate.Prefix),
+			compared("body", predicate.Contains),
+			compared("note", predicate.Other),
+			compared("dropped", predicate.Equals),
+			rule.Use{Column: "id", Key: true},
+		))
+		expect := func(want ...string) {
+			t.Helper()
+			w.wait(day)
+			var built []string
+			for _, spec := range w.builds() {
+				built = append(built, spec.Column)
+			}
+			slices.Sort(built)
+			if v := w.show("t"); !slices.Equal(slices.Compact(built), want) || v.Condition != report.Healthy {
+				t.Fatalf("the table is %s, with indexes on %q, want %q; next are %+v", v.Condition, built, want, v.Next)
+			}
+		}
+		expect("vector")
+		if goal := w.builds()[0].Goal; !slices.Equal(goal.Filters, []string{"tenant"}) || goal.Recall != indextype.DefaultRecall {
+			t.Errorf("the vector index has the goal %+v", goal)
+		}
+
+		w.write("t", rule.ScalarRows)
+		expect("id", "tenant", "vector")
+	})
+}
