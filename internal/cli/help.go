@@ -17,7 +17,7 @@ type helpGroup struct {
 
 // tasks group the commands. One that is in none is listed last.
 var tasks = []helpGroup{
-	{"Get started", []string{"run", "status", "up", "scan", "reclaim"}},
+	{"Get started", []string{"learn", "run", "status", "up", "scan", "reclaim"}},
 	{"Find and repair damage", []string{"verify", "repair", "undo"}},
 	{"Build indexes and maintain tables", []string{"index", "table"}},
 	{"Have tables maintained automatically", []string{"keep", "rule", "plan", "apply"}},

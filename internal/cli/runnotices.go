@@ -54,25 +54,31 @@ func (r *runner) buildAdvice() (list []notice) {
 			continue
 		}
 		table := text.TableName(j.Target)
-		for _, message := range r.indexEffects(j) {
+		for _, message := range indexEffects(j) {
 			if !slices.Contains(tables[message], table) {
 				tables[message] = append(tables[message], table)
 			}
 		}
 	}
 	for _, message := range slices.Sorted(maps.Keys(tables)) {
-		list = append(list, notice{kind: noticeAdvice, subject: andOthers(slices.Min(tables[message]), len(tables[message])), message: message})
+		n := notice{kind: noticeAdvice, subject: andOthers(slices.Min(tables[message]), len(tables[message])), message: message}
+		if message == guessedMetric {
+			n.next = r.learnCommand() + " -- COMMAND"
+		}
+		list = append(list, n)
 	}
 	return list
 }
 
-func (r *runner) indexEffects(j api.Job) (messages []string) {
+const guessedMetric = "built for l2, which is a guess, so it may go unused"
+
+func indexEffects(j api.Job) (messages []string) {
 	switch metric, source := text.Metric(j), j.Spec.MetricSource; {
 	case metric == "", source.IsSent(metric):
-	case source == indextype.MetricUnknown, source == "" && metric == "l2": // an older master keeps no source
-		messages = append(messages, fmt.Sprintf("built for %s, and %s; to find it out, run: %s -- COMMAND", metric, text.MayGoUnused, r.learnCommand()))
 	case metric != "l2":
 		messages = append(messages, "built for "+metric+", which queries without a metric adopt")
+	case source == indextype.MetricUnknown, source == "": // an older master keeps no source
+		messages = append(messages, guessedMetric)
 	}
 	if slices.ContainsFunc(text.Measurements(j), func(m job.Measurement) bool { return m.DistanceError != nil && *m.DistanceError > 0 }) {
 		messages = append(messages, "distances are estimates, and exact with .refine_factor(1)")

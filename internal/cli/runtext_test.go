@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/app"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -129,6 +130,7 @@ func TestGoldenRuns(t *testing.T) {
 		Unindexed: []report.UnindexedColumn{{Rule: "local/**", Column: "vector", Tables: []string{"local/items"}, Count: 1, Vectors: 30_000}},
 	}})
 	recognized := jobs(vectorJob(mutation.Create, "items", "cosine", 0.96, 0.96))
+	recognized.Jobs[0].Spec.MetricSource = indextype.MetricOfApplication
 	recognized.Applications = report.Applications{{Name: "AnythingLLM", Metric: "cosine", Tables: []string{"local/items"}, Count: 1, FreshHandles: true}}
 	several := jobs(vectorJob(mutation.Create, "a", "l2", 0.96, 0.79), vectorJob(mutation.Create, "b", "l2", 1, 1), vectorJob(mutation.Replace, "c", "dot", 0.97, 0.97))
 	several.Tables = 3

@@ -29,7 +29,7 @@ type writeAdvice struct {
 }
 
 // newWriteAdvice examines n tables, and returns nil if the writes of none scan.
-func newWriteAdvice(f folder, flags string, n int, examine func(i int) (report.ScanningWrites, bool)) *writeAdvice {
+func newWriteAdvice(next string, n int, examine func(i int) (report.ScanningWrites, bool)) *writeAdvice {
 	tables := make([]report.ScanningWrites, n)
 	inParallel(n, func(i int) {
 		if t, found := examine(i); found {
@@ -40,7 +40,7 @@ func newWriteAdvice(f folder, flags string, n int, examine func(i int) (report.S
 	if len(tables) == 0 {
 		return nil
 	}
-	return &writeAdvice{Tables: tables, Next: "lancemaster learn " + safetext.Quoted(f.String()) + flags}
+	return &writeAdvice{Tables: tables, Next: next}
 }
 
 // noteLarge keeps a table if it is among the largest ones so far. s.mu is held.
@@ -58,7 +58,7 @@ func (s *scan) noteLarge(found lance.Found, t scannedTable) {
 func (s *scan) findScanningWrites(ctx context.Context, reader *lance.Reader) *writeAdvice {
 	ctx, cancel := context.WithTimeout(ctx, historiesTime)
 	defer cancel()
-	return newWriteAdvice(s.folder, "", len(s.large), func(i int) (report.ScanningWrites, bool) {
+	return newWriteAdvice("lancemaster learn "+safetext.Quoted(s.folder.String()), len(s.large), func(i int) (report.ScanningWrites, bool) {
 		t := s.large[i]
 		writes, err := reader.Writes(ctx, t.Locator, nil, t.Dataset)
 		if err != nil {
@@ -81,7 +81,7 @@ func (r *runner) findScanningWrites(ctx context.Context) *writeAdvice {
 	if err != nil {
 		return nil
 	}
-	return newWriteAdvice(r.folder, r.sameMaster(), len(list.Tables), func(i int) (report.ScanningWrites, bool) {
+	return newWriteAdvice(r.learnCommand(), len(list.Tables), func(i int) (report.ScanningWrites, bool) {
 		return r.scanningWrites(ctx, list.Tables[i])
 	})
 }

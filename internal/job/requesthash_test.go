@@ -50,7 +50,7 @@ func TestRequestHash(t *testing.T) {
 			t.Fatalf("no way to change %s", name)
 		}
 		got := job.RequestHash(changed)
-		if name == "Actor" || name == "Access" || name == "Origin" || name == "Routine" || name == "RequestID" || name == "DryRun" {
+		if name == "Actor" || name == "Access" || name == "Origin" || name == "Routine" || name == "MetricSource" || name == "RequestID" || name == "DryRun" {
 			if got != hash {
 				t.Errorf("%s counts", name)
 			}

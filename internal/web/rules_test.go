@@ -82,12 +82,13 @@ func fullRule() rule.Rule {
 
 // The form has every field of a rule: what it shows of one makes the same rule where there is nothing to begin with.
 func TestTheFormHasEveryField(t *testing.T) {
+	notTyped := []string{"UpdatedAt", "UpdatedBy", "Learned"} // TestEditingARule sees that the form keeps them
 	withShare := fullRule()
 	withShare.Rows, withShare.RowsShare = 0, 0.025
 	for _, pair := range [][2]any{{fullRule(), withShare}, {fullRule().Indexes[0], rule.Index{}}} {
 		one, other := reflect.ValueOf(pair[0]), reflect.ValueOf(pair[1])
 		for i := range one.NumField() {
-			if name := one.Type().Field(i).Name; one.Field(i).IsZero() && other.Field(i).IsZero() && name != "UpdatedAt" && name != "UpdatedBy" {
+			if name := one.Type().Field(i).Name; one.Field(i).IsZero() && other.Field(i).IsZero() && !slices.Contains(notTyped, name) {
 				t.Errorf("%s is new: give it a value here, and an input in indexFields if it is part of an index", name)
 			}
 		}
@@ -108,6 +109,7 @@ func TestTheFormHasEveryField(t *testing.T) {
 func TestEditingARule(t *testing.T) {
 	b := open(t, job.RoleAdmin)
 	want := fullRule()
+	want.Learned = []rule.Use{{Column: "id", Key: true}}
 	b.put(want)
 	b.see("/rules/edit?tables=lake/t*", 200)
 

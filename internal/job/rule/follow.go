@@ -1,6 +1,9 @@
 package rule
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Only the most specific rule counts for a table, so what is learned of one table needs a copy of the wider rule. As long as
 // nobody has changed that copy, it follows the wider rule, and the flags of a later run still reach the table.
@@ -41,4 +44,13 @@ func (r *Rule) widerIn(rules []Rule) *Rule {
 		}
 	}
 	return wider
+}
+
+// Origin returns the rule that a learned one is a copy of. Any other is its own.
+func (r *Rule) Origin(rules []*Rule) *Rule {
+	if r == nil || len(r.Learned) == 0 {
+		return r
+	}
+	wider := slices.DeleteFunc(slices.Clone(rules), func(other *Rule) bool { return !other.contains(r) })
+	return cmp.Or(For(wider, r.Tables), r)
 }

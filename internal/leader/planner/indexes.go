@@ -119,7 +119,8 @@ func (p *planner) define(m *missing) {
 	if err != nil {
 		m.waits, m.wrong = reason.Column.With(err.Error()), true
 		if problem, ok := errors.AsType[*lance.Error](err); ok {
-			m.waits, m.wrong = reason.Column.With(problem.Reason), !p.Rule.Pattern() || problem.Code != lance.ColumnMissing
+			forOthersToo := p.Rule.Pattern() || len(p.Rule.Learned) > 0 // a learned rule has the indexes of a wider one
+			m.waits, m.wrong = reason.Column.With(problem.Reason), !forOthersToo || problem.Code != lance.ColumnMissing
 		}
 		return
 	}

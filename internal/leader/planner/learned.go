@@ -8,16 +8,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
-	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
-)
-
-// The first versions of Lance that answer these filters from a scalar index.
-var (
-	indexesNestedFields = readers.Lance(0, 39)
-	indexesPrefixes     = readers.Lance(4, 0)
 )
 
 // wantedIndexes returns those that a rule names, and those that serve what it has learned. The rule and the status may be nil.
@@ -92,23 +85,10 @@ func (p *planner) optional(x rule.Index) bool {
 		!slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return use.IsOf(named.Column) })
 }
 
-// doesNotPay says why a learned scalar index would cost its maintenance and gain nothing, or nothing.
+// doesNotPay says that a learned scalar index would cost more than it gains, or nothing.
 func (p *planner) doesNotPay(x rule.Index) reason.Reason {
-	if !p.optional(x) {
+	if !p.optional(x) || p.report.Rows >= rule.ScalarRows {
 		return reason.Reason{}
 	}
-	column, _ := p.Manifest.Column(x.Column) // wantedIndexes has found it
-	switch {
-	case p.report.Rows < rule.ScalarRows:
-		return reason.TooFewRows.With(fmt.Sprintf("an index on %s pays for its maintenance from %d rows on", x.Column, rule.ScalarRows))
-	case column.ParentID != lance.TopLevel && p.reader.Before(indexesNestedFields):
-		return p.unusedByReader("a nested field", indexesNestedFields)
-	case x.Type == indextype.BTree && p.reader.Before(indexesPrefixes):
-		return p.unusedByReader("a prefix", indexesPrefixes)
-	}
-	return reason.Reason{}
-}
-
-func (p *planner) unusedByReader(filter string, since readers.LanceVersion) reason.Reason {
-	return reason.ReaderTooOld.With(fmt.Sprintf("%s uses no index for a filter on %s; that needs %s", p.reader, filter, since))
+	return reason.TooFewRows.With(fmt.Sprintf("an index on %s pays for its maintenance from %d rows on", x.Column, rule.ScalarRows))
 }

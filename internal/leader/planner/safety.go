@@ -109,6 +109,8 @@ func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 func (p *planner) otherCure(c *Chore) string {
 	column := p.index(c.Index).Column
 	switch {
+	case c.Optional: // it may wait for ever
+		return ""
 	case c.Mutation == mutation.Compact:
 		return ", or have it compact the table itself, and give this table a rule with --never compact"
 	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:

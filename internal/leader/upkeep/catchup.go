@@ -237,7 +237,7 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 		if !t.absent && c.covers(t) {
 			out.Add(&t.Table, t.details(now), c.progress(t), now)
 			for _, column := range t.cache.lacks {
-				if !columns[t.Rule].noneHas(column) { // else the rule needs attention, which says it
+				if !columns[t.Rule.Origin(r.places.rules)].noneHas(column) { // else the rule needs attention, which says it
 					lacking[column] = append(lacking[column], t.Name)
 				}
 			}

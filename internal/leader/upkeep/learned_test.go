@@ -86,7 +86,7 @@ func TestLearnedScalarIndexesWaitUntilTheyPay(t *testing.T) {
 		measuring(w)
 		w.write("t", 5000)
 		w.withColumns("tenant", "path", "body", "note")
-		w.writtenBy(readers.Lance(3, 0))
+		w.writtenBy(readers.Lance(12, 0))
 		w.keep(learnedRule(
 			rule.Use{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"tenant"}},
 			compared("tenant", predicate.Equals),
@@ -103,8 +103,8 @@ func TestLearnedScalarIndexesWaitUntilTheyPay(t *testing.T) {
 			for _, spec := range w.builds() {
 				built = append(built, spec.Column)
 			}
-			slices.Sort(built)
-			if v := w.show("t"); !slices.Equal(slices.Compact(built), want) || v.Condition != report.Healthy {
+			built = slices.Compact(slices.Sorted(slices.Values(built)))
+			if v := w.show("t"); !slices.Equal(built, want) || v.Condition != report.Healthy {
 				t.Fatalf("the table is %s, with indexes on %q, want %q; next are %+v", v.Condition, built, want, v.Next)
 			}
 		}
@@ -114,6 +114,28 @@ func TestLearnedScalarIndexesWaitUntilTheyPay(t *testing.T) {
 		}
 
 		w.write("t", rule.ScalarRows)
-		expect("id", "tenant", "vector")
+		expect("id", "path", "tenant", "vector")
 	})
+}
+
+func TestALearnedRuleLeavesTheWiderOneNoFalseGap(t *testing.T) {
+	for _, learnedOf := range []string{"lake/t", "lake/u"} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(2)
+			w.withColumns()
+			w.write("u", 1000) // without that column
+			learned := vectorRule()
+			learned.Tables = learnedOf
+			learned.Learned = []rule.Use{{Column: "id", Key: true}}
+			w.keep(vectorRule())
+			w.keep(learned)
+
+			_, b := w.catchUp("s3://lake", nil)
+
+			if left := b.Report; len(left.Attention) > 0 || len(left.Warnings) != 1 || !strings.Contains(left.Warnings[0], "to index in lake/u") {
+				t.Errorf("with a rule learned of %s, the run reports %+v", learnedOf, left)
+			}
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -63,6 +64,19 @@ type coverage struct {
 	tables  int
 	lacking map[string]int // tables, by the columns that the rule names
 	columns map[string]bool
+}
+
+// coverages are those of the rules that have tables.
+type coverages map[*rule.Rule]*coverage
+
+// add counts a table of a rule. The columns of a learned rule are those of the wider one that it has copied, and count there.
+func (all coverages) add(r *rule.Rule, rules []*rule.Rule, m mismatch) {
+	origin := r.Origin(rules)
+	if origin != r {
+		all[r] = &coverage{tables: 1}
+	}
+	all[origin] = cmp.Or(all[origin], &coverage{})
+	all[origin].add(m)
 }
 
 func (c *coverage) add(m mismatch) {

@@ -70,16 +70,12 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 }
 
 // coverages says which columns the tables of each rule have. The caller holds r.mu.
-func (r *run) coverages() map[*rule.Rule]*coverage {
-	columns := map[*rule.Rule]*coverage{}
+func (r *run) coverages() coverages {
+	columns := coverages{}
 	for _, t := range r.tables {
-		if t.absent {
-			continue
+		if !t.absent {
+			columns.add(t.Rule, r.places.rules, t.cache.mismatch)
 		}
-		if columns[t.Rule] == nil {
-			columns[t.Rule] = &coverage{}
-		}
-		columns[t.Rule].add(t.cache.mismatch)
 	}
 	return columns
 }

@@ -151,8 +151,8 @@ func expense(m mutation.Kind) int {
 }
 
 // foresee reads the tables and adds what would be done as soon as work may begin.
-func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *report.Plan) map[*rule.Rule]*coverage {
-	columns := map[*rule.Rule]*coverage{}
+func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, ask asking, out *report.Plan) coverages {
+	columns := coverages{}
 	var mu sync.Mutex
 	var reading errgroup.Group
 	reading.SetLimit(atOnce)
@@ -169,8 +169,7 @@ func (s *Service) foresee(ctx context.Context, p places, found []tables.Found, a
 			defer mu.Unlock()
 			if err == nil {
 				v.addTo(out, name, plan)
-				columns[rule] = cmp.Or(columns[rule], &coverage{})
-				columns[rule].add(v.mismatch)
+				columns.add(rule, p.rules, v.mismatch)
 			} else if lance.CodeOf(err) != lance.DatasetMissing {
 				out.Failed = append(out.Failed, report.Unread(name, f.Locator, failure(err)))
 			}

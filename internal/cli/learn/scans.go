@@ -1,0 +1,168 @@
+package learn
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+// Scan is a column that a call reads without an index, and why.
+type Scan struct {
+	Column string `json:"column"`
+	Why    string `json:"why"`
+}
+
+// Explain says of each call which columns it scans. r is the rule that follows, and tasks are those of the table under it.
+func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
+	t.noteMetrics(r)
+	for i := range t.Calls {
+		c := &t.Calls[i]
+		if c.Kind == planlog.Search && !c.searchesIndex {
+			c.Scans = append(c.Scans, Scan{c.Column, cmp.Or(t.planned(c.Column, tasks), t.unusedBySearch(c))})
+		}
+		for _, condition := range c.Conditions {
+			if !c.Postfilter && !slices.Contains(c.indexed, condition.Column) { // a postfilter reads only the hits
+				t.explainCondition(c, condition, tasks)
+			}
+		}
+	}
+}
+
+// noteMetrics says where the searches do not show one metric.
+func (t *Table) noteMetrics(r *rule.Rule) {
+	for _, c := range t.Calls {
+		var note string
+		switch metrics := r.UseOf(c.Column).Metrics; {
+		case c.Kind != planlog.Search:
+			continue
+		case len(metrics) > 1:
+			note = fmt.Sprintf("the searches of %s send %s, now or in an earlier log, and no index serves two metrics. None is built that changes"+
+				" a score; once all send the same, name it with --metric", c.Column, strings.Join(metrics, " and "))
+		case len(metrics) == 0 && t.reader.IgnoresMetric():
+			note = fmt.Sprintf("with an index on %s, %s logs its metric for every search. Only a log from before its build shows theirs", c.Column, t.reader)
+		case len(metrics) == 0:
+			note = fmt.Sprintf("the searches of %s send the metric of its index, or adopt it; the log does not tell which", c.Column)
+		case metrics[0] != l2 && !c.searchesIndex:
+			note = fmt.Sprintf("a search of %s that was not seen, and names no metric, will get %s from the index", c.Column, metrics[0])
+		}
+		if note != "" && !slices.Contains(t.Notes, note) {
+			t.Notes = append(t.Notes, note)
+		}
+	}
+}
+
+func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks []planner.Chore) {
+	x, indexed := t.indexOn(condition.Column)
+	var why string
+	switch {
+	case condition.Operator == predicate.Other:
+		why = "no index answers such a comparison"
+	case c.Kind == Upsert && len(c.Conditions) > 1:
+		why = "no index is built for a key of several columns"
+	case !indexed:
+		why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
+	case !answers(x, condition.Operator):
+		why = fmt.Sprintf("%s is of the type %s, which does not answer this", x.Name, x.Type)
+	case c.FromHistory:
+		c.Indexes = with(c.Indexes, x.Name)
+		return
+	default:
+		why = bypassed(x)
+	}
+	if scan := (Scan{condition.Column, why}); !slices.Contains(c.Scans, scan) {
+		c.Scans = append(c.Scans, scan)
+	}
+}
+
+const noIndex = "it has no index"
+
+// planned says what the rule does about a column's index, or nothing.
+func (t *Table) planned(column string, tasks []planner.Chore) string {
+	for _, task := range tasks {
+		switch {
+		case t.path(task.Column) != column:
+		case task.Waits != "":
+			return task.Waits
+		case task.Metric != "":
+			return fmt.Sprintf("the rule builds %s, for %s", task.Index, task.Metric)
+		default:
+			return "the rule builds " + task.Index
+		}
+	}
+	return ""
+}
+
+func (t *Table) unusedBySearch(c *Call) string {
+	x, indexed := t.indexOn(c.Column)
+	switch {
+	case !indexed:
+		return noIndex
+	case x.Metric != "" && x.Metric != c.Metric:
+		return fmt.Sprintf("%s is for %s", x.Name, x.Metric)
+	}
+	return bypassed(x)
+}
+
+func bypassed(x api.Index) string {
+	return fmt.Sprintf("the log or the application's handle is older than %s, or its Lance does not use that here", x.Name)
+}
+
+// answers reports whether an index's type can answer an operator. Of a type that is not known, it is assumed.
+func answers(x api.Index, operator predicate.Operator) bool {
+	switch indextype.Type(x.Type) {
+	case indextype.Inverted:
+		return false
+	case indextype.NGram:
+		return operator == predicate.Contains
+	case indextype.LabelList:
+		return operator == predicate.Labels
+	case indextype.BTree, indextype.Bitmap:
+		return operator != predicate.Contains && operator != predicate.Labels
+	default:
+		return true
+	}
+}
+
+// Shape describes a call in a few words.
+func (c Call) Shape() string {
+	var parts []string
+	if c.Kind == planlog.Search {
+		parts = append(parts, strings.TrimSpace(c.Column+" "+c.Metric))
+	}
+	if c.MaxLimit > c.MinLimit {
+		parts = append(parts, fmt.Sprintf("limit %d to %d", c.MinLimit, c.MaxLimit))
+	} else if c.MinLimit > 0 {
+		parts = append(parts, fmt.Sprintf("limit %d", c.MinLimit))
+	}
+	if c.Range {
+		parts = append(parts, "a distance range")
+	}
+	var conditions []string
+	for _, condition := range c.Conditions {
+		conditions = append(conditions, condition.Column+" "+symbols[condition.Operator])
+	}
+	if len(conditions) > 0 {
+		lead := "where "
+		if c.Postfilter {
+			lead = "then where "
+		}
+		if c.Guessed {
+			lead = "probably " + lead
+		}
+		parts = append(parts, lead+strings.Join(conditions, ", "))
+	}
+	return strings.Join(parts, ", ")
+}
+
+var symbols = map[predicate.Operator]string{
+	predicate.Equals: "= ?", predicate.Range: "in a range", predicate.Prefix: "LIKE ?%", predicate.Contains: "LIKE %?%",
+	predicate.Labels: "has ?", predicate.Other: "(other)",
+}
