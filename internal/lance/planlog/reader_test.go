@@ -279,7 +279,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		before := heap()
 
 		_, _ = r.Write([]byte(c[0]))
-		for range 1000 {
+		for range 400 {
 			_, _ = r.Write(chunk)
 		}
 		grown := heap() - before

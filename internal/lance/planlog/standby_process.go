@@ -103,7 +103,7 @@ func (w *witness) hasGot(s os.Signal) bool {
 		if asked.Sub(arrived) < sameSignal {
 			return true
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) //sleep: five rounds bound it
 	}
 	return false
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 // TestMain lets the test binary stand in for a command that calls Watch.
@@ -181,7 +183,7 @@ func TestAtATerminal(t *testing.T) {
 const lateChild = `exec 3<&0; (cat <&3; printf '%slate\n' "$PLAN" >&2; echo survived) & `
 
 func TestAChildOutlivesUs(t *testing.T) {
-	for script, isKilled := range map[string]bool{"echo ready": false, "echo ready; exec sleep 600": true} {
+	for script, isKilled := range map[string]bool{"echo ready": false, reportsSignals: true} {
 		input, release, err := os.Pipe()
 		ok(t, err)
 		w := wrap(t, lateChild+script, func(c *exec.Cmd) { c.Stdin = input })
@@ -189,16 +191,19 @@ func TestAChildOutlivesUs(t *testing.T) {
 		w.expect(t, "ready")
 
 		if isKilled {
-			time.Sleep(quiet) // for the standby to learn whom it guards
+			// Signals are forwarded only once the standby knows whom it guards.
+			ok(t, w.Process.Signal(syscall.SIGUSR1))
+			w.expect(t, "USR1")
 			ok(t, w.Process.Kill())
 		}
 		_ = w.Wait()
 		ok(t, release.Close())
 
 		stdout, stderr, _ := w.end(t) // would hang if the application had survived
-		for start := time.Now(); stderr == "" && time.Since(start) < time.Minute; time.Sleep(10 * time.Millisecond) {
+		await.Until(t, time.Minute, "the late line", func() bool {
 			_, stderr, _ = w.end(t)
-		}
+			return stderr != ""
+		})
 		equal(t, strings.TrimPrefix(stdout, "plans: 0\n"), "survived\n")
 		equal(t, stderr, "late\n")
 	}
