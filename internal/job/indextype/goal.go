@@ -52,14 +52,12 @@ func CheckGoal(level int32, m mutation.Kind, g Goal) *refuse.Refusal {
 		return nil
 	case len(g.Filters) > 0 && !m.Builds() && m != mutation.Check:
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no filter columns", m), "leave them out")
-	case len(g.Limits) > 0 && !m.Builds() && m != mutation.Check, g.ExactDistances && !m.Builds():
-		return refuse.Invalid("%s takes no limits or distance ranges", m)
 	case !m.Builds() && (g.Choose || g.Recall != 0 || g.MaxSize != 0 || len(g.Filters)+len(g.Limits) == 0 && !g.NoFilters):
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s takes no recall target or size bound", m), "leave them out")
 	case (g.NoWorse || g.Inherited) && m != mutation.Replace:
 		return refuse.Invalid("only a REPLACE has an old index to compare with")
 	}
-	if refusal := g.CheckBounds(); refusal != nil {
+	if refusal := cmp.Or(g.checkLearned(m), g.CheckBounds()); refusal != nil {
 		return refusal
 	}
 	if len(g.Filters) > 0 && level < FilterLevel {

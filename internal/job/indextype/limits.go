@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
@@ -34,6 +35,14 @@ func LimitWords(limits []int64) string {
 		numbers[i] = strconv.FormatInt(limit, 10)
 	}
 	return "limit " + strings.Join(numbers, " and ")
+}
+
+// checkLearned refuses what a rule has learned of queries on a job that cannot use it.
+func (g Goal) checkLearned(m mutation.Kind) *refuse.Refusal {
+	if !m.Builds() && (g.ExactDistances || len(g.Limits) > 0 && m != mutation.Check) {
+		return refuse.Invalid("%s takes no limits or distance ranges", m)
+	}
+	return nil
 }
 
 func checkLimits(limits []int64) *refuse.Refusal {
