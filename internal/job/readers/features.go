@@ -20,7 +20,7 @@ type Features []string
 // application's own call has, too. The worker warns of those.
 const ByName = "by_name"
 
-// Chosen is the feature of a build whose type is left to the worker. Such a type must be safe to maintain, too.
+// Chosen is the feature of a build whose type is left to the worker. Such a type must be safe to list and to maintain, too.
 const Chosen = "chosen"
 
 // DistanceRanges is the feature of a column unless its application is known to send no such queries.
@@ -44,6 +44,11 @@ var (
 	}
 	measuredJobs = map[mutation.Kind]string{
 		mutation.Create: "build", mutation.Replace: "build", mutation.Optimize: "optimize", mutation.Compact: "compact", mutation.Cleanup: "cleanup",
+	}
+	// listedSince has the types that older LanceDB searches, but leaves out of list_indices(). An application that looks there
+	// takes its table for unindexed.
+	listedSince = map[indextype.Type]LanceVersion{
+		indextype.IVFSQ: Lance(1, 0), indextype.IVFHNSWFlat: Lance(6, 0), indextype.BloomFilter: Lance(13, 0),
 	}
 	// newTextFormatSince works with the default format of full-text indexes. Older readers get format 1.
 	newTextFormatSince = worst(func(f Finding) bool { return f.Job == "build" && slices.Contains(f.Features, newTextFormat) }).since
@@ -99,12 +104,18 @@ func (have Features) need(reader LanceVersion, m mutation.Kind, types ...indexty
 	return n
 }
 
-// withMaintenance raises the need of a build to that of a rule which optimizes and compacts the new index.
+// withMaintenance raises the need of a build to that of a rule which optimizes and compacts the new index, and of an
+// application that lists it.
 func (have Features) withMaintenance(build need, reader LanceVersion, types []indextype.Type) need {
 	later := worst(func(f Finding) bool {
 		rewrites := f.Job == measuredJobs[mutation.Optimize] || f.Job == measuredJobs[mutation.Compact]
 		return rewrites && slices.Contains(types, f.Type) && have.meet(f, reader)
 	})
+	for _, t := range types {
+		if listedSince[t] > later.since {
+			later = need{listedSince[t], Finding{Job: "list", Type: t}}
+		}
+	}
 	if later.since > build.since {
 		return later
 	}

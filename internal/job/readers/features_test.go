@@ -66,7 +66,10 @@ func TestAChosenTypeIsOneThatARuleMaintains(t *testing.T) {
 		for _, d := range indextype.All() {
 			byName := readers.Features{readers.ByName}
 			maintained := readers.Check(reader, mutation.Optimize, d.Name) == nil && readers.Check(reader, mutation.Compact, d.Name) == nil
-			want := maintained && byName.Check(reader, mutation.Create, d.Name) == nil
+			unlisted := map[indextype.Type]readers.LanceVersion{
+				indextype.IVFSQ: readers.Lance(0, 39), indextype.IVFHNSWFlat: readers.Lance(4, 0), indextype.BloomFilter: readers.Lance(12, 0),
+			}
+			want := maintained && reader > unlisted[d.Name] && byName.Check(reader, mutation.Create, d.Name) == nil
 
 			refusal := append(byName, readers.Chosen).Check(reader, mutation.Create, d.Name)
 
