@@ -19,6 +19,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[1] / "twins"))
 from cases import CASES, LIBRARIES, RETENTION, Case
+from learning import Learning
+from lessons import LESSONS
 from processes import PATIENCE, Failed, application
 from story import Story
 
@@ -91,6 +93,16 @@ def play(program: Path, case: Case, stories: list[Story]) -> int:
     return passed
 
 
+def learn(learning: Learning) -> bool:
+    """Play a lesson. Return whether it has passed."""
+    try:
+        print(f"ok   {learning.lesson.name}: {learning.play()}", flush=True)
+    except Failed as failure:
+        print(f"FAIL {learning.lesson.name}: {failure}", flush=True)
+        return False
+    return True
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="the lancemaster binary")
@@ -100,23 +112,31 @@ def main() -> None:
     chosen = [
         (c, lib) for c in CASES for lib in LIBRARIES if c.fits(lib) and re.search(args.only, f"{c.name}-{lib.name}")
     ]
-    if not chosen:
+    lessons = [lesson for lesson in LESSONS if re.search(args.only, lesson.name)]
+    total = len(chosen) + len(lessons)
+    if not total:
         parser.error("nothing to run; check --only")
     root = Path(tempfile.mkdtemp(prefix="applications-")).resolve()
     os.environ.update(QUIET, XDG_DATA_HOME=str(root))
-    passed = 0
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        learnings = [Learning(lesson, args.program, args.environments, root / lesson.name) for lesson in lessons]
+        passed = sum(pool.map(learn, learnings))
     with ExitStack() as stack:
         apps = {
             lib: stack.enter_context(application(root / f"{lib.name}.log", *lib.command(args.environments)))
             for lib in dict.fromkeys(lib for _, lib in chosen)
         }
         for case in CASES:
-            stories = [Story(lib, case, root / case.name, apps[lib]) for c, lib in chosen if c == case]
+            stories = [
+                Story(lib, case, root / case.name, apps[lib], args.program, args.environments)
+                for c, lib in chosen
+                if c == case
+            ]
             groups = [[story] for story in stories] if case.cron else [stories] * bool(stories)
             with ThreadPoolExecutor(AT_ONCE) as pool:
                 passed += sum(pool.map(partial(play, args.program, case), groups))
-    print(f"applications: {passed} passed, {len(chosen) - passed} failed")
-    if passed < len(chosen):
+    print(f"applications: {passed} passed, {total - passed} failed")
+    if passed < total:
         sys.exit(f"tables and logs are in {root}")
     shutil.rmtree(root)
 

@@ -28,6 +28,7 @@ class Library:
     profile: Profile | None = None
     client: str = ""  # the environment of a profile; a library has one of its name
     known: bool = True  # lancemaster recognizes its tables
+    learned: bool = False  # its columns do not tell its metric, so the README's line follows a learn
     rows: int = 0  # if it needs fewer than its case has
     indexable: bool = True  # its client can use some vector index without faults
     has_recipe: bool = True
@@ -64,20 +65,20 @@ LIBRARIES = [
     Library("lancedb", "LanceDB for Python", profiles.PLAIN, "lancedb", known=False),
     Library("typescript", "LanceDB for TypeScript", profiles.PLAIN, "node-0.40.0", known=False, rows=FEW),
     Library("llama-index", "LlamaIndex", replaces_index=True, flag="--fresh-handles"),
-    Library("langchain", "LangChain", stale=False),  # it opens the table for each call
-    Library("agno", "Agno", replaces_index=True, flag="--fresh-handles"),
-    Library("graphrag", "GraphRAG", hybrid=False, stale=False),  # it has an index of its own, which covers no row
+    Library("langchain", "LangChain", stale=False, learned=True),  # it opens the table for each call
+    Library("agno", "Agno", replaces_index=True, flag="--fresh-handles", learned=True),
+    Library("graphrag", "GraphRAG", hybrid=False, stale=False, learned=True),  # its own index covers no row
     Library("crewai", "CrewAI", hybrid=False, optimizes=True),
     played("continue", "Continue", profiles.CONTINUE, "vectordb-0.4.20", rows=FEW, indexable=False),
     played("anythingllm", "AnythingLLM", profiles.ANYTHINGLLM, "node-0.15.0", rows=FEW),
     played("mastra", "Mastra", profiles.MASTRA, "node-0.22.3", rows=FEW),
     played("kilocode", "Kilo Code", profiles.KILOCODE, "node-0.26.2"),
-    played("memory-lancedb-pro", "memory-lancedb-pro", profiles.MEMORY_PRO, "node-0.26.2", rows=FEW),
+    played("memory-lancedb-pro", "memory-lancedb-pro", profiles.MEMORY_PRO, "node-0.26.2", rows=FEW, learned=True),
     played("openclaw", "OpenClaw", profiles.OPENCLAW, "node-0.40.0"),
     played("cognee", "cognee", profiles.COGNEE, "lancedb-0.39.0"),
-    played("haiku", "haiku.rag", profiles.HAIKU, "lancedb-0.39.0", rows=FEW),
-    played("haiku-indexed", "haiku.rag", profiles.HAIKU_INDEXED, "lancedb-0.39.0", rows=FEW),
-    played("pr-agent", "PR-Agent", profiles.PR_AGENT, "lancedb"),
+    played("haiku", "haiku.rag", profiles.HAIKU, "lancedb-0.39.0", rows=FEW, learned=True),
+    played("haiku-indexed", "haiku.rag", profiles.HAIKU_INDEXED, "lancedb-0.39.0", rows=FEW, learned=True),
+    played("pr-agent", "PR-Agent", profiles.PR_AGENT, "lancedb", learned=True),
 ]
 assert sum(bool(library.flag) for library in LIBRARIES) <= MOST_FLAGS
 

@@ -18,7 +18,8 @@ class Profile:
     key: str = "id = '{id}'"
     required: bool = False  # the top-level columns are not nullable
     placeholder: bool = False  # it creates the table from a row that it deletes, and indexes the empty table
-    indexes: dict[str, str] = field(default_factory=dict)  # its own, by column; vector indexes are for cosine
+    indexes: dict[str, str] = field(default_factory=dict)  # its own, by column
+    index_metric: str = "cosine"  # of its own vector index
 
     # It keeps a handle, opens one for each call, or calls checkout_latest() before each.
     handle: Literal["kept", "each call", "checked out"] = "kept"
@@ -150,6 +151,22 @@ MEMORY_PRO = Profile(
     filter="scope = '{kind}'",
     text_search="text",
 )
+
+# Its release 1.0.32 has the same columns, names no metric and never optimizes.
+MEMORY_PRO_1_0 = replace(
+    MEMORY_PRO,
+    indexes={"text": "text"},
+    consistency=None,
+    optimizes_every=0,
+    metric=None,
+    filter="(scope = '{kind}') OR scope IS NULL",
+)
+MEMORY_PRO_1_0_INDEXED = replace(  # a user has given it an index of low recall
+    MEMORY_PRO_1_0, placeholder=False, indexes={"text": "text", "vector": "coarse_pq"}, index_metric="l2"
+)
+
+# Somebody's own table, which happens to have the columns of Agno.
+PAYLOAD = Profile(row={"id": "{id}", "vector": None, "payload": "{text}"}, text="payload", metric="cosine", unit=False)
 
 # openclaw/openclaw, extensions/memory-lancedb/lancedb-store.ts
 OPENCLAW = Profile(

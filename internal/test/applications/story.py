@@ -16,6 +16,7 @@ from layout import Layout
 from libraries.embedding import vector
 from processes import Failed
 from quality import Hits, Quality
+from sessions import Session, learn_command
 
 ADDS = 55  # of one row between two runs: a compaction is due at 50 fragments
 QUERIES = 5  # of each kind in a measurement
@@ -31,6 +32,8 @@ class Story:
     case: Case
     folder: Path
     app: Callable[..., Any]
+    program: Path
+    environments: Path
 
     def __post_init__(self) -> None:
         self.name = f"{self.case.name}-{self.library.name}"
@@ -55,6 +58,8 @@ class Story:
     def play(self) -> Iterator[None]:
         """Use the tables, and yield whenever maintenance is to run."""
         self.create()
+        if self.case.cron and self.library.learned:
+            self.learn()
         if self.case.recipe:
             self.everywhere("follow", recipe=self.library.recipe(), who="reader")
         else:  # the recipe must also cure a first hybrid search that comes after a compaction
@@ -108,11 +113,16 @@ class Story:
     def fault(self, what: str) -> None:
         self.faults.setdefault(self.output, []).append(f"run {self.runs} {what}")
 
-    def call(self, method: str, table: Path, **arguments: Any) -> Any:
-        """Call the application. The cron job may break its handle, which is no fault of ours: it restarts then."""
+    def embedded(self, method: str, arguments: dict[str, Any]) -> dict[str, Any]:
+        """Give a profile, which has no embedder, the vector of its query."""
         if self.profile and method in ("search", "hybrid", "uses_index"):
             text = arguments["text"] if method == "hybrid" else arguments.pop("text", "")
             arguments["vector"] = vector(text, self.profile.unit, arguments.pop("relevance", 1))
+        return arguments
+
+    def call(self, method: str, table: Path, **arguments: Any) -> Any:
+        """Call the application. The cron job may break its handle, which is no fault of ours: it restarts then."""
+        arguments = self.embedded(method, arguments)
         try:
             return self.app(method, table, **arguments)
         except Failed:
@@ -141,6 +151,14 @@ class Story:
         for table in self.copies[1:]:
             shutil.copytree(self.twin, table)
         self.everywhere("open")
+
+    def learn(self) -> None:
+        """Start the application once more, under learn, and let it search."""
+        command = [*learn_command(self.program, self.kept.parent), *self.library.command(self.environments)]
+        with Session.start(command, self.kept, self.folder / f"learn-{self.library.name}.log") as session:
+            session.open()
+            for _, query in self.queries():
+                session.search(**self.embedded("search", query))
 
     def restart(self) -> None:
         if self.case.recipe or self.flags:

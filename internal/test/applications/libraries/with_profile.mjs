@@ -16,7 +16,8 @@ let recipes = 0;
 const INDEXES = {
   text: () => lancedb.Index.fts(),
   phrases: () => lancedb.Index.fts({ withPosition: true }),
-  hnsw_pq: () => lancedb.Index.hnswPq({ m: 16, efConstruction: 100, distanceType: "cosine" }),
+  hnsw_pq: () => lancedb.Index.hnswPq({ m: 16, efConstruction: 100, distanceType: profile.index_metric }),
+  coarse_pq: () => lancedb.Index.ivfPq({ numSubVectors: 2, distanceType: profile.index_metric }),
 };
 
 function fill(template, document) {
@@ -119,7 +120,7 @@ class Application {
 
   async search({ vector, limit, kind, exact }) {
     const query = this.query(await this.handle(), vector, kind);
-    if (exact) query.distanceType("cosine").bypassVectorIndex();
+    if (exact) query.distanceType(profile.index_metric).bypassVectorIndex();
     const hits = (await this.run(query)).map((row) => [row[profile.text], row._distance]);
     return hits.filter(([, distance]) => distance <= (profile.threshold ?? Infinity)).slice(0, limit);
   }

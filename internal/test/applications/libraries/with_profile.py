@@ -24,7 +24,9 @@ INDEXES = {
     "text": lambda table, column: table.create_fts_index(column),
     "phrases": lambda table, column: table.create_fts_index(column, with_position=True, remove_stop_words=False),
     "btree": lambda table, column: table.create_scalar_index(column),
-    "ivf_pq": lambda table, column: table.create_index("cosine", vector_column_name=column, index_type="IVF_PQ"),
+    "ivf_pq": lambda table, column: table.create_index(
+        PROFILE.index_metric, vector_column_name=column, index_type="IVF_PQ"
+    ),
 }
 
 
@@ -101,7 +103,7 @@ class Generic(Adapter):
         if kind:
             query = query.where(PROFILE.filter.format(kind=kind))
         if exact:
-            query = query.distance_type("cosine").bypass_vector_index()
+            query = query.distance_type(PROFILE.index_metric).bypass_vector_index()
         near = [row for row in query.to_list() if row["_distance"] <= (PROFILE.threshold or math.inf)]
         return [(self.text_of(row), row["_distance"]) for row in near[:limit]]
 

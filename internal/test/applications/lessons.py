@@ -1,0 +1,63 @@
+"""The applications whose queries lancemaster has to learn."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import profiles
+from cases import FEW, HERE, Library
+from profiles import Profile
+from sessions import Command, McpSession, Session
+
+MANY = 28_000  # rows; scalar indexes are due at 25,000, and mcp-local-rag joins some documents
+
+
+@dataclass(frozen=True)
+class Lesson:
+    name: str
+    command: Callable[[Path], Command]  # from the folder of the environments
+    metric: str  # of its scores on an untouched table
+    rows: int = FEW
+    filters: bool = True  # half of its searches have a filter
+    indexed: tuple[str, ...] = ()  # the columns that must get a scalar index
+    before: tuple[str, ...] | None = None  # the README's line comes first, and leaves vector indexes for these metrics
+    profile: Profile | None = None
+    session: type[Session] = Session
+    table: str = "items.lance"
+
+
+def langchain_js(environments: Path) -> Command:
+    return ["node", HERE / "libraries/with_langchain_js.mjs", environments / "langchain-js"]
+
+
+def mcp_local_rag(environments: Path) -> Command:
+    server = environments / "mcp-local-rag/node_modules/mcp-local-rag/dist/index.js"
+    return ["node", "--import", HERE / "libraries/hook.mjs", server]
+
+
+def mistakable(name: str, profile: Profile, client: str, before: tuple[str, ...]) -> Lesson:
+    """Play a profile that has the columns of an application with another metric."""
+    command = Library(name, name, profile, client).command
+    return Lesson(name, command, profile.metric or "l2", filters=bool(profile.filter), before=before, profile=profile)
+
+
+LESSONS = [
+    Lesson(
+        "learn-mcp-local-rag",
+        mcp_local_rag,
+        "dot",
+        MANY,
+        indexed=("filePath", "id"),
+        session=McpSession,
+        table="chunks.lance",
+    ),
+    Lesson(
+        "learn-langroid", Library("langroid", "langroid").command, "cosine", MANY, indexed=("metadata.source", "id")
+    ),
+    Lesson("learn-langchain-js", langchain_js, "l2", filters=False),
+    mistakable("learn-memory-pro-1.0", profiles.MEMORY_PRO_1_0, "node-0.26.2", before=("l2",)),
+    mistakable("learn-memory-pro-1.0-indexed", profiles.MEMORY_PRO_1_0_INDEXED, "node-0.26.2", before=("l2",)),
+    mistakable("learn-payload", profiles.PAYLOAD, "lancedb-0.25.3", before=()),
+]

@@ -1,0 +1,39 @@
+"""An application on langroid's vector store."""
+
+from __future__ import annotations
+
+from langroid.embedding_models.base import EmbeddingModel
+from langroid.mytypes import DocMetaData, EmbeddingFunction
+from langroid.mytypes import Document as LangroidDocument
+from langroid.vector_store.lancedb import LanceDB, LanceDBConfig
+
+from adapter import Adapter, Document, Hits
+from embedding import DIMENSION, vector
+
+
+class StandIn(EmbeddingModel):
+    embedding_dims = DIMENSION
+
+    def embedding_fn(self) -> EmbeddingFunction:
+        return lambda texts: [vector(text, unit=False) for text in texts]
+
+
+def convert(document: Document) -> LangroidDocument:
+    return LangroidDocument(content=document["text"], metadata=DocMetaData(id=document["id"], source=document["kind"]))
+
+
+class Langroid(Adapter):
+    def create(self, documents: list[Document]) -> None:
+        self.open()
+        self.store.add_documents([convert(document) for document in documents])
+
+    def open(self) -> None:
+        self.store = LanceDB(LanceDBConfig(storage_path=self.uri, collection_name=self.name, embedding_model=StandIn()))
+
+    def search(self, text: str, limit: int, kind: str) -> Hits:
+        found = self.store.similar_texts_with_scores(text, limit, f"metadata.source = '{kind}'" if kind else None)
+        self.store.get_documents_by_ids([found[0][0].id()])  # as its agents do for the context of a hit
+        return [(document.content, 1 - similarity) for document, similarity in found]
+
+
+Langroid.serve()
