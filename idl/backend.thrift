@@ -121,6 +121,8 @@ struct TLanceIndexJobDispatch {
   20027: optional list<i64> limits
   /** With choose: only a type that returns exact distances, since queries have distance ranges. */
   20028: optional bool exact_distances
+  /** The application's queries are known to name the index's metric, so none adopts it. */
+  20029: optional bool metric_is_sent
 }
 
 /**

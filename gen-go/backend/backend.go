@@ -93,6 +93,7 @@ var _ = shared.GoUnusedProtection__
 //
 // index that misses min_recall there, and a CHECK measures them.
 //   - ExactDistances: With choose: only a type that returns exact distances, since queries have distance ranges.
+//   - MetricIsSent: The application's queries are known to name the index's metric, so none adopts it.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -142,6 +143,7 @@ type TLanceIndexJobDispatch struct {
 	MergeRoomBytes       *int64            `thrift:"merge_room_bytes,20026" db:"merge_room_bytes" json:"merge_room_bytes,omitempty"`
 	Limits               []int64           `thrift:"limits,20027" db:"limits" json:"limits,omitempty"`
 	ExactDistances       *bool             `thrift:"exact_distances,20028" db:"exact_distances" json:"exact_distances,omitempty"`
+	MetricIsSent         *bool             `thrift:"metric_is_sent,20029" db:"metric_is_sent" json:"metric_is_sent,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -495,6 +497,15 @@ func (p *TLanceIndexJobDispatch) GetExactDistances() bool {
 	}
 	return *p.ExactDistances
 }
+
+var TLanceIndexJobDispatch_MetricIsSent_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetMetricIsSent() bool {
+	if !p.IsSetMetricIsSent() {
+		return TLanceIndexJobDispatch_MetricIsSent_DEFAULT
+	}
+	return *p.MetricIsSent
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -633,6 +644,10 @@ func (p *TLanceIndexJobDispatch) IsSetLimits() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetExactDistances() bool {
 	return p.ExactDistances != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMetricIsSent() bool {
+	return p.MetricIsSent != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1137,6 +1152,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20028:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20028(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20029:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20029(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1696,6 +1721,15 @@ func (p *TLanceIndexJobDispatch) ReadField20028(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20029(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20029: ", err)
+	} else {
+		p.MetricIsSent = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1840,6 +1874,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20028(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20029(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2579,6 +2616,21 @@ func (p *TLanceIndexJobDispatch) writeField20028(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20029(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMetricIsSent() {
+		if err := oprot.WriteFieldBegin(ctx, "metric_is_sent", thrift.BOOL, 20029); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20029:metric_is_sent: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.MetricIsSent)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.metric_is_sent (20029) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20029:metric_is_sent: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2903,6 +2955,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.ExactDistances) != (*other.ExactDistances) {
+			return false
+		}
+	}
+	if p.MetricIsSent != other.MetricIsSent {
+		if p.MetricIsSent == nil || other.MetricIsSent == nil {
+			return false
+		}
+		if (*p.MetricIsSent) != (*other.MetricIsSent) {
 			return false
 		}
 	}

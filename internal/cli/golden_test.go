@@ -93,6 +93,7 @@ func tell(t *testing.T, s *session, story string) string {
 			}
 			out.WriteString(s.normal(stdout) + "\n")
 			s.typed, s.screen = nil, 0
+			s.piped = ""
 		}
 	}
 	return strings.TrimRight(out.String(), "\n")
@@ -106,6 +107,7 @@ type session struct {
 	dir    string
 	then   []string // what happens when a command writes to stderr, one at each line
 	typed  []string // at a terminal; nil: there is none
+	piped  string   // standard input, if it is no terminal
 	screen int      // columns of the terminal that stdout goes to; 0: it is none
 }
 
@@ -122,7 +124,7 @@ func (s *session) lancemaster(t *testing.T, args ...string) (status int, stdout,
 		args[i] = strings.NewReplacer("DIR", s.dir, "REPO", repository(t)).Replace(args[i])
 	}
 	out, errs := screen{columns: s.screen}, eventful{t: t, s: s}
-	var in io.Reader = strings.NewReader("")
+	var in io.Reader = strings.NewReader(s.piped)
 	if s.typed != nil {
 		in = terminal{strings.NewReader(strings.Join(s.typed, ""))}
 	}
@@ -201,6 +203,12 @@ func (s *session) happen(t *testing.T, what string) {
 		s.env = append(s.env, rest)
 	case "types":
 		s.typed = append(s.typed, rest+"\n")
+	case "pipes":
+		log, err := os.ReadFile(filepath.Join("testdata", first))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.piped = strings.ReplaceAll(string(log), "DIR", strings.TrimPrefix(s.dir, "/"))
 	case "eof":
 		s.typed = []string{}
 	case "screen":

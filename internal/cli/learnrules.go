@@ -198,6 +198,8 @@ func (l *learner) save(ctx context.Context) error {
 func (l *learner) nothingSeen() error {
 	next := "let the application search its tables while it is watched"
 	switch {
+	case len(l.result.Warnings) > 0:
+		next = "see the warnings"
 	case l.result.Log.Plans == 0:
 		next = l.howToLog()
 	case len(l.result.Elsewhere) > 0:

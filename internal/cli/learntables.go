@@ -136,10 +136,13 @@ func (l *learner) noteElsewhere(path string) {
 	}
 }
 
-// assignByIndex gives a query whose plan names only indexes to the one table that has them all.
+// assignByIndex gives a query whose plan names only indexes to the one table that has them.
 func (l *learner) assignByIndex(q planlog.Query) {
 	used := slices.DeleteFunc(append([]string{q.Index}, q.ScalarIndexes...), func(name string) bool { return name == "" })
 	owners := slices.DeleteFunc(slices.Clone(l.tables), func(t *watchedTable) bool {
+		if q.Segment != "" {
+			return !slices.ContainsFunc(t.content.Indexes, func(x api.Index) bool { return x.UUID == q.Segment })
+		}
 		return slices.ContainsFunc(used, func(name string) bool {
 			return !slices.ContainsFunc(t.content.Indexes, func(x api.Index) bool { return x.Name == name })
 		})

@@ -45,7 +45,7 @@ func (t *Table) noteMetrics(r *rule.Rule) {
 			continue
 		case len(metrics) > 1:
 			note = fmt.Sprintf("the searches of %s send %s, now or in an earlier log, and no index serves two metrics. None is built that changes"+
-				" a score; once all send the same, name it with --metric", c.Column, strings.Join(metrics, " and "))
+				" a score, unless the rule has --metric", c.Column, strings.Join(metrics, " and "))
 		case len(metrics) == 0 && t.reader.IgnoresMetric():
 			note = fmt.Sprintf("with an index on %s, %s logs its metric for every search. Only a log from before its build shows theirs", c.Column, t.reader)
 		case len(metrics) == 0:
@@ -65,8 +65,6 @@ func (t *Table) explainCondition(c *Call, condition predicate.Condition, tasks [
 	switch {
 	case condition.Operator == predicate.Other:
 		why = "no index answers such a comparison"
-	case c.Kind == Upsert && len(c.Conditions) > 1:
-		why = "no index is built for a key of several columns"
 	case !indexed:
 		why = cmp.Or(t.planned(condition.Column, tasks), noIndex)
 	case !answers(x, condition.Operator):
@@ -141,6 +139,9 @@ func (c Call) Shape() string {
 		parts = append(parts, fmt.Sprintf("limit %d to %d", c.MinLimit, c.MaxLimit))
 	} else if c.MinLimit > 0 {
 		parts = append(parts, fmt.Sprintf("limit %d", c.MinLimit))
+	}
+	if c.Pylance {
+		parts = append(parts, "through pylance")
 	}
 	if c.Range {
 		parts = append(parts, "a distance range")

@@ -27,6 +27,7 @@ type Call struct {
 	MinLimit int64  `json:"min_limit,omitzero"`
 	MaxLimit int64  `json:"max_limit,omitzero"`
 	Range    bool   `json:"distance_range,omitzero"`
+	Pylance  bool   `json:"pylance,omitzero"` // it seems to come from there, and not from LanceDB
 
 	Conditions []predicate.Condition `json:"conditions,omitzero"`
 	Postfilter bool                  `json:"postfilter,omitzero"`
@@ -77,6 +78,7 @@ func (t *Table) AddQuery(q planlog.Query) {
 		c.MinLimit = q.MinLimit
 		c.MaxLimit = q.MaxLimit
 		c.Range = q.Range
+		c.Pylance = q.Pylance
 		c.searchesIndex = q.Index != ""
 		if x, indexed := t.indexOn(c.Column); indexed && q.Index == planlog.Unnamed {
 			c.Indexes = append(c.Indexes, x.Name)

@@ -42,7 +42,8 @@ func (t *Table) addSearch(u *rule.Use, c Call) {
 		limits := append([]int64{c.MinLimit, c.MaxLimit}, u.Limits...)
 		u.Limits = slices.Compact([]int64{min(slices.Min(limits), rule.MaxLimit), min(slices.Max(limits), rule.MaxLimit)})
 	}
-	u.Ranges = u.Ranges || c.Range
+	// pylance returns twice the cosine distance from a compressed index.
+	u.ExactDistances = u.ExactDistances || c.Range || c.Pylance && c.Metric == string(lance.Cosine)
 	for _, condition := range c.Conditions {
 		_, refusal := planner.FilterColumn(t.schema, condition.Column)
 		if refusal == nil && !c.Postfilter && len(u.Filters) < indextype.MaxFilters {

@@ -32,7 +32,7 @@ type Goal struct {
 
 	// Limits and ExactDistances come from the table's rule. They bind no dispatch, so older workers ignore them.
 	Limits         []int64 `cbor:"9,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"of the application's queries, other than 10; the recall must hold there, too"`
-	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries have distance ranges, so the worker chooses no type that estimates distances"`
+	ExactDistances bool    `cbor:"10,keyasint,omitzero" json:"exact_distances,omitzero" level:"5" doc:"its queries need them, as for distance ranges, so the worker chooses no type that estimates distances"`
 }
 
 // IsZero reports whether nothing is asked for.

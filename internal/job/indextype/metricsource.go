@@ -31,5 +31,5 @@ func (s MetricSource) Words() string {
 // IsSent reports whether the evidence is that the queries name the metric, so that none adopts it from the index. A logged l2
 // may stand for none.
 func (s MetricSource) IsSent(metric string) bool {
-	return (s == MetricOfQueries || s == MetricOfApplication) && metric != "l2"
+	return (s == MetricOfQueries || s == MetricOfApplication) && metric != "" && metric != "l2"
 }

@@ -24,7 +24,8 @@ type Use struct {
 	Metrics []string `cbor:"2,keyasint,omitzero" json:"metrics,omitzero" doc:"that its vector searches send; l2 may also stand for none"`
 	Filters []string `cbor:"3,keyasint,omitzero" json:"filters,omitzero" doc:"up to 4 columns by which they prefilter"`
 	Limits  []int64  `cbor:"4,keyasint,omitzero" json:"limits,omitzero" doc:"their smallest and their largest limit, up to 100; recall must hold there, too"`
-	Ranges  bool     `cbor:"5,keyasint,omitzero" json:"distance_ranges,omitzero" doc:"they bound the distance, so the index must return exact distances"`
+
+	ExactDistances bool `cbor:"5,keyasint,omitzero" json:"exact_distances,omitzero" doc:"they have distance ranges, or get cosine distances through pylance, so estimates would change their results"`
 
 	Operators []predicate.Operator `cbor:"6,keyasint,omitzero" json:"operators,omitzero" doc:"by which filters, lookups and deletes compare it: equals, range, prefix, contains, labels or other"`
 	Key       bool                 `cbor:"7,keyasint,omitzero" json:"key,omitzero" doc:"upserts match rows by it; several such columns are one key"`
@@ -32,7 +33,7 @@ type Use struct {
 
 func sameUse(a, b Use) bool {
 	return a.Column == b.Column && slices.Equal(a.Metrics, b.Metrics) && slices.Equal(a.Filters, b.Filters) &&
-		slices.Equal(a.Limits, b.Limits) && a.Ranges == b.Ranges && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key
+		slices.Equal(a.Limits, b.Limits) && a.ExactDistances == b.ExactDistances && slices.Equal(a.Operators, b.Operators) && a.Key == b.Key
 }
 
 // IsOf reports whether a path names the column. As in Lance, quotes and case do not matter.

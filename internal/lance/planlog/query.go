@@ -32,7 +32,8 @@ type Query struct {
 	Segment  string   `json:"segment,omitempty"` // a UUID of the vector index, where only that tells the table
 	MinLimit int64    `json:"min_limit"`         // with the offset, without the refine factor; 0 if there is none
 	MaxLimit int64    `json:"max_limit"`
-	Range    bool     `json:"range,omitempty"` // a distance range; a plan shows it only for a flat search or a refine step
+	Range    bool     `json:"range,omitempty"`   // a distance range; a plan shows it only for a flat search or a refine step
+	Pylance  bool     `json:"pylance,omitempty"` // a hint: a flat search lacks the limit that LanceDB always adds to its k
 
 	Conditions    []predicate.Condition `json:"conditions,omitempty"`
 	Postfilter    bool                  `json:"postfilter,omitempty"`

@@ -152,7 +152,12 @@ func (q *Query) readSearch(nodes []*node) {
 	if flat := first(nodes, func(n *node) bool { return n.is("KNNVectorDistance") }); flat != nil {
 		q.Metric = strings.ToLower(flat.find(metricField))
 		q.Read = columnsRead(flat.all(nil))
+		q.Pylance = q.Index == "" && !flat.has("queries=") && !slices.ContainsFunc(nodes, isLimit)
 	}
+}
+
+func isLimit(n *node) bool {
+	return n.isUnary() && integer(n, fetchField) > 0
 }
 
 // columnsRead returns the table's columns that some nodes read.

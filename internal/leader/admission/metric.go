@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,7 +56,7 @@ func (p *plan) noteMetric(d *lance.Dataset) {
 	metric := p.spec.Properties()[indextype.Metric]
 	if p.spec.Mutation == mutation.Drop {
 		warning = planner.DropChangesMetric(d, p.target.IndexName)
-	} else if p.spec.IndexType.IsVector() && !p.sub.MetricSource.IsSent(cmp.Or(metric, string(lance.L2))) {
+	} else if p.spec.IndexType.IsVector() && !p.sub.MetricSource.IsSent(metric) {
 		warning = planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, metric)
 	}
 	if warning != "" {

@@ -18,7 +18,7 @@ func (s *Service) takeUse(p *plan, d *lance.Dataset) {
 	case p.sub.Mutation.Builds() && p.spec.IndexType.IsVector():
 		use := s.ruleOf(p).UseOf(p.spec.Column)
 		goal.Limits = indextype.OtherLimits(use.Limits)
-		goal.ExactDistances = use.Ranges
+		goal.ExactDistances = use.ExactDistances
 	case p.sub.Mutation == mutation.Check && d != nil:
 		goal.Limits = checkedLimits(p, d, s.ruleOf(p))
 	}

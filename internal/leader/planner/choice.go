@@ -64,12 +64,12 @@ func (p *planner) choosingAgain(q IndexQuality, st job.IndexStatus) (short, why 
 	return "the table has outgrown it", fmt.Sprintf("the index was chosen for %d rows, and %s", cmp.Or(st.Quality.ChosenRows, st.TrainedRows), drawback)
 }
 
-// estimatesDespiteRanges reports whether a worker has chosen a compressed index before distance ranges were known. One
+// estimatesDespiteRule reports whether a worker has chosen a compressed index before the rule asked for exact distances. One
 // rebuild is all that it gets, since an older worker would choose the same again.
-func (p *planner) estimatesDespiteRanges(q IndexQuality, st job.IndexStatus) bool {
+func (p *planner) estimatesDespiteRule(q IndexQuality, st job.IndexStatus) bool {
 	built := st.Quality.Baseline
 	ours := q.Goal.Choose && st.Quality.Built() && q.Current != nil && built != nil
-	return ours && p.measures() && p.Rule.UseOf(st.Column).Ranges && !st.Quality.AskedExact && indextype.Type(built.Type).Estimates()
+	return ours && p.measures() && p.Rule.UseOf(st.Column).ExactDistances && !st.Quality.AskedExact && indextype.Type(built.Type).Estimates()
 }
 
 // staysExact reports whether a worker would choose the same exact index again, which has nothing to train.
@@ -100,7 +100,7 @@ func (p *planner) drawback(q IndexQuality, st job.IndexStatus, dimension int64) 
 // mayCompress reports whether the column and the table's application allow an index of codes. Bits are their own code.
 func (p *planner) mayCompress(st job.IndexStatus) bool {
 	have := slices.Concat(p.Manifest.Features(), strings.Fields(st.Quality.Set), readers.Features{readers.Chosen})
-	if p.Rule.UseOf(st.Column).Ranges {
+	if p.Rule.UseOf(st.Column).ExactDistances {
 		return false
 	}
 	return !slices.Contains(have, "metric=hamming") && have.Check(p.reader, mutation.Replace, indextype.IVFSQ) == nil

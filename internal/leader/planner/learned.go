@@ -25,7 +25,7 @@ func wantedIndexes(r *rule.Rule, d *lance.Dataset, status *job.PlannerStatus) []
 		at := slices.IndexFunc(list, func(x rule.Index) bool { return use.IsOf(x.Column) })
 		switch {
 		case !holdsVectors(d, use.Column):
-			x, serves := scalarIndex(use, r)
+			x, serves := scalarIndex(use)
 			if slices.ContainsFunc(d.Indexes, func(has lance.Index) bool { return isOn(has, column) }) {
 				x.Type = "" // other queries may need the type that it has
 			}
@@ -62,12 +62,12 @@ func forSearches(x rule.Index, use rule.Use, status *job.PlannerStatus) rule.Ind
 }
 
 // scalarIndex returns the index that answers a column's operators. Without a type, the worker chooses BTREE or BITMAP.
-func scalarIndex(use rule.Use, r *rule.Rule) (x rule.Index, serves bool) {
+func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 	x = rule.Index{Column: use.Column}
 	switch {
 	case use.Has(predicate.Labels):
 		x.Type = indextype.LabelList
-	case use.Has(predicate.Equals), use.Has(predicate.Range), use.Key && len(r.Key()) == 1:
+	case use.Has(predicate.Equals), use.Has(predicate.Range), use.Key:
 	case use.Has(predicate.Contains):
 		x.Type = indextype.NGram
 	case use.Has(predicate.Prefix):
@@ -90,5 +90,5 @@ func (p *planner) doesNotPay(x rule.Index) reason.Reason {
 	if !p.optional(x) || p.report.Rows >= rule.ScalarRows {
 		return reason.Reason{}
 	}
-	return reason.TooFewRows.With(fmt.Sprintf("an index on %s pays for its maintenance from %d rows on", x.Column, rule.ScalarRows))
+	return reason.TooFewRows.With(fmt.Sprintf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")))
 }

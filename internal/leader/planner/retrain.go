@@ -27,8 +27,8 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 	_, known := q.Recall()
 	switch {
 	case p.report.Rows < health.FewRows:
-	case p.estimatesDespiteRanges(q, st):
-		return "its distances are estimates", "the application's queries have distance ranges, and " + st.Quality.Baseline.Type + " estimates distances"
+	case p.estimatesDespiteRule(q, st):
+		return "its distances are estimates", "the application's queries need exact distances, and " + st.Quality.Baseline.Type + " estimates distances"
 	case !p.measures(), !p.Rule.Allows(mutation.Check) && q.Low == "", q.Current != nil && !known:
 		return p.mostlyNew(st)
 	case q.Low != "" && !asGoodAsBuilt(q, st.Quality):

@@ -27,9 +27,9 @@ func TestAnIndexFollowsTheLearnedQueriesOnce(t *testing.T) {
 		"the usual limit":            {rule.Use{Limits: []int64{10}}, 0.8, 0, 1, "IVF_RQ"},
 		"recall holds there":         {rule.Use{Limits: []int64{1, 50}}, 0.945, 1, 1, "IVF_RQ"},
 		"recall is low there":        {rule.Use{Limits: []int64{10, 50}}, 0.8, 1, 2, "IVF_RQ"},
-		"distance ranges":            {rule.Use{Ranges: true}, 0.98, 0, 2, "IVF_FLAT"},
+		"distance ranges":            {rule.Use{ExactDistances: true}, 0.98, 0, 2, "IVF_FLAT"},
 		"limits for an older worker": {rule.Use{Limits: []int64{1, 50}}, olderWorker, 1, 1, "IVF_RQ"},
-		"ranges for an older worker": {rule.Use{Ranges: true}, olderWorker, 0, 2, "IVF_RQ"},
+		"ranges for an older worker": {rule.Use{ExactDistances: true}, olderWorker, 0, 2, "IVF_RQ"},
 	} {
 		play(t, func(w *world) {
 			e := measuring(w)
@@ -52,7 +52,7 @@ func TestAPersonsJobsGetTheLearnedQueries(t *testing.T) {
 	play(t, func(w *world) {
 		measuring(w).limited = 0.98
 		w.fill(20)
-		w.keep(using(rule.Use{Limits: []int64{50, 3}, Ranges: true}))
+		w.keep(using(rule.Use{Limits: []int64{50, 3}, ExactDistances: true}))
 		w.wait(day)
 
 		w.ask(job.Submission{Mutation: mutation.Replace, Column: "vec"})

@@ -273,6 +273,9 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.Goal.ExactDistances {
 		d.ExactDistances = new(true)
 	}
+	if spec.MetricSource.IsSent(spec.Properties()[indextype.Metric]) {
+		d.MetricIsSent = new(true)
+	}
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

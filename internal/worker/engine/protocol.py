@@ -63,6 +63,7 @@ class Request(TypedDict, total=False):
     filter_columns: list[str]
     limits: list[int]
     exact_distances: bool
+    metric_is_sent: bool
     queries: str
     integrity_json: str
     undoes_json: str

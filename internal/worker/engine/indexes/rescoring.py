@@ -15,7 +15,6 @@ from engine.lancelib import descriptions, errors, fieldpaths
 from engine.quality import scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
-from engine.safety import applications
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -27,7 +26,7 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
     column = fieldpaths.spelled(ds, job.request["column_name"])
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
-    if space.metric != metric and applications.searching(ds, column).get("metric") != metric:
+    if space.metric != metric and not job.request.get("metric_is_sent"):
         default = unindexed(Space(ds, column, "l2")).metric
         cure = f"if your application sends none, rebuild with --metric {default}"
         yield (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -93,7 +94,7 @@ def updates(table: Table, ds: LanceDataset) -> Iterator[tuple[LanceDataset, Lanc
 
     def read(version: int) -> Transaction | None:
         with contextlib.suppress(OSError, ValueError):  # it was cleaned up
-            return transactions.read(ds, version)
+            return transactions.read(copy.copy(ds), version)  # pylance lets only one thread read through a handle
         return None
 
     versions = list(range(ds.version, max(ds.version - LOOK_BACK, 1), -1))

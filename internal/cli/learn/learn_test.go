@@ -1,0 +1,104 @@
+package learn
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
+)
+
+func newTable(reader readers.LanceVersion) *Table {
+	var t api.Table
+	for i, f := range [][2]string{{"vector", "fixed_size_list:float:8"}, {"image", "fixed_size_list:float:8"}, {"Tenant", "string"}} {
+		t.Fields = append(t.Fields, api.Field{ID: int32(i), ParentID: lance.TopLevel, Name: f[0], Type: f[1]})
+	}
+	t.Indexes = []api.Index{{Name: "vector_idx", Path: "vector"}}
+	return NewTable("local/items", t, reader)
+}
+
+func scan(metric string) planlog.Query {
+	return planlog.Query{Kind: planlog.Search, Read: []string{"vector"}, Metric: metric, Count: 1}
+}
+
+func indexed(metric string) planlog.Query {
+	return planlog.Query{Kind: planlog.Search, Index: "vector_idx", Metric: metric, Count: 1}
+}
+
+func TestWhichPlansProveAMetric(t *testing.T) {
+	old, current := readers.Lance(0, 39), readers.Lance(12, 0)
+	for name, c := range map[string]struct {
+		reader       readers.LanceVersion
+		queries      []planlog.Query
+		before, want []string
+	}{
+		"a scan":                           {old, []planlog.Query{scan("cosine")}, nil, []string{"cosine"}},
+		"an index may have lent its own":   {current, []planlog.Query{indexed("cosine")}, nil, nil},
+		"l2 is right either way":           {current, []planlog.Query{indexed("l2")}, nil, []string{"l2"}},
+		"unless Lance ignores the metric":  {old, []planlog.Query{indexed("l2"), scan("cosine")}, nil, []string{"cosine"}},
+		"before and after another's build": {current, []planlog.Query{scan("l2"), indexed("cosine")}, nil, []string{"l2"}},
+		"an index in use beside scans":     {current, []planlog.Query{scan("dot"), indexed("cosine")}, nil, []string{"cosine", "dot"}},
+		"an earlier log":                   {current, []planlog.Query{scan("cosine")}, []string{"l2"}, []string{"cosine", "l2"}},
+	} {
+		table := newTable(c.reader)
+		for _, q := range c.queries {
+			table.AddQuery(q)
+		}
+
+		uses := table.Uses([]rule.Use{{Column: "vector", Metrics: c.before}})
+
+		if len(uses) != 1 || !slices.Equal(uses[0].Metrics, c.want) {
+			t.Errorf("%s: got %+v, want %q", name, uses, c.want)
+		}
+	}
+}
+
+func TestOnlyTheTablesColumnsAreKept(t *testing.T) {
+	table := newTable(0)
+	q := scan("cosine")
+	q.Read = []string{"image", "vector", "Tenant"}
+	q.MinLimit = 3
+	q.MaxLimit = 500
+	q.Pylance = true
+	for _, column := range []string{"image", "tenant", "a secret"} {
+		q.Conditions = append(q.Conditions, predicate.Condition{Column: column, Operator: predicate.Equals})
+	}
+	table.AddQuery(q)
+
+	got := rule.Rule{Learned: table.Uses(nil)}
+
+	want := rule.Rule{Learned: []rule.Use{
+		{Column: "vector", Metrics: []string{"cosine"}, Filters: []string{"Tenant"}, Limits: []int64{3, rule.MaxLimit}, ExactDistances: true},
+		{Column: "Tenant", Operators: []predicate.Operator{predicate.Equals}},
+	}}
+	if !rule.Same(&got, &want) {
+		t.Errorf("got %+v", got.Learned)
+	}
+}
+
+func TestMatch(t *testing.T) {
+	places := []Place{{"a", []string{"home/a/items.lance"}}, {"b", []string{"home/b/items.lance"}}, {"c", []string{"home/docs.lance", "mnt/docs.lance"}}}
+	for name, c := range map[string]struct {
+		logged []string
+		want   map[string]string
+	}{
+		"through a link":            {[]string{"mnt/docs.lance"}, map[string]string{"mnt/docs.lance": "c"}},
+		"in a container":            {[]string{"data/b/items.lance", "data/docs.lance"}, map[string]string{"data/b/items.lance": "b", "data/docs.lance": "c"}},
+		"two tables fit":            {[]string{"data/items.lance"}, nil},
+		"two paths fit":             {[]string{"x/docs.lance", "y/docs.lance"}, nil},
+		"the table has its own":     {[]string{"home/docs.lance", "x/docs.lance"}, map[string]string{"home/docs.lance": "c"}},
+		"another on the same disk":  {[]string{"here/docs.lance"}, nil},
+		"no table has such an end ": {[]string{"home/a/other.lance"}, nil},
+	} {
+		got := Match(c.logged, places, func(path string) bool { return path == "here/docs.lance" })
+
+		if !maps.Equal(got, c.want) {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+//go:build real && linux
+
+package real
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/test/programs"
+)
+
+func TestLearn(t *testing.T) {
+	t.Parallel()
+	for _, store := range []string{"files", "s3"} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			home := t.TempDir()
+			d := disk{t, []string{"XDG_STATE_HOME=" + home}}
+			folder := filepath.Join(t.TempDir(), "my tables")
+			journal := filepath.Join(folder, ".lancemaster")
+			if store == "s3" {
+				s3 := programs.LaunchS3(t)
+				folder = s3.Bucket + "/db"
+				journal = home
+				d.env = append(d.env, s3.Env()...)
+			}
+			script, _ := filepath.Abs("learn.py")
+			application := []string{python, "-B", script, folder + "/items.lance"}
+			if r := programs.Run(t, d.env, python, append(application[1:], "write")...); r.Code != 0 {
+				t.Fatal(r)
+			}
+			watch := func(says ...string) (hits string) {
+				t.Helper()
+				args := slices.Concat([]string{"learn", folder, "--yes", "--python", python, "--"}, application, []string{"search"})
+				r := programs.Run(t, d.env, programs.Path(t, "lancemaster"), args...)
+				lacks := func(text string) bool { return !strings.Contains(r.Stderr, text) }
+				if r.Code != 7 || strings.Count(r.Stdout, "\n") != 1 || slices.ContainsFunc(says, lacks) || !lacks("secret") {
+					t.Fatalf("it should say %q: %s", says, r)
+				}
+				return r.Stdout
+			}
+
+			before := watch("metrics: [cosine], filters: [tenant], limits: [5]", "{column: id, key: true}", "{column: file, operators: [equals]}")
+			d.says(0, "for cosine as the observed queries send", "run", folder, "--dry-run")
+			if said := d.says(0, "built id_idx", "run", folder, "--index", "vec"); strings.Contains(said, "warning") {
+				t.Errorf("the run says:\n%s", said)
+			}
+			after := watch("uses vec_idx and tenant_idx", "uses id_idx", "uses file_idx", "have all of this already")
+
+			if after != before {
+				t.Errorf("the hits were %s, and are %s", before, after)
+			}
+			d.says(0, "3 duplicate", "verify", folder)
+			must(t, filepath.WalkDir(journal, func(path string, entry fs.DirEntry, err error) error {
+				if content, _ := os.ReadFile(path); err == nil && !entry.IsDir() && bytes.Contains(content, []byte("secret3")) {
+					t.Errorf("%s has a value of a filter", path)
+				}
+				return err
+			}))
+		})
+	}
+}
