@@ -48,6 +48,7 @@ class Learning:
         self.kept = self.folder / "kept" / self.lesson.table
         self.twin = self.folder / "twin" / self.lesson.table
         self.queries = self.make_queries()
+        self.searches = len(self.queries) * self.lesson.repeats  # that reach LanceDB
         self.expected: list[Hits] = []
         self.distance_error = 0.0  # that the build of the vector index has reported
 
@@ -62,7 +63,7 @@ class Learning:
         self.check_metrics([self.lesson.metric])
         report = self.learn("learn-again", "-o", "json")
         self.check_private("the second report", report)
-        self.check_report(json.loads(report[report.index("{\n") :]))
+        self.check_report(json.loads(report[re.search(r"^\{$", report, re.MULTILINE).start() :]))  # after the log
         hits, plans = self.search("plans", self.kept, LANCEDB_LOG=PLAN_LOG)
         self.check_plans(plans)
         quality = self.check_hits(hits)
@@ -154,8 +155,11 @@ class Learning:
         needed = self.needed_indexes()
         searches = sum(c["count"] for c in calls if c["kind"] == "search" and needed[0] in c.get("indexes", []))
         used = {name for call in calls if not call.get("from_history") for name in call.get("indexes", [])}
-        if searches != len(self.queries) or not used.issuperset(needed):
-            raise Failed(f"of {len(self.queries)} searches, learn sees {searches} use {needed}: {calls}")
+        if searches != self.searches or not used.issuperset(needed):
+            raise Failed(f"of {self.searches} searches, learn sees {searches} use {needed}: {calls}")
+        scans = [scan for call in calls for scan in call.get("scans", []) if scan["column"] in self.lesson.indexed]
+        if scans:
+            raise Failed(f"calls still scan a column that has an index: {scans}; {self.index_types()}")
         if report["changed"]:
             raise Failed(f"the same queries change the rule again: {report['rules']}")
 
@@ -163,8 +167,8 @@ class Learning:
         """Read Lance's own log, so that a fault of learn cannot hide another."""
         vector_index, *scalar_indexes = self.needed_indexes()
         searches = plans.count(f"ANNSubIndex: name={vector_index},")
-        if searches != len(self.queries):
-            raise Failed(f"of {len(self.queries)} searches, {searches} have {vector_index} in their plan")
+        if searches != self.searches:
+            raise Failed(f"of {self.searches} searches, {searches} have {vector_index} in their plan")
         for name in scalar_indexes:
             if not re.search(rf"ScalarIndexQuery: .*@{re.escape(name)}\b", plans):
                 raise Failed(f"no plan uses {name}")

@@ -21,11 +21,16 @@ class Lesson:
     metric: str  # of its scores on an untouched table
     rows: int = FEW
     filters: bool = True  # half of its searches have a filter
+    repeats: int = 1  # it sends each search so many times
     indexed: tuple[str, ...] = ()  # the columns that must get a scalar index
     before: tuple[str, ...] | None = None  # the README's line comes first, and leaves vector indexes for these metrics
     profile: Profile | None = None
     session: type[Session] = Session
     table: str = "items.lance"
+
+
+def langroid(environments: Path) -> Command:
+    return Library("langroid", "langroid").command(environments)
 
 
 def langchain_js(environments: Path) -> Command:
@@ -53,9 +58,7 @@ LESSONS = [
         session=McpSession,
         table="chunks.lance",
     ),
-    Lesson(
-        "learn-langroid", Library("langroid", "langroid").command, "cosine", MANY, indexed=("metadata.source", "id")
-    ),
+    Lesson("learn-langroid", langroid, "cosine", MANY, repeats=2, indexed=("metadata.source", "id")),
     Lesson("learn-langchain-js", langchain_js, "l2", filters=False),
     mistakable("learn-memory-pro-1.0", profiles.MEMORY_PRO_1_0, "node-0.26.2", before=("l2",)),
     mistakable("learn-memory-pro-1.0-indexed", profiles.MEMORY_PRO_1_0_INDEXED, "node-0.26.2", before=("l2",)),

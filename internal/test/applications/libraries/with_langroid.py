@@ -2,13 +2,25 @@
 
 from __future__ import annotations
 
-from langroid.embedding_models.base import EmbeddingModel
-from langroid.mytypes import DocMetaData, EmbeddingFunction
-from langroid.mytypes import Document as LangroidDocument
-from langroid.vector_store.lancedb import LanceDB, LanceDBConfig
+import sys
+from typing import Any
+from unittest.mock import patch
 
 from adapter import Adapter, Document, Hits
 from embedding import DIMENSION, vector
+
+
+def stay_offline(event: str, arguments: tuple[Any, ...]) -> None:
+    if event in ("socket.getaddrinfo", "socket.connect"):
+        raise PermissionError(f"the application is offline: {event}{arguments}")
+
+
+sys.addaudithook(stay_offline)
+with patch("tiktoken.encoding_for_model"):  # the import would download a tokenizer, which the store does not use
+    from langroid.embedding_models.base import EmbeddingModel
+    from langroid.mytypes import DocMetaData, EmbeddingFunction
+    from langroid.mytypes import Document as LangroidDocument
+    from langroid.vector_store.lancedb import LanceDB, LanceDBConfig
 
 
 class StandIn(EmbeddingModel):
