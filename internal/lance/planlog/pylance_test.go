@@ -26,6 +26,6 @@ func TestPylance(t *testing.T) {
 	got := readAll(string(pylance.Run(t, "-c", pylanceApplication, table)))
 
 	equal(t, strings.Replace(got.String(), table[1:], "TABLE", 1), `{"table":"TABLE","kind":"search","read":["meta","vector"],"metric":"dot",`+
-		`"min_limit":3,"max_limit":3,"conditions":[{"column":"meta.source","operator":"equals"}],"count":1}`+"\n")
+		`"min_limit":3,"max_limit":3,"pylance":true,"conditions":[{"column":"meta.source","operator":"equals"}],"count":1}`+"\n")
 	equal(t, strings.Contains(got.rest, "secret"), false)
 }

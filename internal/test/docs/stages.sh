@@ -128,3 +128,17 @@ stage_ssh() {
     echo $! >"$1.pid"
   }
 }
+
+# stage_application writes ~/tables/items.lance, and an application ~/app.py that searches it.
+stage_application() {
+  stage_tables
+  cat >"$HOME/app.py" <<'PYTHON'
+import lance
+
+items = lance.dataset("tables/items.lance")
+for n in range(40):
+    items.to_table(nearest={"column": "vector", "q": [n + 1.0] * 32, "k": 10, "metric": "cosine"}, limit=10)
+for n in range(3):
+    items.to_table(filter=f"id = {n}")
+PYTHON
+}
