@@ -463,12 +463,18 @@ $(BIN)/recall/matplotlib: $(BIN)/recall/$(LANCEDB_PYTHON)
 	'$(@D)/env/bin/pip' install --quiet --disable-pip-version-check matplotlib
 	touch '$@'
 
+.PHONY: bench-learn
+bench-learn: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's calls after learn, beside the right flags and no index; ROWS=500000, ONLY=calls|scalars|wrapper (Linux, apt)
+	LANCEDB_LOG=error '$(BIN)/recall/env/bin/python3' -B -u internal/test/learn/bench.py '$(BIN)/lancemaster' '$(LANCEMASTER_PYTHON)' '$(BIN)/recall/data' \
+		$(if $(ROWS),--rows '$(ROWS)') --only '$(ONLY)'
+
 # The other workloads wait for minutes at any scale, or repeat a suite of faults.
 .PHONY: bench-sample
 bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
 	$(MAKE) bench SCALE=0.02 ONLY='Tables|Syncing|Jobs|Event|Day|Admissions'
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
+	$(MAKE) bench-learn ROWS=50000 ONLY=calls
 
 # The hard vectors are those of a language model, which is fetched only for them.
 TOKENS := $(if $(if $(ONLY),$(findstring hard,$(ONLY)),all),$(BIN)/recall/data/multilingual.npy)
