@@ -122,8 +122,10 @@ func answers(x api.Index, operator predicate.Operator) bool {
 		return operator == predicate.Contains
 	case indextype.LabelList:
 		return operator == predicate.Labels
-	case indextype.BTree, indextype.Bitmap:
+	case indextype.BTree:
 		return operator != predicate.Contains && operator != predicate.Labels
+	case indextype.Bitmap:
+		return operator == predicate.Equals || operator == predicate.Range
 	default:
 		return true
 	}

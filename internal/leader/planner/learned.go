@@ -67,11 +67,11 @@ func scalarIndex(use rule.Use) (x rule.Index, serves bool) {
 	switch {
 	case use.Has(predicate.Labels):
 		x.Type = indextype.LabelList
+	case use.Has(predicate.Prefix): // a BITMAP does not answer it
+		x.Type = indextype.BTree
 	case use.Has(predicate.Equals), use.Has(predicate.Range), use.Key:
 	case use.Has(predicate.Contains):
 		x.Type = indextype.NGram
-	case use.Has(predicate.Prefix):
-		x.Type = indextype.BTree
 	default:
 		return x, false
 	}
