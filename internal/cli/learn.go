@@ -5,9 +5,12 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
 )
 
@@ -40,6 +43,9 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 		if l.flags, err = flags.read(cmd.Flags()); err != nil {
 			return err
 		}
+		if err := checkEdit(l.flags); err != nil {
+			return err
+		}
 		if len(args) > 1 {
 			return l.wrap(ctx, args[0], args[1:])
 		}
@@ -49,7 +55,7 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 		if dash := cmd.ArgsLenAtDash(); dash == -1 && len(args) == 1 || dash == 1 && len(args) > 1 {
 			return nil
 		}
-		return usagef("name the folder, and then -- before any command, as in: lancemaster learn ~/tables -- python app.py").of(cmd)
+		return usagef("name the folder, and then a log as < app.log, or -- and a command, as in: lancemaster learn ~/tables -- python app.py").of(cmd)
 	}
 	a.addRuleFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&l.yes, "yes", false, "save the rule without asking")
@@ -57,15 +63,35 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 	return cmd
 }
 
+// checkEdit refuses wrong flags before the application runs, since what it logs cannot be read again.
+func checkEdit(flags rule.Edit) error {
+	flags.Tables = "any/**"
+	flags.Columns = append(slices.Clip(flags.Columns), "any")
+	if _, refusal := rule.Merge(nil, []rule.Edit{flags}, rule.Lookups{}); refusal != nil {
+		return usagef("the flags make no valid rule: %v", refusal)
+	}
+	return nil
+}
+
 // wrap runs the application, and learns once it has ended. It may make the folder only now, and no run is kept waiting meanwhile.
 func (l *learner) wrap(ctx context.Context, dir string, command []string) error {
+	if _, err := l.folderArg(dir); err != nil {
+		if l.expandHome(dir) == "" || strings.Contains(dir, "://") {
+			return err
+		}
+		l.note("note: there is no folder %s yet; unless the application makes it, nothing will be learned", dir)
+	}
 	log, exit, err := planlog.Watch(ctx, command, l.In, l.Out, l.Err)
 	if err != nil {
 		return &statusError{status: exit.Code, message: err.Error(), next: "check the command after --"}
 	}
 	l.Out = l.Err // stdout is the application's alone
 	l.wrapped = true
-	l.report(l.learnFrom(ctx, dir, log))
+	err = l.learnFrom(ctx, dir, log)
+	if wrong, is := errors.AsType[*usageError](err); is {
+		err = wrong.of(l.cmd)
+	}
+	l.report(err)
 	exit.Raise()
 	return &statusError{status: exit.Code}
 }

@@ -96,14 +96,15 @@ func callsText(out *page, t *learn.Table) {
 // endText says what became of the rules.
 func (l *learner) endText(out *page) {
 	res := &l.result
+	run := "lancemaster run " + safetext.Quoted(res.Folder) + l.sameMaster()
 	switch {
 	case res.Saved && l.own == nil:
 		out.printf("Saved. The master at %s builds the indexes.\n", l.address)
 		halted(out, res.Plan.Halted)
 	case res.Saved:
-		out.printf("Saved. To build the indexes, run:\n  lancemaster run %s%s\n", safetext.Quoted(res.Folder), l.sameMaster())
+		out.printf("Saved. To build the indexes, run:\n  %s\n", run)
 	case res.Changed:
-		out.printf("Not saved. To save it, give --yes, or put it into a file for: lancemaster run --rules\n")
+		out.printf("Not saved. To save it, give --yes, or put it into a file and run:\n  %s --rules FILE\n", run)
 	case len(res.Rules) > 0:
 		out.printf("The rules have all of this already.\n")
 	}

@@ -51,13 +51,17 @@ func (a *cli) ruleCmd() *cobra.Command {
 }
 
 func (a *cli) ruleListCmd() *cobra.Command {
-	return a.staleRead(a.leaf(&cobra.Command{
-		Use: "list", Short: "List the rules; with -o json in the form that lancemaster apply takes",
+	s := a.lookBack()
+	return s.addDataFlag(a.staleRead(a.leaf(&cobra.Command{
+		Use: "list [DIR|URI]", Short: "List the rules; with -o json in the form that lancemaster apply takes",
+		Long: "List the rules; with -o json in the form that lancemaster apply and run --rules take.\n\n" + lookBackHelp,
 		Example: `  lancemaster rule list
-  lancemaster rule list -o json > rules.json`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Rules, error) { return c.Rules(ctx) }, ruleTable)
-	}))
+  lancemaster rule list ~/tables -o json > rules.json`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return s.read(ctx, args, func(ctx context.Context) error {
+			return show(a, func(c *client.Client) (api.Rules, error) { return c.Rules(ctx) }, ruleTable)
+		})
+	})))
 }
 
 func ruleTable(out *page, list api.Rules) {

@@ -18,6 +18,7 @@ func newTable(reader readers.LanceVersion) *Table {
 	for i, f := range [][2]string{{"vector", "fixed_size_list:float:8"}, {"image", "fixed_size_list:float:8"}, {"Tenant", "string"}} {
 		t.Fields = append(t.Fields, api.Field{ID: int32(i), ParentID: lance.TopLevel, Name: f[0], Type: f[1]})
 	}
+	t.Fields = append(t.Fields, api.Field{ID: 3, ParentID: lance.TopLevel, Name: "nest", Type: "struct"}, api.Field{ID: 4, ParentID: 3, Name: "v", Type: t.Fields[0].Type})
 	t.Indexes = []api.Index{{Name: "vector_idx", Path: "vector"}}
 	return NewTable("local/items", t, reader)
 }
@@ -78,6 +79,18 @@ func TestOnlyTheTablesColumnsAreKept(t *testing.T) {
 	}}
 	if !rule.Same(&got, &want) {
 		t.Errorf("got %+v", got.Learned)
+	}
+}
+
+func TestASearchOfAStructsOnlyFieldHasItsColumn(t *testing.T) {
+	table := newTable(0)
+	q := scan("l2")
+	q.Read = []string{"nest"}
+
+	table.AddQuery(q)
+
+	if got := table.Searched(); !slices.Equal(got, []string{"nest.v"}) {
+		t.Errorf("got %q", got)
 	}
 }
 

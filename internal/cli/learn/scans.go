@@ -22,7 +22,7 @@ type Scan struct {
 
 // Explain says of each call which columns it scans. r is the rule that follows, and tasks are those of the table under it.
 func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
-	t.noteMetrics(r)
+	t.noteMetrics(r, tasks)
 	for i := range t.Calls {
 		c := &t.Calls[i]
 		if c.Kind == planlog.Search && !c.searchesIndex {
@@ -37,7 +37,7 @@ func (t *Table) Explain(r *rule.Rule, tasks []planner.Chore) {
 }
 
 // noteMetrics says where the searches do not show one metric.
-func (t *Table) noteMetrics(r *rule.Rule) {
+func (t *Table) noteMetrics(r *rule.Rule, tasks []planner.Chore) {
 	for _, c := range t.Calls {
 		var note string
 		switch metrics := r.UseOf(c.Column).Metrics; {
@@ -50,7 +50,9 @@ func (t *Table) noteMetrics(r *rule.Rule) {
 			note = fmt.Sprintf("with an index on %s, %s logs its metric for every search. Only a log from before its build shows theirs", c.Column, t.reader)
 		case len(metrics) == 0:
 			note = fmt.Sprintf("the searches of %s send the metric of its index, or adopt it; the log does not tell which", c.Column)
-		case metrics[0] != l2 && !c.searchesIndex:
+		case slices.ContainsFunc(tasks, func(task planner.Chore) bool {
+			return t.path(task.Column) == c.Column && !task.Stuck && task.MetricSource.IsSent(task.Metric)
+		}):
 			note = fmt.Sprintf("a search of %s that was not seen, and names no metric, will get %s from the index", c.Column, metrics[0])
 		}
 		if note != "" && !slices.Contains(t.Notes, note) {
@@ -104,7 +106,7 @@ func (t *Table) unusedBySearch(c *Call) string {
 	case !indexed:
 		return noIndex
 	case x.Metric != "" && x.Metric != c.Metric:
-		return fmt.Sprintf("%s is for %s", x.Name, x.Metric)
+		return fmt.Sprintf("%s is for %s, and stays so until the rule has --metric %s", x.Name, x.Metric, c.Metric)
 	}
 	return bypassed(x)
 }

@@ -98,7 +98,7 @@ func (t *Table) add(c Call) {
 		merged.MaxLimit = earlier.MaxLimit
 		if reflect.DeepEqual(merged, earlier) {
 			t.Calls[i].Count += c.Count
-			t.Calls[i].MinLimit = min(earlier.MinLimit, c.MinLimit)
+			t.Calls[i].MinLimit = min(cmp.Or(earlier.MinLimit, c.MinLimit), cmp.Or(c.MinLimit, earlier.MinLimit))
 			t.Calls[i].MaxLimit = max(earlier.MaxLimit, c.MaxLimit)
 			return
 		}
@@ -159,9 +159,12 @@ func (t *Table) searched(q planlog.Query) string {
 		}
 	}
 	var read []string
-	for _, path := range candidates {
-		if t.holdsVectors(path) && !slices.Contains(read, t.path(path)) {
-			read = append(read, t.path(path))
+	for _, f := range t.schema.Fields {
+		path := t.path(t.schema.PathOf(f.ID))
+		// A plan names a whole struct where it reads all of its fields.
+		isRead := slices.ContainsFunc(candidates, func(column string) bool { return strings.HasPrefix(path+".", t.path(column)+".") })
+		if isRead && t.holdsVectors(path) && !slices.Contains(read, path) {
+			read = append(read, path)
 		}
 	}
 	if len(read) > 1 { // the filter has read the others

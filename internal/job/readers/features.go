@@ -20,6 +20,13 @@ type Features []string
 // application's own call has, too. The worker warns of those.
 const ByName = "by_name"
 
+// The features that follow from a table's rows, which only a worker reads.
+const (
+	Nulls            = "nulls"
+	LeadingNulls     = "leading_nulls"
+	RewrittenColumns = "rewritten_columns"
+)
+
 // Chosen is the feature of a build whose type is left to the worker. Such a type must be safe to list and to maintain, too.
 const Chosen = "chosen"
 
@@ -38,8 +45,8 @@ const (
 
 var (
 	featureWords = map[string]string{
-		stableRowIDs: "stable row ids", manySegments: "several segments", "nulls": "NULLs in the column",
-		"leading_nulls": "NULLs in a column before it", "rewritten_columns": "partial upserts of the column",
+		stableRowIDs: "stable row ids", manySegments: "several segments", Nulls: "NULLs in the column",
+		LeadingNulls: "NULLs in a column before it", RewrittenColumns: "partial upserts of the column",
 		DistanceRanges: "an application that may send distance ranges",
 	}
 	measuredJobs = map[mutation.Kind]string{

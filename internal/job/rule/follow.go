@@ -3,6 +3,8 @@ package rule
 import (
 	"cmp"
 	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 )
 
 // Only the most specific rule counts for a table, so what is learned of one table needs a copy of the wider rule. As long as
@@ -53,4 +55,34 @@ func (r *Rule) Origin(rules []*Rule) *Rule {
 	}
 	wider := slices.DeleteFunc(slices.Clone(rules), func(other *Rule) bool { return !other.contains(r) })
 	return cmp.Or(For(wider, r.Tables), r)
+}
+
+// aimsAtLearned reports whether the goal of an edit can only be meant for searches that narrower rules have learned, since its own
+// rule asks for no index.
+func (e *Edit) aimsAtLearned(stored []Rule) bool {
+	own := cmp.Or(Find(stored, e.Tables), &defaults)
+	if e.Vectors.IsZero() || len(e.Columns)+len(e.Indexes)+len(own.Indexes) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(stored, func(r Rule) bool { return e.contains(&r) && len(r.searchedIndexes()) > 0 })
+}
+
+// aimAt gives the goal to a narrower rule that has learned searches.
+func (e *Edit) aimAt(r *Rule) (refusal *refuse.Refusal) {
+	if !e.contains(r) || len(r.searchedIndexes()) == 0 {
+		return nil
+	}
+	if refusal = e.Vectors.apply(r, Schema{VectorIndexes: r.searchedIndexes()}); refusal == nil {
+		*r, refusal = Check(*r)
+	}
+	return refusal
+}
+
+func (r *Rule) searchedIndexes() (indexes []Index) {
+	for _, u := range r.Learned {
+		if len(u.Metrics)+len(u.Limits) > 0 {
+			indexes = append(indexes, Index{Column: u.Column})
+		}
+	}
+	return indexes
 }

@@ -47,7 +47,12 @@ type request struct {
 func Merge(stored []Rule, edits []Edit, lookups Lookups) (Merged, *refuse.Refusal) {
 	m := Merged{Rules: []Rule{}, stored: stored}
 	var passedOn []request
+	var aimed []Edit
 	for _, e := range edits {
+		if e.aimsAtLearned(stored) {
+			aimed = append(aimed, e)
+			e.Vectors = IndexGoal{}
+		}
 		asked, refusal := m.apply(e, lookups)
 		if refusal != nil {
 			return Merged{}, refusal
@@ -68,6 +73,11 @@ func Merge(stored []Rule, edits []Edit, lookups Lookups) (Merged, *refuse.Refusa
 		r := follow(old, stored, edited)
 		for _, asked := range passedOn {
 			asked.passTo(&r)
+		}
+		for _, e := range aimed {
+			if refusal := e.aimAt(&r); refusal != nil {
+				return Merged{}, refusal
+			}
 		}
 		if !Same(&r, &old) && Find(m.Rules, r.Tables) == nil {
 			m.Rules = append(m.Rules, r)

@@ -29,3 +29,23 @@ func TestPylance(t *testing.T) {
 		`"min_limit":3,"max_limit":3,"pylance":true,"conditions":[{"column":"meta.source","operator":"equals"}],"count":1}`+"\n")
 	equal(t, strings.Contains(got.rest, "secret"), false)
 }
+
+// Lance 15 lowers k to the rows of the table, and plans no limit at all for an empty one.
+func TestASmallTableTeachesNoFalseLimit(t *testing.T) {
+	const application = `
+import os, sys
+os.dup2(1, 2)
+import lance, pyarrow as pa
+for rows in 0, 2:
+    vectors = pa.array([[1.0, 2.0]] * rows, pa.list_(pa.float32(), 2))
+    table = lance.write_dataset(pa.table({"vector": vectors}), sys.argv[1], mode="overwrite")
+    table.to_table(nearest={"column": "vector", "q": [1, 1], "k": 5}, limit=5)
+`
+	t.Setenv(PylanceVariable, Setting)
+
+	got := readAll(string(pylance.Run(t, "-c", application, filepath.Join(t.TempDir(), "t.lance")))).queries
+
+	if len(got) != 1 || got[0].Count != 2 || got[0].MinLimit != 5 || got[0].Pylance {
+		t.Errorf("got %+v", got)
+	}
+}

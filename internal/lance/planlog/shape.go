@@ -42,7 +42,6 @@ func shape(root *node) (Query, verdict) {
 	}
 	q := Query{Kind: kind(nodes), Count: 1}
 	q.MinLimit = limit(nodes, q.Kind)
-	q.MaxLimit = q.MinLimit
 	q.readTable(nodes)
 	q.readFilters(nodes)
 	switch {
@@ -54,6 +53,7 @@ func shape(root *node) (Query, verdict) {
 	case q.Kind != Text && (len(q.Conditions) == 0 || isTraining(q, nodes)):
 		return q, isNoQuery
 	}
+	q.MaxLimit = q.MinLimit
 	return q, isQuery
 }
 
@@ -152,12 +152,23 @@ func (q *Query) readSearch(nodes []*node) {
 	if flat := first(nodes, func(n *node) bool { return n.is("KNNVectorDistance") }); flat != nil {
 		q.Metric = strings.ToLower(flat.find(metricField))
 		q.Read = columnsRead(flat.all(nil))
-		q.Pylance = q.Index == "" && !flat.has("queries=") && !slices.ContainsFunc(nodes, isLimit)
+		q.readOuterLimit(nodes, flat)
 	}
 }
 
-func isLimit(n *node) bool {
-	return n.isUnary() && integer(n, fetchField) > 0
+// readOuterLimit reads the limit that LanceDB puts above each search. Since Lance 15, the k below it is at most the table's rows,
+// and the plan of an empty table has neither.
+func (q *Query) readOuterLimit(nodes []*node, flat *node) {
+	outer := first(nodes, func(n *node) bool { return n.isUnary() && integer(n, fetchField) > 0 })
+	switch {
+	case outer != nil:
+		q.MinLimit = max(q.MinLimit, integer(outer, skipField)+integer(outer, fetchField))
+	case q.Index != "" || flat.has("queries="):
+	case slices.ContainsFunc(nodes, func(n *node) bool { return n.isScan() && n.has(", num_fragments=0, ") }):
+		q.MinLimit = 0
+	default:
+		q.Pylance = true
+	}
 }
 
 // columnsRead returns the table's columns that some nodes read.

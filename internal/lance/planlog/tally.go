@@ -56,7 +56,11 @@ func (t *tally) add(q Query) {
 		t.shapes[string(key)] = c
 	}
 	c.count++
-	c.minLimit = min(c.minLimit, limit)
+	if q.Kind == Search && min(c.minLimit, limit) == 0 { // a search has one, but a plan may not tell it
+		c.minLimit = max(c.minLimit, limit)
+	} else {
+		c.minLimit = min(c.minLimit, limit)
+	}
 	c.maxLimit = max(c.maxLimit, limit)
 }
 

@@ -53,8 +53,10 @@ func (p *planner) withMetric(x rule.Index) rule.Index {
 // changesScores says why a new index could give the application distances that it has not asked for, or nothing.
 func (p *planner) changesScores(x rule.Index) reason.Reason {
 	switch choice := p.metricOf(x.Column, x.Name); {
+	case choice.Source == indextype.MetricOfQueries && choice.Metric == "" && len(p.Rule.UseOf(x.Column).Metrics) == 1:
+		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine; to accept that, give the rule --metric cosine")
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
-		return reason.MetricUnknown.With(p.mixedMetrics(x.Column) + ", and any index would change the scores of some; " + sameMetric)
+		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some; " + sameMetric)
 	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
 		return reason.MetricUnknown.With(p.metricChoice())
 	}
@@ -63,7 +65,7 @@ func (p *planner) changesScores(x rule.Index) reason.Reason {
 
 const sameMetric = "once all send the same, give the rule that --metric"
 
-func (p *planner) mixedMetrics(column string) string {
+func (p *planner) observedMetrics(column string) string {
 	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(p.Rule.UseOf(column).Metrics, " and "))
 }
 
@@ -86,7 +88,7 @@ func (p *planner) metricWarnings() (list []string) {
 		switch {
 		case len(sent) > 1 && source != indextype.MetricOfRule:
 			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s, so some %s; %s",
-				x.Name, has, p.mixedMetrics(st.Column), p.reader.OtherMetricEffect(), sameMetric))
+				x.Name, has, p.observedMetrics(st.Column), p.reader.OtherMetricEffect(), sameMetric))
 		case len(sent) == 1 && sent[0] != has && sent[0] != l2:
 			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s send %s and %s; give the rule --metric %[4]s%[6]s",
 				x.Name, has, sender, sent[0], p.reader.OtherMetricEffect(), p.indexFlag(st)))

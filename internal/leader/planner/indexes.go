@@ -102,7 +102,7 @@ const enoughRows = 1 << 20
 func (p *planner) define(m *missing) {
 	was, remembered := p.remembered(m.index)
 	m.index.Name = m.index.IndexName()
-	m.waits = cmp.Or(m.waits, p.doesNotPay(m.index))
+	m.waits = cmp.Or(m.waits, p.notYet(m.index))
 	if m.waits.Code != "" {
 		return
 	}

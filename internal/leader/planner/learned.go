@@ -7,7 +7,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
+	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -85,10 +87,47 @@ func (p *planner) optional(x rule.Index) bool {
 		!slices.ContainsFunc(p.Rule.Indexes, func(named rule.Index) bool { return use.IsOf(named.Column) })
 }
 
-// doesNotPay says that a learned scalar index would cost more than it gains, or nothing.
-func (p *planner) doesNotPay(x rule.Index) reason.Reason {
-	if !p.optional(x) || p.report.Rows >= rule.ScalarRows {
+// notYet says why a learned scalar index has to wait, or nothing.
+func (p *planner) notYet(x rule.Index) reason.Reason {
+	if !p.optional(x) {
 		return reason.Reason{}
 	}
-	return reason.TooFewRows.With(fmt.Sprintf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")))
+	if p.report.Rows < rule.ScalarRows {
+		return reason.TooFewRows.With(fmt.Sprintf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")))
+	}
+	types := []indextype.Type{x.Type}
+	if x.Type == "" {
+		types = []indextype.Type{indextype.BTree, indextype.Bitmap}
+	}
+	if refusal := p.possibleFeatures(x.Column).Check(p.reader, mutation.Create, types...); refusal != nil {
+		return reason.OfRefusal(refusal).With(refusal.Message)
+	}
+	return reason.Reason{}
+}
+
+// possibleFeatures are those that the application's later writes can give an index's table. A worker sees only the present rows,
+// which is not enough for an index that nobody has named.
+func (p *planner) possibleFeatures(path string) readers.Features {
+	have := append(p.Manifest.Features(), readers.Chosen, readers.RewrittenColumns)
+	column, _ := p.Manifest.Column(path) // wantedIndexes has found it
+	if column.Nullable {
+		have = append(have, readers.Nulls)
+	}
+	if slices.ContainsFunc(p.Manifest.Fields, func(f lance.Field) bool { return f.ParentID == lance.TopLevel && f.ID != column.ID && f.Nullable }) {
+		have = append(have, readers.LeadingNulls)
+	}
+	return have
+}
+
+// unknownColumns warns of learned columns that the table lacks, as after a drop or a misspelling.
+func (p *planner) unknownColumns() (list []string) {
+	for _, use := range p.Rule.Learned {
+		for _, path := range append([]string{use.Column}, use.Filters...) {
+			warning := fmt.Sprintf("its rule has learned the column %q, which it lacks; correct that in the rule, or take it out", path)
+			if _, err := p.Manifest.Column(path); err != nil && !p.Rule.Pattern() && !slices.Contains(list, warning) {
+				list = append(list, warning)
+			}
+		}
+	}
+	return list
 }

@@ -34,14 +34,27 @@ type MetricEvidence struct {
 // observed queries, an index that somebody else has defined, and the recognized application.
 func (e MetricEvidence) Choose(x rule.Index) MetricChoice {
 	column, err := e.Manifest.Column(x.Column)
-	if err != nil || !choosesMetric(column) {
+	if err != nil {
 		return MetricChoice{}
 	}
-	if named := x.Properties()[indextype.Metric]; named != "" {
+	named := x.Properties()[indextype.Metric]
+	observed := e.Rule.UseOf(column.Path).Metrics
+	// A scan of multivectors takes any metric, but their index is always for cosine.
+	if column.Items != "" && named == "" && slices.ContainsFunc(observed, func(metric string) bool { return metric != string(lance.Cosine) }) {
+		return MetricChoice{Source: indextype.MetricOfQueries}
+	}
+	if !choosesMetric(column) {
+		return MetricChoice{}
+	}
+	if named != "" {
 		return MetricChoice{strings.ToLower(named), indextype.MetricOfRule}
 	}
 	present := e.Present(column, x.Name)
-	if observed := e.Rule.UseOf(column.Path).Metrics; len(observed) > 0 {
+	if len(observed) > 0 {
+		exists := slices.ContainsFunc(e.Manifest.Indexes, func(has lance.Index) bool { return isOn(has, column) })
+		if !exists && present.Source != indextype.MetricOfRequest { // no query adopts the metric of an index that is gone
+			present = MetricChoice{}
+		}
 		return e.byQueries(observed, present)
 	}
 	if present.Source != "" && present.Source != indextype.MetricUnknown {
@@ -70,16 +83,18 @@ func (e MetricEvidence) byQueries(observed []string, present MetricChoice) Metri
 		return MetricChoice{Source: indextype.MetricOfQueries}
 	}
 	sent := MetricChoice{observed[0], indextype.MetricOfQueries}
-	bypassed := sent.Metric != l2 && !e.Reader.IgnoresMetric()
+	theirs := present.Source == indextype.MetricOfIndex
 	switch {
-	case present.Metric == sent.Metric && present.Source == indextype.MetricOfIndex:
-		return present // it stays the application's
-	case present.Metric == sent.Metric:
+	case present.Source == "", present.Metric == sent.Metric && !theirs:
 		return sent
-	case present.Source == indextype.MetricOfRequest, present.Source == indextype.MetricOfIndex && !bypassed:
+	case present.Metric == sent.Metric, present.Source == indextype.MetricOfRequest:
 		return present
+	case sent.Metric == l2 && !theirs: // they get back the scores that they had without our index
+		return sent
+	case present.Metric == l2 && (!theirs || !e.Reader.IgnoresMetric()): // any search that it serves would have logged l2
+		return sent
 	}
-	return sent
+	return present
 }
 
 // Present returns the metric of a column's vector index, or of the one that it had before an overwrite. Without either it is

@@ -141,7 +141,7 @@ func For(in Input) Plan {
 		out.Tasks = p.tasks()
 	}
 	out.Application = p.app
-	out.Warnings = append(p.metricWarnings(), p.scaleWarnings()...)
+	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns())
 	out.Guessed = p.guessedMetrics()
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source

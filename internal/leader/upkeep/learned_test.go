@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -24,6 +25,17 @@ func compared(column string, operator predicate.Operator) rule.Use {
 func TestTheOrderOfEvidenceForAMetric(t *testing.T) {
 	old, current := readers.Lance(0, 39), readers.Lance(12, 0)
 	ownIndex := func(w *world) { w.foreign(indextype.IVFSQ) }
+	ownCosine := func(w *world) {
+		w.foreign(indextype.IVFSQ)
+		w.edit(func(d *lance.Dataset) { d.Indexes[0].Metric = lance.Cosine })
+	}
+	overwritten := func(w *world) {
+		ownCosine(w)
+		w.keep(rule.Rule{Tables: "lake/**", Indexes: []rule.Index{{Column: "vector"}}})
+		w.wait(day)
+		w.edit(func(d *lance.Dataset) { d.Indexes = nil })
+		w.keep(learnedRule(searches("l2")))
+	}
 	guessed := func(w *world) { w.keep(vectorRule()) }
 	requested := func(w *world) {
 		w.ask(job.Submission{Column: "vector", Properties: map[string]string{"metric": "dot"}})
@@ -37,18 +49,20 @@ func TestTheOrderOfEvidenceForAMetric(t *testing.T) {
 		builds   []string
 		says     string
 	}{
-		"queries":                          {writer: current, observed: []string{"cosine"}, builds: []string{"cosine"}},
-		"queries on an old Lance":          {writer: old, observed: []string{"l2"}, builds: []string{"l2"}},
-		"queries before the list":          {writer: current, columns: anythingLLM, observed: []string{"l2"}, builds: []string{"l2"}},
-		"queries before a guess":           {writer: current, before: guessed, observed: []string{"cosine"}, builds: []string{"l2", "cosine"}},
-		"queries before an unused index":   {writer: current, before: ownIndex, observed: []string{"cosine"}, builds: []string{"cosine"}},
-		"an index that an old Lance uses":  {writer: old, before: ownIndex, observed: []string{"cosine"}, says: "the observed queries send cosine"},
-		"a flag before queries":            {writer: current, flag: "metric=l2", observed: []string{"cosine"}, builds: []string{"l2"}, says: "bypass"},
-		"a request before queries":         {writer: current, before: requested, observed: []string{"cosine"}, builds: []string{"dot"}, says: "bypass"},
-		"two metrics, of which one is l2":  {writer: current, observed: []string{"cosine", "l2"}, builds: []string{"l2"}, says: "cosine and l2"},
-		"two metrics without l2":           {writer: current, columns: anythingLLM, observed: []string{"cosine", "dot"}, says: "cosine and dot"},
-		"two metrics on an old Lance":      {writer: old, observed: []string{"cosine", "l2"}, says: "cosine and l2"},
-		"two metrics leave an index alone": {writer: current, columns: anythingLLM, before: guessed, observed: []string{"cosine", "l2"}, builds: []string{"cosine"}, says: "cosine and l2"},
+		"queries":                              {writer: current, observed: []string{"cosine"}, builds: []string{"cosine"}},
+		"queries on an old Lance":              {writer: old, observed: []string{"l2"}, builds: []string{"l2"}},
+		"queries before the list":              {writer: current, columns: anythingLLM, observed: []string{"l2"}, builds: []string{"l2"}},
+		"queries before a guess":               {writer: current, before: guessed, observed: []string{"cosine"}, builds: []string{"l2", "cosine"}},
+		"queries before an unused index":       {writer: current, before: ownIndex, observed: []string{"cosine"}, builds: []string{"cosine"}},
+		"an index that an old Lance uses":      {writer: old, before: ownIndex, observed: []string{"cosine"}, says: "the observed queries send cosine"},
+		"an index that searches may adopt":     {writer: current, before: ownCosine, observed: []string{"dot"}, says: "send dot and bypass"},
+		"queries before an index that is gone": {writer: current, before: overwritten, observed: []string{"l2"}, builds: []string{"l2"}},
+		"a flag before queries":                {writer: current, flag: "metric=l2", observed: []string{"cosine"}, builds: []string{"l2"}, says: "bypass"},
+		"a request before queries":             {writer: current, before: requested, observed: []string{"cosine"}, builds: []string{"dot"}, says: "bypass"},
+		"two metrics, of which one is l2":      {writer: current, observed: []string{"cosine", "l2"}, builds: []string{"l2"}, says: "cosine and l2"},
+		"two metrics without l2":               {writer: current, columns: anythingLLM, observed: []string{"cosine", "dot"}, says: "cosine and dot"},
+		"two metrics on an old Lance":          {writer: old, observed: []string{"cosine", "l2"}, says: "cosine and l2"},
+		"two metrics leave an index alone":     {writer: current, columns: anythingLLM, before: guessed, observed: []string{"cosine", "l2"}, builds: []string{"cosine"}, says: "cosine and l2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(w *world) {
@@ -135,6 +149,47 @@ func TestALearnedRuleLeavesTheWiderOneNoFalseGap(t *testing.T) {
 
 			if left := b.Report; len(left.Attention) > 0 || len(left.Warnings) != 1 || !strings.Contains(left.Warnings[0], "to index in lake/u") {
 				t.Errorf("with a rule learned of %s, the run reports %+v", learnedOf, left)
+			}
+		})
+	}
+}
+
+// Before Lance 11, a partial upsert through an index updates no row once an earlier column has a NULL.
+func TestALearnedIndexWaitsIfLaterWritesCouldMakeItHarmful(t *testing.T) {
+	for nullable, builds := range map[bool]int{true: 0, false: 1} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.write("t", rule.ScalarRows)
+			w.edit(func(d *lance.Dataset) { d.Fields[1].Nullable = nullable })
+			w.writtenBy(readers.Lance(10, 0))
+			w.keep(learnedRule(compared("id", predicate.Equals)))
+
+			w.wait(day)
+
+			if v := w.show("t"); len(w.builds()) != builds || v.Condition == report.Attention {
+				t.Errorf("with nullable=%t the table is %s after %d builds; next are %+v", nullable, v.Condition, len(w.builds()), v.Next)
+			}
+		})
+	}
+}
+
+func TestMultivectorsGetNoIndexThatChangesTheirMetric(t *testing.T) {
+	for metric, refused := range map[string]bool{"l2": true, "cosine": false} {
+		play(t, func(w *world) {
+			measuring(w)
+			w.fill(2)
+			w.withColumns()
+			w.edit(func(d *lance.Dataset) {
+				item := lance.Field{ID: 2, ParentID: 1, Name: "item", LogicalType: d.Fields[1].LogicalType}
+				d.Fields[1].LogicalType = "list"
+				d.Fields = append(d.Fields, item)
+			})
+			w.keep(learnedRule(searches(metric)))
+
+			_, b := w.catchUp("s3://lake", nil)
+
+			if len(b.Report.Refused) > 0 != refused || len(w.builds()) == 0 != refused {
+				t.Errorf("for %s there are %d builds, and the run reports %+v", metric, len(w.builds()), b.Report)
 			}
 		})
 	}

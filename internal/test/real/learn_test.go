@@ -56,8 +56,12 @@ func TestLearn(t *testing.T) {
 				t.Errorf("the hits were %s, and are %s", before, after)
 			}
 			d.says(0, "3 duplicate", "verify", folder)
-			must(t, filepath.WalkDir(journal, func(path string, entry fs.DirEntry, err error) error {
-				if content, _ := os.ReadFile(path); err == nil && !entry.IsDir() && bytes.Contains(content, []byte("secret3")) {
+			saved := filepath.Join(home, "rules.json")
+			must(t, os.WriteFile(saved, []byte(programs.Run(t, d.env, programs.Path(t, "lancemaster"), "rule", "list", folder, "-o", "json").Stdout), 0o600))
+			d.says(0, "the rules are as they were", "run", folder, "--rules", saved, "--dry-run")
+			files := os.DirFS(journal)
+			must(t, fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+				if content, _ := fs.ReadFile(files, path); err == nil && !entry.IsDir() && bytes.Contains(content, []byte("secret3")) {
 					t.Errorf("%s has a value of a filter", path)
 				}
 				return err
