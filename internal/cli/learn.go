@@ -65,8 +65,8 @@ Exit status: 0 done, 1 failed or nothing was seen, 2 wrong usage, 5 timed out. W
 
 // checkEdit refuses wrong flags before the application runs, since what it logs cannot be read again.
 func checkEdit(flags rule.Edit) error {
-	flags.Tables = "any/**"
-	flags.Columns = append(slices.Clip(flags.Columns), "any")
+	flags.Tables = "CATALOG/**"
+	flags.Columns = append(slices.Clip(flags.Columns), "COLUMN")
 	if _, refusal := rule.Merge(nil, []rule.Edit{flags}, rule.Lookups{}); refusal != nil {
 		return usagef("the flags make no valid rule: %v", refusal)
 	}

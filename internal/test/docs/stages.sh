@@ -129,8 +129,8 @@ stage_ssh() {
   }
 }
 
-# stage_application writes ~/tables/items.lance, and an application ~/app.py that searches it.
-stage_application() {
+# stage_searcher writes ~/tables/items.lance, and an application ~/app.py that searches it.
+stage_searcher() {
   stage_tables
   cat >"$HOME/app.py" <<'PYTHON'
 import lance

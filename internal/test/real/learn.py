@@ -26,6 +26,7 @@ if sys.argv[2] == "write":
     sys.exit()
 
 nearest = {"column": "vec", "q": np.ones(8), "k": 5, "metric": "cosine"}
-hits = lance.dataset(address).to_table(["id", "_distance"], nearest=nearest, filter="tenant = 'secret3'", prefilter=True)
+table = lance.dataset(address)
+hits = table.to_table(["id", "_distance"], nearest=nearest, filter="tenant = 'secret3'", prefilter=True)
 print(hits["id"].to_pylist(), np.round(hits["_distance"].to_numpy(), 4))
 sys.exit(7)

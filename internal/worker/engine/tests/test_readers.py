@@ -86,7 +86,9 @@ def test_only_a_recognized_application_is_known_to_send_no_distance_ranges(tmp_p
         row[name] = row.get(name, {}) | {child: 1} if child else 1
     ds = lance.write_dataset(pa.Table.from_pylist([row]), tmp_path)
     assert applications.searching(ds, facts["vector"]) == facts
-    assert Features(ds, facts["vector"]).has("distance_ranges") == facts.get("distance_ranges", False)
+    columns_tell = facts["metric"] != "unknown"
+    may_send = facts.get("distance_ranges", False) or not columns_tell
+    assert Features(ds, facts["vector"]).has("distance_ranges") == may_send
     assert Features(ds, "other").has("distance_ranges")
 
 
