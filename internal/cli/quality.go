@@ -3,6 +3,7 @@ package cli
 import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
@@ -15,6 +16,9 @@ func qualityLines(out *page, c *card, q planner.IndexQuality) {
 	}
 	c.add("  earlier", text.EarlierRecall(q))
 	c.add("  time", text.QueryTime(q.Current))
+	if q.MetricSource == indextype.MetricUnknown {
+		c.add("  use", text.MayGoUnused+"; see: lancemaster learn --help")
+	}
 	c.add("  filters", q.Ignored)
 }
 
