@@ -49,8 +49,13 @@ func (l *learner) warn(format string, args ...any) {
 }
 
 // learnFrom makes the rules that follow from a log and from the history of the folder's tables.
-func (l *learner) learnFrom(ctx context.Context, dir string, log *planlog.Reader) error {
-	if err := l.enter(ctx, dir); err != nil {
+func (l *learner) learnFrom(ctx context.Context, dir string, log *planlog.Reader) (err error) {
+	if l.access.namesMaster() { // only that one needs access to the store
+		l.folder, err = l.folderArg(dir)
+	} else {
+		err = l.enter(ctx, dir)
+	}
+	if err != nil {
 		return err
 	}
 	l.log = log
