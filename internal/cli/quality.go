@@ -17,7 +17,7 @@ func qualityLines(out *page, c *card, q planner.IndexQuality) {
 	c.add("  earlier", text.EarlierRecall(q))
 	c.add("  time", text.QueryTime(q.Current))
 	if q.MetricSource == indextype.MetricUnknown {
-		c.add("  use", text.MayGoUnused+"; see: lancemaster learn --help")
+		c.add("  note", text.MayGoUnused+"; see: lancemaster learn --help")
 	}
 	c.add("  filters", q.Ignored)
 }

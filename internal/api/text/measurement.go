@@ -95,7 +95,7 @@ func Measured(m job.Measurement, j api.Job) []Line {
 		metric, is := strings.CutPrefix(pair, "metric=")
 		l.add(is, "metric", "%s; %s", metric, MetricEffect(j.Spec.OldestReader))
 	}
-	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "use", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
+	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "note", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
 	for _, warning := range m.Warnings {
 		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
 	}
