@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -31,7 +32,7 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	warn := func(next, format string, args ...any) {
 		out.Warnings = append(out.Warnings, members.Warning{
 			Code: WarnCatalog, Message: "catalog " + catalog.Name + fmt.Sprintf(format, args...),
-			Next: strings.Replace(next, "lancemaster catalog update CATALOG", update, 1),
+			Step: remedy.Do(strings.Replace(next, "lancemaster catalog update CATALOG", update, 1)),
 		})
 	}
 	for _, o := range catalog.UnknownOptions() {

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -273,7 +274,7 @@ func (s *Server) record(ctx context.Context, id job.ID) (*job.Record, error) {
 	rec, err := s.cfg.State.Job(id)
 	if err == nil && (rec == nil || !s.sees(ctx)(rec.Target)) {
 		return nil, &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
-			Next: "list the jobs with: lancemaster job list; one that ended long ago may have been removed"}
+			Step: remedy.Do("list the jobs with: lancemaster job list; one that ended long ago may have been removed")}
 	}
 	return rec, err
 }

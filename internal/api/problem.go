@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Problem is why a call failed: a problem document (RFC 9457) with our own code and the next step.
@@ -13,9 +14,9 @@ type Problem struct { //nolint:errname // it is called a problem document
 	Title  string      `json:"title" doc:"what the HTTP status means"`
 	Code   refuse.Code `json:"code" doc:"what went wrong, for programs"`
 	Detail string      `json:"detail" doc:"what failed, for people"`
-	Next   string      `json:"next,omitzero" doc:"what to do next"`
-	Holder job.ID      `json:"job_id,omitzero" doc:"the job that stands in the way"`
-	Leader string      `json:"leader,omitzero" doc:"where the leader's API is, if the master that answers does not lead"`
+	remedy.Step
+	Holder job.ID `json:"job_id,omitzero" doc:"the job that stands in the way"`
+	Leader string `json:"leader,omitzero" doc:"where the leader's API is, if the master that answers does not lead"`
 	// Lost is set by the client: an earlier attempt got no answer, and may still be carried out.
 	Lost bool `json:"-"`
 	// basic says that the call takes its token by basic authentication, too.
@@ -53,7 +54,7 @@ func problem(code refuse.Code, detail, next string) *Problem {
 	if !ok {
 		status = http.StatusConflict
 	}
-	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Detail: detail, Next: next}
+	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Detail: detail, Step: remedy.Do(next)}
 }
 
 func refused(r *refuse.Refusal) *Problem {

@@ -20,6 +20,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // journal is a log that tests read.
@@ -122,7 +123,7 @@ func TestFailures(t *testing.T) {
 	}{
 		"ambiguous":    {errors.New(inside), refuse.CodeOutcomeUnknown},
 		"not appended": {errors.Join(job.ErrNotAppended, errors.New(inside)), refuse.CodeUnavailable},
-		"refused":      {&refuse.Refusal{Code: refuse.CodeWrongState, Message: "the job has moved on", Next: "look at it"}, refuse.CodeWrongState},
+		"refused":      {&refuse.Refusal{Code: refuse.CodeWrongState, Message: "the job has moved on", Step: remedy.Do("look at it")}, refuse.CodeWrongState},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := populated(t)

@@ -21,7 +21,7 @@ func troubleWarnings(troubles []report.Trouble) (list []members.Warning) {
 		if t.Table == "" {
 			message = t.Subject() + " cannot be listed: " + t.Text()
 		}
-		list = append(list, members.Warning{Code: members.WarningCode(t.Code), Message: message, Next: t.Next})
+		list = append(list, members.Warning{Code: members.WarningCode(t.Code), Message: message, Step: t.Step})
 	}
 	return list
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -54,7 +55,7 @@ func (s *Server) warnings(out []members.Warning) []members.Warning {
 	var jobs []*job.Record
 	s.cfg.State.Read(func(l *job.Live) { cluster, settings, jobs = l.Cluster(), l.Settings(), l.Jobs() })
 	warn := func(urgent bool, code members.WarningCode, next, format string, args ...any) {
-		out = append(out, members.Warning{Code: code, Urgent: urgent, Message: fmt.Sprintf(format, args...), Next: next})
+		out = append(out, members.Warning{Code: code, Urgent: urgent, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 	}
 	switch {
 	case cluster.ClusterID == 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 	"github.com/lancemaster/lancemaster/internal/leader/refresh"
 	"github.com/lancemaster/lancemaster/internal/leader/release"
@@ -138,7 +139,7 @@ type requestJournal struct{ servingJournal }
 func (r requestJournal) Propose(ctx context.Context, c job.Command) (job.Answer, error) {
 	answer, err := r.servingJournal.Propose(ctx, c)
 	if bad, ok := errors.AsType[*journal.InvalidError](err); ok {
-		return job.Answer{}, &refuse.Refusal{Code: refuse.CodeInvalid, Message: bad.Err.Error(), Next: "correct the request and send it again"}
+		return job.Answer{}, &refuse.Refusal{Code: refuse.CodeInvalid, Message: bad.Err.Error(), Step: remedy.Do("correct the request and send it again")}
 	}
 	return answer, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // A node judges itself by its own metrics, as the alert rules do. It tells the other masters, so that an operator may ask any.
@@ -28,7 +29,7 @@ func (a *App) lookAtSelf() {
 	own := a.ownMetrics()
 	out := []members.Warning{}
 	warn := func(urgent bool, code members.WarningCode, next, format string, args ...any) {
-		out = append(out, members.Warning{Code: code, Urgent: urgent, Member: a.cfg.NodeID, Message: a.cfg.NodeID + ": " + fmt.Sprintf(format, args...), Next: next})
+		out = append(out, members.Warning{Code: code, Urgent: urgent, Member: a.cfg.NodeID, Message: a.cfg.NodeID + ": " + fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 	}
 	for _, file := range []struct{ metric, what string }{
 		{"tls_reload_success", "a file of tls.*"}, {"tokens_file_reload_success", "the file of http.tokens_file"}, {"config_last_reload_successful", "the configuration"},

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -131,7 +132,7 @@ func catalogWarnings(ctx context.Context, c *client.Client, name string) (check 
 	check, err := c.CheckCatalog(ctx, name)
 	if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != refuse.CodeNotFound) {
 		check.Warnings = []members.Warning{{
-			Code: api.WarnCatalog, Message: fmt.Sprintf("catalog %s was not checked: %v", name, err), Next: "lancemaster doctor",
+			Code: api.WarnCatalog, Message: fmt.Sprintf("catalog %s was not checked: %v", name, err), Step: remedy.Run("", remedy.Lancemaster("doctor")),
 		}}
 	}
 	return check

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 )
@@ -29,8 +30,8 @@ func threeMasters() members.Overview {
 	o.Members[1].ClockOffset = &ahead
 	o.Members[2].Reachable, o.Members[2].LastHeard, o.Members[2].LastError = false, nil, "connection refused"
 	o.Warnings = []members.Warning{
-		{Code: members.WarnNoSpare, Message: "no further voting member may fail", Next: "bring the missing masters back"},
-		{Code: members.WarnUnreachable, Urgent: true, Member: "master-3", Message: "master-3 is not reachable: connection refused", Next: "start it"},
+		{Code: members.WarnNoSpare, Message: "no further voting member may fail", Step: remedy.Do("bring the missing masters back")},
+		{Code: members.WarnUnreachable, Urgent: true, Member: "master-3", Message: "master-3 is not reachable: connection refused", Step: remedy.Do("start it")},
 	}
 	return o
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // diagnosis is what the doctor found.
@@ -23,7 +24,7 @@ type diagnosis struct {
 }
 
 func (d *diagnosis) add(code members.WarningCode, next, format string, args ...any) {
-	d.Warnings = append(d.Warnings, members.Warning{Code: code, Urgent: true, Message: fmt.Sprintf(format, args...), Next: next})
+	d.Warnings = append(d.Warnings, members.Warning{Code: code, Urgent: true, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 }
 
 func (a *cli) doctorCmd() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -82,7 +83,7 @@ func (d *diagnosis) examineTokens(ctx context.Context, c *client.Client, now tim
 	defer cancel()
 	list, _ := c.Tokens(ctx)
 	warn := func(code members.WarningCode, next, format string, args ...any) {
-		d.Warnings = append(d.Warnings, members.Warning{Code: code, Message: fmt.Sprintf(format, args...), Next: next})
+		d.Warnings = append(d.Warnings, members.Warning{Code: code, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 	}
 	for _, t := range list.Tokens {
 		revoke := "lancemaster token revoke " + safetext.Quoted(t.Name)

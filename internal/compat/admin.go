@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 )
 
@@ -179,7 +180,7 @@ func (c *adminCall) check(m adminMethod, request *idlType) error {
 }
 
 func adminInvalid(format string, args ...any) error {
-	return &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf(format, args...), Next: "correct the request and send it again"}
+	return &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf(format, args...), Step: remedy.Do("correct the request and send it again")}
 }
 
 // endWithCaller has the call end when the client is gone or the server stops.
@@ -250,7 +251,7 @@ func (c *adminCall) stream(ctx context.Context, route string, fields adminDoc, i
 	return err
 }
 
-var errAdminCutOff = &api.Problem{Code: refuse.CodeUnavailable, Detail: "the answer broke off: this master or the leader may be stopping", Next: "ask again"}
+var errAdminCutOff = &api.Problem{Code: refuse.CodeUnavailable, Detail: "the answer broke off: this master or the leader may be stopping", Step: remedy.Do("ask again")}
 
 func adminParameter(v any) string {
 	list, ok := v.([]any)
@@ -268,10 +269,10 @@ func adminParameter(v any) string {
 func (c *adminCall) failure(method string, err error) adminDoc {
 	p, told := errors.AsType[*api.Problem](err)
 	if r, refused := refuse.As(err); refused {
-		p = &api.Problem{Code: r.Code, Detail: r.Message, Next: r.Next}
+		p = &api.Problem{Code: r.Code, Detail: r.Message, Step: r.Step}
 	} else if !told {
 		c.admin.cfg.Logger.Error("an admin request failed", "method", method, "error", err.Error())
-		p = &api.Problem{Code: refuse.CodeInternal, Detail: "this master failed to answer", Next: "its log says why; look for " + method}
+		p = &api.Problem{Code: refuse.CodeInternal, Detail: "this master failed to answer", Step: remedy.Do("its log says why; look for " + method)}
 	}
 	doc := adminDoc{"code": adminCode(p.Code.String()), "message": p.Detail}
 	if p.Next != "" {

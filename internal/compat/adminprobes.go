@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Probes is http.listen of the first release: health and metrics without a token, and no API.
@@ -34,7 +35,7 @@ func (p Probes) Handler() http.Handler {
 		probeJSON(w, http.StatusNotFound, "application/problem+json", api.Problem{
 			Status: http.StatusNotFound, Title: http.StatusText(http.StatusNotFound), Code: refuse.CodeInvalid,
 			Detail: "this port serves only health and metrics, since the master has a configuration of the first release",
-			Next:   "call the API at its admin.listen, " + p.API(),
+			Step:   remedy.Do("call the API at its admin.listen, " + p.API()),
 		})
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/state/store"
 )
@@ -56,7 +57,7 @@ func (c *adminCall) snapshotBegin(route string) (adminDoc, error) {
 	if !all.reserve(id) {
 		return nil, &api.Problem{
 			Code: refuse.CodeInUse, Detail: fmt.Sprintf("%d snapshots are being read from this master already", adminMaxSnapshots),
-			Next: "try again when they have been read, or in a minute",
+			Step: remedy.Do("try again when they have been read, or in a minute"),
 		}
 	}
 	s, err := c.admin.cfg.Keep(c, func(w io.Writer) error { return c.stream(c, route, nil, w) })
@@ -119,7 +120,7 @@ func (all *adminSnapshots) read(id string, offset, limit int64) ([]byte, error) 
 	s := all.open[id]
 	if s == nil || s.File == nil {
 		return nil, &api.Problem{
-			Code: refuse.CodeNotFound, Detail: "this master has no such snapshot: it was ended, has expired, or was begun at another master", Next: "begin another one",
+			Code: refuse.CodeNotFound, Detail: "this master has no such snapshot: it was ended, has expired, or was begun at another master", Step: remedy.Do("begin another one"),
 		}
 	}
 	s.expiry.Reset(min(adminSnapshotIdle, time.Until(s.until)))

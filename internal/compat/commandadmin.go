@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -54,7 +55,7 @@ func runOldCatalog(ctx context.Context, l *Line, today func([]string) error) err
 // runOldSetting takes an unknown name for a failure, which today is wrong usage.
 func runOldSetting(_ context.Context, l *Line, today func([]string) error) error {
 	if l.old && !slices.ContainsFunc(settings.Defaults(), func(s settings.Value) bool { return s.Name == l.args[0] }) {
-		return &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Next: "list them with: lancemaster settings list"}
+		return &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Step: remedy.Do("list them with: lancemaster settings list")}
 	}
 	return today(l.args)
 }
@@ -158,7 +159,7 @@ func askProbe(ctx context.Context, scheme, address, path string, secure *tls.Con
 	if err != nil {
 		return oldProbe{}, &api.Problem{
 			Code: refuse.CodeUnavailable, Detail: fmt.Sprintf("%s does not answer: %v", address, err),
-			Next: "check that the master runs, that this is its http.listen, and whether it speaks TLS",
+			Step: remedy.Do("check that the master runs, that this is its http.listen, and whether it speaks TLS"),
 		}
 	}
 	defer response.Body.Close()

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
@@ -68,7 +69,7 @@ func (l *Line) dataset() (string, error) {
 	if address := l.text("dataset"); uri.IsAddress(address) {
 		return address, nil
 	}
-	return "", &api.Problem{Code: refuse.CodeInvalid, Detail: "--dataset is no URI", Next: "give one such as file:///data/items.lance or s3://bucket/items.lance"}
+	return "", &api.Problem{Code: refuse.CodeInvalid, Detail: "--dataset is no URI", Step: remedy.Do("give one such as file:///data/items.lance or s3://bucket/items.lance")}
 }
 
 // runOldInspect runs index list and dataset inspect. They needed no catalog, so one without a root stands in.
@@ -183,7 +184,7 @@ func (l *Line) submission() (s job.Submission, err error) {
 		return s, err
 	}
 	if s.IndexName == "" { // today it would be named after its column
-		return s, &api.Problem{Code: refuse.CodeInvalid, Detail: "the index's name is empty", Next: "give it a name"}
+		return s, &api.Problem{Code: refuse.CodeInvalid, Detail: "the index's name is empty", Step: remedy.Do("give it a name")}
 	}
 	s.Table, err = l.dataset()
 	return s, err
@@ -204,7 +205,7 @@ func (l *Line) properties() (map[string]string, error) {
 			return nil, l.program.Usagef("--property %q is not KEY=VALUE", pair)
 		}
 		if _, twice := properties[key]; twice {
-			return nil, &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf("property %q is given more than once", key), Next: "give it once"}
+			return nil, &api.Problem{Code: refuse.CodeInvalid, Detail: fmt.Sprintf("property %q is given more than once", key), Step: remedy.Do("give it once")}
 		}
 		properties[key] = value
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -187,7 +188,7 @@ func runOldWatch(ctx context.Context, l *Line, today func([]string) error) error
 			if after > k.Node.CommitIndex {
 				return &api.Problem{
 					Code: refuse.CodeInvalid, Detail: fmt.Sprintf("the index to watch from is %d, but the journal ends at %d", after, k.Node.CommitIndex),
-					Next: "the cluster was restored, or is another one; watch again without an index",
+					Step: remedy.Do("the cluster was restored, or is another one; watch again without an index"),
 				}
 			}
 		}

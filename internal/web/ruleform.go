@@ -301,7 +301,7 @@ func (v *visit) readShortForm(r *rule.Rule) error {
 
 func badValue(err error) *api.Problem {
 	if r, refused := refuse.As(err); refused {
-		return &api.Problem{Status: http.StatusBadRequest, Detail: r.Message, Next: r.Next}
+		return &api.Problem{Status: http.StatusBadRequest, Detail: r.Message, Step: r.Step}
 	}
 	return &api.Problem{Status: http.StatusBadRequest, Detail: err.Error()}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/inside"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // patience is how long a page waits while the masters change their leader.
@@ -75,7 +76,7 @@ func New(apiHandler http.Handler, now func() time.Time) http.Handler {
 	}))
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.fail(w, r, &api.Problem{Status: http.StatusForbidden, Detail: "a page of another site had your browser send this; nothing was changed", Next: "open the page here, and press the button again"})
+		s.fail(w, r, &api.Problem{Status: http.StatusForbidden, Detail: "a page of another site had your browser send this; nothing was changed", Step: remedy.Do("open the page here, and press the button again")})
 	}))
 	s.outer = protection.Handler(s.mux)
 	return s
@@ -224,7 +225,7 @@ func problemOf(err error) *api.Problem {
 	if p, ok := errors.AsType[*api.Problem](err); ok {
 		return p
 	}
-	return &api.Problem{Status: http.StatusServiceUnavailable, Detail: "no master answered in time", Next: "try again shortly"}
+	return &api.Problem{Status: http.StatusServiceUnavailable, Detail: "no master answered in time", Step: remedy.Do("try again shortly")}
 }
 
 // fail says what went wrong. Who is not known can log in.

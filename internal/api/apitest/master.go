@@ -28,6 +28,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -230,7 +231,7 @@ func (m *Master) Overview(context.Context) (members.Overview, error) { return m.
 // The membership is only what Status says: nothing joins or leads.
 
 func noMember(id string) error {
-	return &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Next: "see: lancemaster cluster status"}
+	return &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Step: remedy.Do("see: lancemaster cluster status")}
 }
 
 func (m *Master) find(id string) int {

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -120,7 +121,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 		return a.byCertificate(r)
 	case a.cfg.Anonymous == 0:
 		// Not counted: probes ask without credentials, again and again.
-		return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: "this master must know who calls", Next: "give an access token with --token-file, or a client certificate; an admin makes tokens with: lancemaster token create"}
+		return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: "this master must know who calls", Step: remedy.Do("give an access token with --token-file, or a client certificate; an admin makes tokens with: lancemaster token create")}
 	case !ownHost(r):
 		// A page of another site can have its own name lead here. The browser then takes this master for that site.
 		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), "call it localhost, or give an access token")
@@ -144,7 +145,7 @@ func ownHost(r *http.Request) bool {
 
 func (a *Authenticator) refuse(reason, message, next string) (Principal, error) {
 	a.refused.WithLabelValues(reason).Inc()
-	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Next: next}
+	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Step: remedy.Do(next)}
 }
 
 // Tokens returns the tokens that are known here, expired or not: the cluster's, then those of this node's file.

@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Config says whom to call and as whom. Only Addresses is required.
@@ -365,7 +366,7 @@ func (c *Client) send(ctx context.Context, address string, r request, body io.Re
 }
 
 func problem(code refuse.Code, detail, next string) *api.Problem {
-	return &api.Problem{Code: code, Detail: detail, Next: next}
+	return &api.Problem{Code: code, Detail: detail, Step: remedy.Do(next)}
 }
 
 // nextAfter is what to do about a read that got no answer.

@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // pause is between two tries.
@@ -57,7 +58,7 @@ func (c Caller) do(ctx context.Context, method string, target url.URL, body any,
 	}
 	for began := time.Now(); ; again() {
 		a := &answer{header: http.Header{}, good: into}
-		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: refuse.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Next: "look whether it was done, and try again"}
+		p := &api.Problem{Status: http.StatusServiceUnavailable, Code: refuse.CodeOutcomeUnknown, Detail: "the leader's answer broke off", Step: remedy.Do("look whether it was done, and try again")}
 		whole := serve(c.API, a, c.request(ctx, method, target, sent))
 		switch {
 		case whole && a.status < http.StatusMultipleChoices:

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/api/inside"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 const (
@@ -164,7 +165,7 @@ var meanings = map[refuse.Code]struct {
 func writeError(w http.ResponseWriter, r *http.Request, err error) {
 	p, ok := errors.AsType[*api.Problem](err)
 	if !ok {
-		p = &api.Problem{Code: refuse.CodeUnavailable, Detail: "no master answered in time", Next: "try again shortly"}
+		p = &api.Problem{Code: refuse.CodeUnavailable, Detail: "no master answered in time", Step: remedy.Do("try again shortly")}
 	}
 	m, known := meanings[p.Code]
 	if !known {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -79,7 +80,7 @@ func (c *call) atRoot() bool {
 func (c *call) table() (string, error) {
 	catalog, name, err := c.place()
 	if _, none := errors.AsType[noNamespaceError](err); none && c.database == "" && !strings.Contains(c.nameOf(c.r.PathValue("id")), "/") {
-		return "", &api.Problem{Code: refuse.CodeDatasetMissing, Detail: "the root namespace has no tables", Next: "name the table's catalog, as in lake$items"}
+		return "", &api.Problem{Code: refuse.CodeDatasetMissing, Detail: "the root namespace has no tables", Step: remedy.Do("name the table's catalog, as in lake$items")}
 	}
 	if strings.HasSuffix(name, lance.Suffix) { // or it would be taken for the suffix of the folder
 		name += lance.Suffix

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/state/fsm"
 )
 
@@ -60,7 +61,7 @@ func (s *Snapshots) Make(ctx context.Context) (snapshot io.ReadCloser, size int6
 	case s.readers <- struct{}{}:
 	default:
 		return nil, 0, &refuse.Refusal{Code: refuse.CodeInUse, Message: fmt.Sprintf("%d snapshots are being read from this master already", maxReaders),
-			Next: "try again when they have been read"}
+			Step: remedy.Do("try again when they have been read")}
 	}
 	file, size, err := s.copy(ctx)
 	if err != nil {
@@ -93,7 +94,7 @@ func (s *Snapshots) copy(ctx context.Context) (*os.File, int64, error) {
 	defer e.Release()
 	if e.Header.ClusterID == 0 || e.Header.Applied.Index == 0 {
 		return nil, 0, &refuse.Refusal{Code: refuse.CodeNotFormed, Message: "no snapshot was made: this master does not know of the cluster's formation yet",
-			Next: "try again when it does, or ask another master"}
+			Step: remedy.Do("try again when it does, or ask another master")}
 	}
 	need := uint64(e.Header.SnapshotSize())
 	if free, known := s.free(s.dir); known && free < need+snapshotReserve {
@@ -141,7 +142,7 @@ func diskError(err error) error {
 func noRoom(message string) error {
 	return &refuse.Refusal{
 		Code: refuse.CodeInternal, Message: "no snapshot was made: " + message,
-		Next: "free space on that disk, or ask another master with --stale",
+		Step: remedy.Do("free space on that disk, or ask another master with --stale"),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -42,7 +43,7 @@ type Warning struct {
 	Urgent  bool        `json:"urgent" doc:"something does not work now"`
 	Member  string      `json:"member,omitzero"` // whom it is about, where it is one
 	Message string      `json:"message"`
-	Next    string      `json:"next,omitzero"`
+	remedy.Step
 }
 
 // WarningCode says for programs what a Warning is about.
@@ -138,7 +139,7 @@ func (c *Cluster) behind(members []MemberStatus) map[string]uint64 {
 func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) []Warning {
 	out := []Warning{}
 	warn := func(code WarningCode, member, next, format string, args ...any) {
-		out = append(out, Warning{Code: code, Urgent: slices.Contains(urgent, code), Member: member, Message: fmt.Sprintf(format, args...), Next: next})
+		out = append(out, Warning{Code: code, Urgent: slices.Contains(urgent, code), Member: member, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 	}
 	if o.Voters == 0 {
 		if why := c.Waiting(); why != "" {

@@ -1,11 +1,13 @@
 package reason
 
+import "github.com/lancemaster/lancemaster/internal/job/remedy"
+
 // What is wrong with a table, its indexes or its store.
 var (
 	TableDamaged = define("TABLE_DAMAGED", "the table has damaged or missing files",
-		"lancemaster repair TABLE")
+		"", "repair", remedy.Table)
 	LockedOut = define("APPLICATION_LOCKED_OUT", "the application's Lance can no longer open or write the table",
-		"upgrade the application, or run: lancemaster repair TABLE")
+		"upgrade the application, or run", "repair", remedy.Table)
 	StoreUnreachable = define("STORE_UNREACHABLE", "the store or the REST catalog does not answer, or throttles requests",
 		"check that it runs, and the catalog's options")
 	AccessDenied = define("ACCESS_DENIED", "the store denies access",
@@ -17,15 +19,15 @@ var (
 	StoreUnsafe = define("STORE_UNSAFE", "the store does not guard against concurrent commits",
 		"use a store with conditional writes, or the catalog option ddbTableName")
 	DiskFull = define("DISK_FULL", "the disk has too little free space",
-		"enlarge the disk, or free space with: lancemaster reclaim FOLDER")
+		"enlarge the disk, or free space with", "reclaim", "FOLDER")
 	IndexWrong = define("INDEX_WRONG", "an index returns wrong rows or distances",
-		"see how to rebuild it with: lancemaster table show TABLE")
+		"see how to rebuild it with", "table", "show", remedy.Table)
 	RecallLow = define("RECALL_LOW", "an index is below its recall target, or has lost recall",
-		"see why it is not rebuilt with: lancemaster table show TABLE")
+		"see why it is not rebuilt with", "table", "show", remedy.Table)
 	RecallPoor = define("RECALL_POOR", "an index without a target has a recall below 0.9",
 		"name its column in the rule with --index, and add --recall 0.95")
 	IndexLag = define("INDEX_LAG", "rows have been unindexed for longer than the rule allows",
-		"see what the work waits for with: lancemaster table show TABLE")
+		"see what the work waits for with", "table", "show", remedy.Table)
 )
 
 // Why work is refused.
@@ -39,7 +41,7 @@ var (
 	Invalid = define("INVALID", "a parameter does not fit",
 		"correct the request or the rule")
 	Column = define("COLUMN", "the column is missing, or does not take this index",
-		"see the columns with: lancemaster table inspect TABLE")
+		"see the columns with", "table", "inspect", remedy.Table)
 	TooFewRows = define("TOO_FEW_ROWS", "the column has too few values for this index",
 		"add rows, or choose another index type")
 	MetricUnknown = define("METRIC_UNKNOWN", "the metric of the application's queries is not known",
@@ -71,7 +73,7 @@ var (
 	ManagedVersions = define("MANAGED_VERSIONS", "a REST catalog manages the table's versions",
 		"maintain the table through that catalog")
 	PreviewFailed = define("PREVIEW_FAILED", "the change failed its test in a clone",
-		"lancemaster verify TABLE --read-data")
+		"", "verify", remedy.Table, "--read-data")
 	NotUndoable = define("NOT_UNDOABLE", "the job can no longer be taken back safely",
 		"make the opposite change with a new job")
 	Refused = define("REFUSED", "the job was refused",
@@ -91,11 +93,11 @@ var (
 	TableChanged = define("TABLE_CHANGED", "the table, column or index has changed since the job was planned",
 		"submit a new job, as a rule does by itself")
 	WorkerLost = define("WORKER_LOST", "the worker stopped or fell silent",
-		"see its log, and: lancemaster worker list")
+		"see its log, and", "worker", "list")
 	NotAccepted = define("NOT_ACCEPTED", "no backend accepted the job",
 		"start a worker that can do it, and retry the job")
 	OutcomeUnknown = define("OUTCOME_UNKNOWN", "it is not known whether the job changed the table",
-		"see its indexes with: lancemaster index list TABLE")
+		"see its indexes with", "index", "list", remedy.Table)
 	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
 	Failed    = define("FAILED", "the job failed",
 		"see the worker's log, and retry the job")
@@ -104,9 +106,9 @@ var (
 // Why work waits.
 var (
 	NoWorker = define("NO_WORKER", "no worker takes jobs",
-		"start one with: lancemaster worker")
+		"start one with", "worker")
 	Paused = define("PAUSED", "an operator has halted all work",
-		"see how to resume with: lancemaster doctor")
+		"see how to resume with", "doctor")
 	RuleForbids = define("RULE_FORBIDS", "the rule forbids this work",
 		"to allow it, change the rule's --never")
 	OutsideHours = define("OUTSIDE_HOURS", "the rule allows work only at other hours",

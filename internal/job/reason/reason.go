@@ -1,13 +1,12 @@
-// Package reason says why something failed, was refused or waits. Only a [Code] is sent, stored and exported as a label.
-// Its message and its next step are defined here, once.
+// Package reason is the one shape of failures, warnings and notes: a code, what happened, and the next step with its
+// command. Code decides by the [Code] alone, never by a text. Each code's usual texts are defined here, once.
 package reason
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Level is the feature level from which the journal stores codes.
@@ -19,16 +18,20 @@ type Code string
 // Reason is a code with its texts.
 type Reason struct {
 	Code    Code   `json:"code" doc:"stable; later releases add more"`
-	Message string `json:"message"`
-	Next    string `json:"next,omitzero" doc:"what to do; missing: nothing"`
-	Detail  string `json:"detail,omitzero" doc:"the particulars of this case"`
+	Message string `json:"message" doc:"what the code means"`
+	remedy.Step
+	Detail string `json:"detail,omitzero" doc:"what happened in this case"`
 }
 
 var defined = map[Code]Reason{}
 
-// define adds a code. TABLE in its next step stands for the table's name.
-func define(code Code, message, next string) Code {
-	defined[code] = Reason{Code: code, Message: message, Next: next}
+// define adds a code. The arguments, if any, are those of the command that follows the action.
+func define(code Code, message, action string, args ...string) Code {
+	step := remedy.Do(action)
+	if len(args) > 0 {
+		step = remedy.Run(action, remedy.Lancemaster(args...))
+	}
+	defined[code] = Reason{Code: code, Message: message, Step: step}
 	return code
 }
 
@@ -37,19 +40,34 @@ func (c Code) Known() bool { return defined[c].Code != "" }
 
 // With returns the reason of a code. One that a newer master has stored gets the texts of [Failed].
 func (c Code) With(detail string) Reason {
-	r := cmp.Or(defined[c], defined[Failed])
+	r, known := defined[c]
+	if !known {
+		r = defined[Failed]
+	}
 	r.Code = c
 	r.Detail = detail
 	return r
 }
 
-// For names a table in the next step.
-func (r Reason) For(table string) Reason {
-	if before, after, found := strings.Cut(defined[r.Code].Next, "TABLE"); found {
-		r.Next = before + safetext.Quoted(table) + after
+// Then replaces the code's usual next step with one for this case. An empty step says that there is nothing to do.
+func (r Reason) Then(step remedy.Step) Reason {
+	r.Step = step
+	return r
+}
+
+// Or returns the reason, or another one if it is zero.
+func (r Reason) Or(other Reason) Reason {
+	if r.Code == "" {
+		return other
 	}
 	return r
 }
+
+// For names a table in the command.
+func (r Reason) For(table ...string) Reason { return r.Then(r.Step.For(table...)) }
+
+// Line is what happened and the next step, for logs and for the text fields of released JSON.
+func (r Reason) Line() string { return r.After(r.Text()) }
 
 // Text is the most precise one that the reason has.
 func (r Reason) Text() string { return cmp.Or(r.Detail, r.Message) }

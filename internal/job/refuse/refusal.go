@@ -4,6 +4,8 @@ package refuse
 import (
 	"errors"
 	"fmt"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Refusal is why a command or request changes nothing. It is an answer, not a
@@ -11,22 +13,23 @@ import (
 type Refusal struct {
 	Code    Code
 	Message string // what was refused and why
-	Next    string // what to do next; may be empty
+	remedy.Step
 	// Holder is the id of the job that stands in the way, where one does.
 	Holder int64
 }
 
 // Error returns the message and the next step.
-func (r *Refusal) Error() string {
-	if r.Next == "" {
-		return r.Message
-	}
-	return r.Message + "; " + r.Next
-}
+func (r *Refusal) Error() string { return r.After(r.Message) }
 
 // With returns a refusal: why, and what to do next.
 func With(code Code, message, next string) *Refusal {
-	return &Refusal{Code: code, Message: message, Next: next}
+	return &Refusal{Code: code, Message: message, Step: remedy.Do(next)}
+}
+
+// Then gives the refusal a next step that may have a command.
+func (r *Refusal) Then(step remedy.Step) *Refusal {
+	r.Step = step
+	return r
 }
 
 // Invalid refuses a value that is malformed or out of bounds.

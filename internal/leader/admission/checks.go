@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -23,7 +24,7 @@ func invalid(next, format string, args ...any) *refuse.Refusal {
 	if next == "" {
 		next = "correct it and ask again"
 	}
-	return &refuse.Refusal{Code: refuse.CodeInvalid, Message: fmt.Sprintf(format, args...), Next: next}
+	return &refuse.Refusal{Code: refuse.CodeInvalid, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)}
 }
 
 // checkRequest makes the checks that need nothing but the request and the settings.
@@ -140,7 +141,7 @@ func (s *Service) checkLocal(p *plan) error {
 		return nil
 	}
 	refuse := func(why, next string) error {
-		return &refuse.Refusal{Code: refuse.CodeLocalDataset, Message: "a file: table is refused here: " + why, Next: next}
+		return &refuse.Refusal{Code: refuse.CodeLocalDataset, Message: "a file: table is refused here: " + why, Step: remedy.Do(next)}
 	}
 	switch {
 	case !p.settings.LocalDatasetsAllowed:

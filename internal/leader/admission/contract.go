@@ -11,6 +11,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -77,7 +78,7 @@ func (s *Service) define(p *plan, column string, c lance.Contract, rows int64) e
 		return &refuse.Refusal{
 			Code:    refuse.CodeColumn,
 			Message: fmt.Sprintf("column %q is nullable", column),
-			Next:    "start a worker, which takes them: lancemaster worker; or, if your backends do, allow them with: lancemaster settings set admission.nullable_columns=allow",
+			Step:    remedy.Do("start a worker, which takes them: lancemaster worker; or, if your backends do, allow them with: lancemaster settings set admission.nullable_columns=allow"),
 		}
 	}
 	if refusal := defineType(p, f.Column(column, rows)); refusal != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -84,6 +85,6 @@ func unknown(old lance.Index, what, flag string) error {
 	return &refuse.Refusal{
 		Code:    refuse.CodeIndexExists,
 		Message: fmt.Sprintf("index %q is not replaced: it %s", old.Name, what),
-		Next:    "rebuild it with Lance itself, or say what it is to become with " + flag,
+		Step:    remedy.Do("rebuild it with Lance itself, or say what it is to become with " + flag),
 	}
 }

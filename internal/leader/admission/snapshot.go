@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -121,7 +122,7 @@ func existing(p *plan, index lance.Index, column lance.Column) (noop string, err
 	r := &refuse.Refusal{
 		Code:    refuse.CodeIndexExists,
 		Message: fmt.Sprintf("CREATE of %q is refused: the table has index %q", p.target.IndexName, index.Name),
-		Next:    "choose another name, or replace it with --replace",
+		Step:    remedy.Do("choose another name, or replace it with --replace"),
 	}
 	if p.sub.IfNotExists {
 		r.Message += " with another definition: " + differs

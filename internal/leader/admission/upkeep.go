@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -71,7 +72,7 @@ func missing(p *plan, d *lance.Dataset) *refuse.Refusal {
 	return &refuse.Refusal{
 		Code:    refuse.CodeIndexMissing,
 		Message: fmt.Sprintf("%s of %q is refused: the table has no such index at version %d", p.sub.Mutation, p.target.IndexName, d.Version),
-		Next:    next,
+		Step:    remedy.Do(next),
 	}
 }
 

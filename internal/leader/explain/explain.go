@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -113,7 +114,7 @@ func (e *Explainer) look(rec *job.Record) *explanation {
 }
 
 func (x *explanation) say(code Code, next, format string, args ...any) {
-	x.reasons = append(x.reasons, Reason{Code: code, Message: fmt.Sprintf(format, args...), Next: next})
+	x.reasons = append(x.reasons, Reason{Code: code, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
 }
 
 // detail adds the protocol's terms to the newest reason.

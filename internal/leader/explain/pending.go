@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
 )
@@ -114,11 +115,11 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 	if b.State != job.BackendActive {
 		return Reason{
 			Code: BackendDraining, Message: fmt.Sprintf("%s is %s, since %s by %s", name, b.State, at(b.UpdatedAt), b.UpdatedBy),
-			Next: fmt.Sprintf("lancemaster %s undrain %d", b.Noun(), b.ID),
+			Step: remedy.Do(fmt.Sprintf("lancemaster %s undrain %d", b.Noun(), b.ID)),
 		}, false
 	}
 	if silent := x.silent(b.ID); silent != "" {
-		return Reason{Code: BackendSilent, Message: name + " " + silent, Next: "check that it runs and that the leader can reach its heartbeat port"}, false
+		return Reason{Code: BackendSilent, Message: name + " " + silent, Step: remedy.Do("check that it runs and that the leader can reach its heartbeat port")}, false
 	}
 	status, _ := x.e.cfg.Liveness.Status(b.ID)
 	if why := dispatch.Unable(status.Worker, x.rec, x.settings, len(x.backends) == 1); why != "" {
@@ -126,7 +127,7 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 		if engine := x.rec.Spec.Engine; engine != "" {
 			next += " --engine " + engine
 		}
-		return Reason{Code: NoEligibleBackend, Message: name + " " + why, Next: next}, false
+		return Reason{Code: NoEligibleBackend, Message: name + " " + why, Step: remedy.Do(next)}, false
 	}
 	limits, held := dispatch.LimitsOf(b, status.Worker, x.settings), x.holders[b.ID]
 	if limits.Short > 0 { // only the jobs of its own pool are in its way
@@ -137,7 +138,7 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 		if b.Worker {
 			return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s is busy with %s", name, by)}, false
 		}
-		return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s: %d of %d slots are held, by %s", name, len(held), limit, by), Next: next}, false
+		return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s: %d of %d slots are held, by %s", name, len(held), limit, by), Step: remedy.Do(next)}, false
 	}
 	return Reason{}, true
 }

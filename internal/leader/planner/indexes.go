@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,7 +101,7 @@ const enoughRows = 1 << 20
 func (p *planner) define(m *missing) {
 	was, remembered := p.remembered(m.index)
 	m.index.Name = m.index.IndexName()
-	m.waits = cmp.Or(m.waits, p.notYet(m.index))
+	m.waits = m.waits.Or(p.notYet(m.index))
 	if m.waits.Code != "" {
 		return
 	}
@@ -131,9 +130,9 @@ func (p *planner) define(m *missing) {
 		p.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
-		m.waits, m.wrong = cmp.Or(m.waits, reason.OfRefusal(permanent).With(permanent.Error())), true
+		m.waits, m.wrong = m.waits.Or(reason.OfRefusal(permanent).With(permanent.Error())), true
 	} else if kind, refusal := choose(m.index, p.Manifest.Rows); refusal != nil {
-		m.waits = cmp.Or(m.waits, reason.TooFewRows.With(refusal.Message))
+		m.waits = m.waits.Or(reason.TooFewRows.With(refusal.Message))
 	} else {
 		m.kind = kind
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -106,7 +107,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 	case rec == nil:
 		return nil, &refuse.Refusal{
 			Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
-			Next: "list the jobs with: lancemaster job list; one that ended long ago may have been removed",
+			Step: remedy.Do("list the jobs with: lancemaster job list; one that ended long ago may have been removed"),
 		}
 	case rec.ForceRelease != nil:
 		return rec, nil
@@ -148,7 +149,7 @@ func (s *Service) check(rec *job.Record, expected *job.Revision, note string) er
 		return &refuse.Refusal{
 			Code:    refuse.CodeRevisionMismatch,
 			Message: fmt.Sprintf("job %d was not force released: it is at revision %d, not %d", rec.ID, rec.Revision, *expected),
-			Next:    "look at what it is now, and ask again if it still is what you want",
+			Step:    remedy.Do("look at what it is now, and ask again if it still is what you want"),
 		}
 	case strings.TrimSpace(note) == "":
 		return invalidNote("is empty")
@@ -161,7 +162,7 @@ func (s *Service) check(rec *job.Record, expected *job.Revision, note string) er
 			Code: refuse.CodeTooEarly,
 			Message: fmt.Sprintf("job %d was not force released: the master that sent it may still have been writing; %s are left of the time that this can take",
 				rec.ID, times.FormatDuration(wait)),
-			Next: "ask again in " + times.FormatDuration(wait),
+			Step: remedy.Do("ask again in " + times.FormatDuration(wait)),
 		}
 	}
 	return nil
@@ -170,7 +171,7 @@ func (s *Service) check(rec *job.Record, expected *job.Revision, note string) er
 func invalidNote(why string) error {
 	return &refuse.Refusal{
 		Code: refuse.CodeInvalid, Message: "the note " + why,
-		Next: "give a note of 1 to 1024 bytes: why the job's worker is known to be gone",
+		Step: remedy.Do("give a note of 1 to 1024 bytes: why the job's worker is known to be gone"),
 	}
 }
 
@@ -230,7 +231,7 @@ func (s *Service) verify(ctx context.Context, rec *job.Record) error {
 	return &refuse.Refusal{
 		Code:    refuse.CodeRefreshFailed,
 		Message: fmt.Sprintf("job %d was not force released: the refresher of catalog %q failed: %s", rec.ID, catalog.Name, reason),
-		Next:    next + ", or change the catalog's refresher, and ask again",
+		Step:    remedy.Do(next + ", or change the catalog's refresher, and ask again"),
 	}
 }
 
@@ -256,7 +257,7 @@ func (s *Service) read(ctx context.Context, rec *job.Record) error {
 	refusal := &refuse.Refusal{
 		Code:    refuse.CodeDatasetUnreadable,
 		Message: fmt.Sprintf("job %d was not force released: its table cannot be read: %v", rec.ID, err),
-		Next:    "make sure that the leader can read the table, or that it is verifiably gone, and ask again",
+		Step:    remedy.Do("make sure that the leader can read the table, or that it is verifiably gone, and ask again"),
 	}
 	switch {
 	case code == lance.ManifestDamaged:

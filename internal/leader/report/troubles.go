@@ -53,7 +53,7 @@ func (ts *troubles) add(c Condition, why reason.Reason, degree float64) {
 		return
 	}
 	t := Trouble{Table: ts.table.Name, Condition: c, Reason: why.For(ts.table.Name), degree: degree}
-	t.Remembered = ts.table.Polled.IsZero() && why != ts.table.Failed
+	t.Remembered = ts.table.Polled.IsZero() && why.Code != ts.table.Failed.Code
 	if !strings.Contains(t.Table, "://") {
 		t.Catalog, _, _ = strings.Cut(t.Table, "/")
 	}

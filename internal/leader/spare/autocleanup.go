@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -56,6 +57,6 @@ func (g *Guard) checkTagged(ctx context.Context, table job.Target, clones []lanc
 		Code: refuse.CodeInUse,
 		Message: fmt.Sprintf("%s version %d, which has no tag, so the table's own automatic cleanup (lance.auto_cleanup)"+
 			" could delete its files within or after this job", user, version),
-		Next: fmt.Sprintf(`tag it: table.tags.create("cloned-%d", %[1]d)`, version),
+		Step: remedy.Do(fmt.Sprintf(`tag it: table.tags.create("cloned-%d", %[1]d)`, version)),
 	}
 }

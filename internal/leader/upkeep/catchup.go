@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -78,7 +79,7 @@ func (r *run) catchUp(ask report.CatchUp) (report.Backlog, error) {
 	c := r.catchUps[key]
 	if c == nil {
 		if len(r.catchUps) >= maxCatchUps {
-			return report.Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Next: "try again when one has ended"}
+			return report.Backlog{}, &refuse.Refusal{Code: refuse.CodeQuotaGlobal, Message: "too many runs go on at once", Step: remedy.Do("try again when one has ended")}
 		}
 		c = r.beginCatchUp(key, now)
 	}

@@ -1,0 +1,91 @@
+// Package remedy describes the next step after a failure, a warning or a note. Its command is a list of arguments, so that
+// no reader has to find it in a sentence.
+package remedy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
+)
+
+// Table is the argument that stands for the table, where the author of a step does not know its name. See [Step.For].
+const Table = "TABLE"
+
+// Command is a command line, with the program first. Its arguments are not quoted.
+type Command []string
+
+// Lancemaster returns a command of this program.
+func Lancemaster(args ...string) Command { return append(Command{"lancemaster"}, args...) }
+
+// With returns the command with more arguments.
+func (c Command) With(args ...string) Command { return slices.Concat(c, args) }
+
+// String quotes the arguments for a shell.
+func (c Command) String() string {
+	words := make([]string, len(c))
+	for i, arg := range c {
+		words[i] = safetext.Quoted(arg)
+	}
+	return strings.Join(words, " ")
+}
+
+// Step is what to do next. Make one with [Do] or [Run], which keep its fields consistent.
+type Step struct {
+	Next    string  `json:"next,omitzero" doc:"what to do, in one line that ends with the command if there is one; missing: nothing"`
+	Action  string  `json:"action,omitzero" doc:"next without its command; only beside command"`
+	Command Command `json:"command,omitzero" doc:"the program and its arguments, not quoted"`
+}
+
+// Do returns a step without a command.
+func Do(action string) Step { return Step{Next: action} }
+
+// Run returns a step that ends with a command. The action leads up to it, as "rebuild it with", and may be empty.
+func Run(action string, command Command) Step {
+	if len(command) == 0 {
+		return Do(action)
+	}
+	step := Step{Next: command.String(), Action: action, Command: command}
+	if action != "" {
+		step.Next = action + ": " + step.Next
+	}
+	return step
+}
+
+// Words returns the step without its command.
+func (s Step) Words() string {
+	if len(s.Command) == 0 {
+		return s.Next
+	}
+	return s.Action
+}
+
+// Or returns the step, or another one if it is empty.
+func (s Step) Or(other Step) Step {
+	if s.Next == "" {
+		return other
+	}
+	return s
+}
+
+// After returns what happened and then the step, in one line. It is for logs and for the text fields of released JSON.
+func (s Step) After(happened string) string {
+	if s.Next == "" || happened == "" {
+		return happened + s.Next
+	}
+	return happened + "; " + s.Next
+}
+
+// For puts arguments that name a table in the place of [Table]. Only the command's first operand counts, since a column
+// may have that name, too.
+func (s Step) For(table ...string) Step {
+	i := slices.IndexFunc(s.Command, func(arg string) bool { return !isSubcommand(arg) })
+	if i < 0 || s.Command[i] != Table {
+		return s
+	}
+	return Run(s.Action, slices.Concat(s.Command[:i], table, s.Command[i+1:]))
+}
+
+func isSubcommand(arg string) bool {
+	return !strings.ContainsFunc(arg, func(r rune) bool { return r < 'a' || r > 'z' })
+}
