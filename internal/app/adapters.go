@@ -179,7 +179,7 @@ func describe(rec *job.Record) (sentence string, details any) {
 	j := api.JobOf(rec)
 	sentence = text.Change(j) + ": " + text.Ended(j)
 	if j.Damaged {
-		sentence += ". Repair it with: " + job.RepairCommand(text.TableName(j.Target))
+		sentence += ". Repair it with: " + job.RepairCommand(text.TableName(j.Target)).String()
 	}
 	return sentence, j
 }

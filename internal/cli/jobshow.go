@@ -172,7 +172,7 @@ func afterFailure(j api.Job) string {
 	case j.State == job.StateUnknown:
 		return fmt.Sprintf("see what is known: lancemaster job explain %d", j.ID)
 	case j.CheckRetry() == nil && j.Result.Outcome == job.OutcomeDamaged:
-		return fmt.Sprintf("%s --read-data; then: lancemaster job retry %d", job.RepairCommand(text.TableName(j.Target)), j.ID)
+		return fmt.Sprintf("%s --read-data; then: lancemaster job retry %d", job.RepairCommand(text.TableName(j.Target)).String(), j.ID)
 	case j.CheckRetry() == nil && j.Result.Outcome != job.OutcomeRejected: // the same request would miss its bounds again
 		return fmt.Sprintf("once the cause is fixed: lancemaster job retry %d", j.ID)
 	}

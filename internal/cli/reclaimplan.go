@@ -174,7 +174,7 @@ func (r *reclaimer) planTable(ctx context.Context, t *reclaimedTable, name strin
 		t.Table = folder(shown.Locator).String()
 	}
 	if shown.Blocked != "" {
-		return errors.New(strings.ReplaceAll(shown.Blocked, job.RepairCommand(shown.Name), job.RepairCommand(t.Table)+r.sameMaster()))
+		return errors.New(strings.ReplaceAll(shown.Blocked, job.RepairCommand(shown.Name).String(), job.RepairCommand(t.Table).String()+r.sameMaster()))
 	}
 	its := protectingRule(rules.rules, rules.catalogs, shown)
 	if its == nil || r.ignoreRules {

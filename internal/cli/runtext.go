@@ -48,7 +48,7 @@ func (s *folderSession) byPath(n notice, table, locator string) notice {
 	}
 	path := folder(locator).String()
 	commands := strings.NewReplacer(
-		job.RepairCommand(table), job.RepairCommand(path)+s.sameMaster(),
+		job.RepairCommand(table).String(), job.RepairCommand(path).String()+s.sameMaster(),
 		"lancemaster verify "+safetext.Quoted(table), "lancemaster verify "+safetext.Quoted(path)+s.sameMaster(),
 		"lancemaster reclaim FOLDER", s.reclaimCommand(),
 	)

@@ -158,7 +158,7 @@ func (s *scan) add(found lance.Found) {
 	if found.Err != nil {
 		why := found.Err.Error()
 		if lance.CodeOf(found.Err) == lance.ManifestDamaged {
-			why += "; repair it with: " + job.RepairCommand(address)
+			why += "; repair it with: " + job.RepairCommand(address).String()
 		}
 		if empty {
 			why += "; " + lance.EmptyFolderAdvice(found.Locator)
@@ -196,13 +196,13 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 	command := func(p health.Problem) string {
 		c := p.Cure
 		if c == health.Repair {
-			return job.RepairCommand(address)
+			return job.RepairCommand(address).String()
 		}
 		if c == health.Index && plan.Blocked == "" {
-			return job.CreateCommand(address, p.Column, "")
+			return job.CreateCommand(address, p.Column, "").String()
 		}
 		if c == health.Retarget && plan.Blocked == "" {
-			return job.RebuildCommand(address, p.Column, p.Index, indextype.DefaultRecall)
+			return job.RebuildCommand(address, p.Column, p.Index, indextype.DefaultRecall).String()
 		}
 		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
 			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck

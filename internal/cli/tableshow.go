@@ -122,7 +122,7 @@ func nextLines(out *page, c *card, v report.TableHealth) {
 	}
 	switch {
 	case v.Rule == "":
-		c.addf("next", "nothing, as no rule matches it; make one with: %s", job.KeepCommand(v.Name))
+		c.addf("next", "nothing, as no rule matches it; make one with: %s", job.KeepCommand(v.Name).String())
 	case v.Blocked != "" && len(v.Next) > 0:
 		c.add("next", "nothing else: the table needs attention")
 	case slices.Contains(v.Problems, v.Blocked):

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -16,31 +17,39 @@ func columnWord(column string) string {
 	if top, _, _ := strings.Cut(column, "."); strings.HasPrefix(top, "-") {
 		column = "`" + top + "`" + column[len(top):]
 	}
-	return safetext.Quoted(column)
+	return column
 }
 
 // CreateCommand is the command that builds an index. Without a name, it gets the usual one.
-func CreateCommand(table, column, index string) string {
-	command := "lancemaster index create " + safetext.Quoted(table) + " " + columnWord(column)
+func CreateCommand(table, column, index string) remedy.Command {
+	command := remedy.Lancemaster("index", "create", table, columnWord(column))
 	if index != "" && indextype.NormalizeName(index) != indextype.NormalizeName(column+"_idx") {
-		command += " --name " + safetext.Quoted(index)
+		command = command.With("--name", index)
 	}
 	return command
 }
 
 // RebuildCommand is the command that builds an index again. With a recall, the worker chooses the type.
-func RebuildCommand(table, column, index string, recall float64) string {
-	command := CreateCommand(table, column, index) + " --replace"
+func RebuildCommand(table, column, index string, recall float64) remedy.Command {
+	command := CreateCommand(table, column, index).With("--replace")
 	if recall != 0 {
-		command += fmt.Sprintf(" --recall %g", recall)
+		command = command.With("--recall", fmt.Sprint(recall))
 	}
 	return command
 }
 
 // KeepCommand is the command that puts one table under a rule.
-func KeepCommand(table string) string {
-	return "lancemaster keep " + safetext.Quoted(rule.OnlyTable(table))
+func KeepCommand(table string) remedy.Command {
+	return remedy.Lancemaster("keep", rule.OnlyTable(table))
 }
+
+// DropCommand is the command that drops an index.
+func DropCommand(table, index string) remedy.Command {
+	return remedy.Lancemaster("index", "drop", table, index)
+}
+
+// RepairCommand is the command that plans a table's repair, and asks before it changes anything.
+func RepairCommand(table string) remedy.Command { return remedy.Lancemaster("repair", table) }
 
 var anyTable = regexp.MustCompile(`lancemaster \w+ \w+ TABLE\b`)
 
@@ -55,9 +64,4 @@ func ForTable(text, table, catalog string) string {
 // FormatRecall writes a measured recall. It rounds down, so that one below its target never looks equal to it.
 func FormatRecall(recall float64) string {
 	return fmt.Sprintf("%.3f", math.Floor(recall*1000+1e-6)/1000)
-}
-
-// DropCommand is the command that drops an index.
-func DropCommand(table, index string) string {
-	return "lancemaster index drop " + safetext.Quoted(table) + " " + safetext.Quoted(index)
 }

@@ -8,10 +8,10 @@ import (
 
 func TestHints(t *testing.T) {
 	for _, c := range [][2]string{
-		{job.RebuildCommand("lake/my t", "vec", "Vec_idx", 0), "lancemaster index create 'lake/my t' vec --replace"},
-		{job.RebuildCommand("lake/t", "vec", "mine", 0.95), "lancemaster index create lake/t vec --name mine --replace --recall 0.95"},
-		{job.CreateCommand("lake/a\n'b\x1b", "-x.y", ""), `lancemaster index create $'lake/a\n\'b\033' ` + "'`-x`.y'"},
-		{job.KeepCommand("lake/a*[1"), `lancemaster keep 'lake/a\*\[1'`},
+		{job.RebuildCommand("lake/my t", "vec", "Vec_idx", 0).String(), "lancemaster index create 'lake/my t' vec --replace"},
+		{job.RebuildCommand("lake/t", "vec", "mine", 0.95).String(), "lancemaster index create lake/t vec --name mine --replace --recall 0.95"},
+		{job.CreateCommand("lake/a\n'b\x1b", "-x.y", "").String(), `lancemaster index create $'lake/a\n\'b\033' ` + "'`-x`.y'"},
+		{job.KeepCommand("lake/a*[1").String(), `lancemaster keep 'lake/a\*\[1'`},
 		{job.ForTable("TABLE: lancemaster index list TABLE", "s3://b/$1", "c"), "TABLE: lancemaster index list 's3://b/$1' --catalog c"},
 		{job.FormatRecall(0.989), "0.989"},
 		{job.FormatRecall(0.9499), "0.949"},

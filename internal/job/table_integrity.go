@@ -50,9 +50,6 @@ type Doubt struct {
 	ReadAll bool `cbor:"3,keyasint,omitzero"`
 }
 
-// RepairCommand is the command that plans a table's repair, and asks before it changes anything.
-func RepairCommand(table string) string { return "lancemaster repair " + safetext.Quoted(table) }
-
 // Question calls for a verification that begins after a time.
 func (s *IntegrityStatus) Question(at times.Millis, reason string) {
 	s.Doubt.Since = at

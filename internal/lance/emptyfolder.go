@@ -57,7 +57,7 @@ func showsUse(e fs.DirEntry) bool {
 // EmptyFolderAdvice says what is wrong with an empty folder, and what to do.
 func EmptyFolderAdvice(locator string) string {
 	path, _ := uri.LocalPath(locator)
-	return "applications list this folder as a table but cannot open it; repair it with: " + job.RepairCommand(path)
+	return "applications list this folder as a table but cannot open it; repair it with: " + job.RepairCommand(path).String()
 }
 
 // WasSetAside reports whether a repair has renamed the folder that was at a path.

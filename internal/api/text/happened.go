@@ -94,7 +94,7 @@ func Happened(j api.Job) string {
 	case r.Outcome == job.OutcomeDamaged && r.Integrity == nil: // its message begins with a long URI
 		message := oneLine(strings.ReplaceAll(r.Message, j.Target.Locator+"/", ""))
 		if advice, bare := strings.CutSuffix(message, "lancemaster repair"); bare { // a worker does not know the table's name
-			message = advice + job.RepairCommand(TableName(j.Target))
+			message = advice + job.RepairCommand(TableName(j.Target)).String()
 		}
 		return "unreadable file: " + message
 	}

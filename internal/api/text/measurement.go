@@ -208,7 +208,7 @@ func filteredShortfall(m job.Measurement, j api.Job) string {
 	if goal.InheritedFilters {
 		return fmt.Sprintf("filtered recall is below the index's target of %g", target)
 	}
-	command := job.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0)
+	command := job.RebuildCommand(TableName(j.Target), m.Column, m.Index, 0).String()
 	for _, column := range goal.Filters {
 		command += " --filter " + safetext.Quoted(FormatColumns([]string{column}))
 	}
@@ -233,7 +233,7 @@ func shortfall(m job.Measurement, j api.Job) string {
 	case *m.Recall < target:
 		return fmt.Sprintf("recall is below the index's target of %g, but within the error of the measurement", target)
 	case target == 0 && *m.Recall < planner.PoorRecall:
-		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, indextype.DefaultRecall)
+		return "recall is low; for a better index, run: " + job.RebuildCommand(TableName(j.Target), m.Column, m.Index, indextype.DefaultRecall).String()
 	}
 	return ""
 }
@@ -293,7 +293,7 @@ func Rebuilds(j api.Job) (commands []string) {
 			recall = cmp.Or(j.Targets[m.Index], indextype.DefaultRecall)
 		}
 		if m.Wrong != "" {
-			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall))
+			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall).String())
 		}
 	}
 	return commands

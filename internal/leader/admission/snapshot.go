@@ -211,7 +211,7 @@ func DatasetRefusal(err error) error {
 			r.Next = lance.EmptyFolderAdvice(tableOf(err))
 		}
 	case lance.ManifestDamaged:
-		r.Code, r.Next = refuse.CodeDatasetDamaged, "repair it with: "+job.RepairCommand(tableOf(err))
+		r.Code, r.Next = refuse.CodeDatasetDamaged, "repair it with: "+job.RepairCommand(tableOf(err)).String()
 	case lance.NotLocal:
 		r.Code, r.Next = refuse.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
 	case lance.Unsupported, lance.Unreadable:

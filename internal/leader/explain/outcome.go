@@ -26,7 +26,7 @@ func (x *explanation) outcome() {
 
 // integrity says what an ended job means for a damaged table, and what follows from an undo.
 func (x *explanation) integrity() {
-	rec, repair := x.rec, job.RepairCommand(x.rec.Target.DisplayName())
+	rec, repair := x.rec, job.RepairCommand(x.rec.Target.DisplayName()).String()
 	if report := rec.Report(); report != nil && report.Repaired {
 		where := "the table's folder "
 		if path.IsAbs(report.Record) {

@@ -97,7 +97,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
 			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long; set a target with --recall, or choose a good time and run: " +
-				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target)))
+				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target).String()))
 		}
 	}
 	if short == "" && q.WrongScale() {

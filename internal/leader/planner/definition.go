@@ -66,7 +66,7 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
 		m.wrong, m.waits = true, reason.MetricUnknown.With("the metric that it had is not known; set one in the rule, or run: "+
-			job.CreateCommand(p.Table, x.Column, x.Name)+" --metric METRIC")
+			job.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC").String())
 	}
 }
 

@@ -62,7 +62,7 @@ func retargetTo(recall float64, table string, r *rule.Rule, column, index string
 	}) {
 		return fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", r.Tables, recall)
 	}
-	return "run: " + job.RebuildCommand(table, column, index, recall)
+	return "run: " + job.RebuildCommand(table, column, index, recall).String()
 }
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.

@@ -26,7 +26,7 @@ func ForUnopened(in Input, symptom string) Plan {
 	p.observeHolds()
 	p.status.Backoffs = p.currentBackoffs()
 	out := Plan{Damage: p.damage(), Tasks: p.againstDamage()}
-	out.Blocked = cmp.Or(out.Damage, "repair it with: "+job.RepairCommand(p.Table))
+	out.Blocked = cmp.Or(out.Damage, "repair it with: "+job.RepairCommand(p.Table).String())
 	for i := range out.Tasks {
 		out.Tasks[i].AnyHour = true
 		p.schedule(&out.Tasks[i])
@@ -68,9 +68,9 @@ func (p *planner) damage() string {
 		why = "; " + HoldText(*hold)
 	case !found.Automatic:
 		why = "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
-		return found.Text + why + "; see what can be done with: " + job.RepairCommand(p.Table) // it may need a backup
+		return found.Text + why + "; see what can be done with: " + job.RepairCommand(p.Table).String() // it may need a backup
 	}
-	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table)
+	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table).String()
 }
 
 // againstDamage returns the task for a table that is damaged or may be: a verification, or the repair that follows it. A rule

@@ -30,6 +30,6 @@ func (p *planner) lockOut() []health.Problem {
 		return nil
 	}
 	text := fmt.Sprintf("its application on %s, as version %d has newer feature flags; upgrade the application to %s, or repair it with: %s",
-		what, d.Version, writing.Since, job.RepairCommand(p.Table))
+		what, d.Version, writing.Since, job.RepairCommand(p.Table).String())
 	return []health.Problem{{Text: text, Cure: health.Repair, Degree: math.Inf(1)}}
 }

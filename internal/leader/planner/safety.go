@@ -25,13 +25,13 @@ func (p *planner) blocked() string {
 func Lost(loss lance.Loss, table string, report health.Report) string {
 	for _, x := range report.Indexes {
 		if loss.Files == 0 && len(loss.Indexes) > 0 && x.Name == loss.Indexes[0] {
-			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)
+			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0).String()
 		}
 	}
 	if loss.String() == "" {
 		return ""
 	}
-	return loss.String() + "; repair it with: " + job.RepairCommand(table)
+	return loss.String() + "; repair it with: " + job.RepairCommand(table).String()
 }
 
 func (p *planner) contradiction() string {
@@ -84,7 +84,7 @@ func (p *planner) check(c *Chore) {
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
 		c.Escalate(reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
-			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index)))
+			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index).String()))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck = true
 		c.WaitFor(reason.UnsupportedLevel.With(refusal.Error())) // the level rises by itself
@@ -116,7 +116,7 @@ func (p *planner) otherCure(c *Chore) string {
 	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
 		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
 	case p.optimizesBloomFilter(c):
-		return ", or drop the index, which LanceDB cannot list: " + job.DropCommand(p.Table, c.Index)
+		return ", or drop the index, which LanceDB cannot list: " + job.DropCommand(p.Table, c.Index).String()
 	case c.Mutation == mutation.Optimize:
 		return ", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize"
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):

@@ -181,11 +181,11 @@ func (t *Table) advice(p health.Problem) string {
 	}
 	switch p.Cure {
 	case health.Index:
-		return "; run: " + job.CreateCommand(t.Name, p.Column, "")
+		return "; run: " + job.CreateCommand(t.Name, p.Column, "").String()
 	case health.Retarget:
 		return "; " + planner.Retarget(t.Name, t.Rule, p.Column, p.Index)
 	default:
-		return "; rebuild it with: " + job.RebuildCommand(t.Name, p.Column, p.Index, 0)
+		return "; rebuild it with: " + job.RebuildCommand(t.Name, p.Column, p.Index, 0).String()
 	}
 }
 

@@ -122,7 +122,7 @@ func (g *Guard) neededByJobs(ctx context.Context, table job.Target, cleanup job.
 		return spared, err
 	}
 	if loss.Files > 0 { // an old version may be all that is left of those rows
-		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()))
+		return spared, errors.New(loss.String() + "; repair it with: " + job.RepairCommand(table.DisplayName()).String())
 	}
 	for q := (job.Query{Locator: table.Locator, Limit: job.MaxPageLimit}); ; {
 		page, err := g.state.List(q)
