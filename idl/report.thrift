@@ -49,6 +49,14 @@ struct TLanceIndexJobReport {
   20012: optional string reason
   /** The indexes that an optimize has left alone: a JSON list, as result.skipped in the API. It is read only beside reason. */
   20013: optional string skipped_json
+  /** What happened: sanitized_message without the next step and the notices. The next two fields are read only beside it. */
+  20014: optional string detail
+  /** The next step in words, which lead up to the command if there is one. Without both, the usual step of the reason applies. */
+  20015: optional string action
+  /** The program and its arguments, not quoted. The argument TABLE stands for the table. */
+  20016: optional list<string> command
+  /** Remarks on the job as a whole: a JSON list, as result.notices in the API. */
+  20017: optional string notices_json
 }
 
 struct TLanceIndexJobTerminationReport {

@@ -48,6 +48,10 @@ var _ = shared.GoUnusedProtection__
 //   - IntegrityJSON: The damage that was found, and its repair: a JSON object, as result.integrity in the API.
 //   - Reason: Why the job failed: a code of docs/reference/reasons.md. It is empty if the outcome says all.
 //   - SkippedJSON: The indexes that an optimize has left alone: a JSON list, as result.skipped in the API. It is read only beside reason.
+//   - Detail: What happened: sanitized_message without the next step and the notices. The next two fields are read only beside it.
+//   - Action: The next step in words, which lead up to the command if there is one. Without both, the usual step of the reason applies.
+//   - Command: The program and its arguments, not quoted. The argument TABLE stands for the table.
+//   - NoticesJSON: Remarks on the job as a whole: a JSON list, as result.notices in the API.
 type TLanceIndexJobReport struct {
 	JobID                    int64                               `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision         int64                               `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -73,6 +77,10 @@ type TLanceIndexJobReport struct {
 	IntegrityJSON        *string          `thrift:"integrity_json,20011" db:"integrity_json" json:"integrity_json,omitempty"`
 	Reason               *string          `thrift:"reason,20012" db:"reason" json:"reason,omitempty"`
 	SkippedJSON          *string          `thrift:"skipped_json,20013" db:"skipped_json" json:"skipped_json,omitempty"`
+	Detail               *string          `thrift:"detail,20014" db:"detail" json:"detail,omitempty"`
+	Action               *string          `thrift:"action,20015" db:"action" json:"action,omitempty"`
+	Command              []string         `thrift:"command,20016" db:"command" json:"command,omitempty"`
+	NoticesJSON          *string          `thrift:"notices_json,20017" db:"notices_json" json:"notices_json,omitempty"`
 }
 
 func NewTLanceIndexJobReport() *TLanceIndexJobReport {
@@ -257,6 +265,39 @@ func (p *TLanceIndexJobReport) GetSkippedJSON() string {
 	}
 	return *p.SkippedJSON
 }
+
+var TLanceIndexJobReport_Detail_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetDetail() string {
+	if !p.IsSetDetail() {
+		return TLanceIndexJobReport_Detail_DEFAULT
+	}
+	return *p.Detail
+}
+
+var TLanceIndexJobReport_Action_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetAction() string {
+	if !p.IsSetAction() {
+		return TLanceIndexJobReport_Action_DEFAULT
+	}
+	return *p.Action
+}
+
+var TLanceIndexJobReport_Command_DEFAULT []string
+
+func (p *TLanceIndexJobReport) GetCommand() []string {
+	return p.Command
+}
+
+var TLanceIndexJobReport_NoticesJSON_DEFAULT string
+
+func (p *TLanceIndexJobReport) GetNoticesJSON() string {
+	if !p.IsSetNoticesJSON() {
+		return TLanceIndexJobReport_NoticesJSON_DEFAULT
+	}
+	return *p.NoticesJSON
+}
 func (p *TLanceIndexJobReport) IsSetCompletionReason() bool {
 	return p.CompletionReason != nil
 }
@@ -327,6 +368,22 @@ func (p *TLanceIndexJobReport) IsSetReason() bool {
 
 func (p *TLanceIndexJobReport) IsSetSkippedJSON() bool {
 	return p.SkippedJSON != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetDetail() bool {
+	return p.Detail != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetAction() bool {
+	return p.Action != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetCommand() bool {
+	return p.Command != nil
+}
+
+func (p *TLanceIndexJobReport) IsSetNoticesJSON() bool {
+	return p.NoticesJSON != nil
 }
 
 func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -577,6 +634,46 @@ func (p *TLanceIndexJobReport) Read(ctx context.Context, iprot thrift.TProtocol)
 		case 20013:
 			if fieldTypeId == thrift.STRING {
 				if err := p.ReadField20013(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20014:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20014(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20015:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20015(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20016:
+			if fieldTypeId == thrift.LIST {
+				if err := p.ReadField20016(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20017:
+			if fieldTypeId == thrift.STRING {
+				if err := p.ReadField20017(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -843,6 +940,55 @@ func (p *TLanceIndexJobReport) ReadField20013(ctx context.Context, iprot thrift.
 	return nil
 }
 
+func (p *TLanceIndexJobReport) ReadField20014(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20014: ", err)
+	} else {
+		p.Detail = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobReport) ReadField20015(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20015: ", err)
+	} else {
+		p.Action = &v
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobReport) ReadField20016(ctx context.Context, iprot thrift.TProtocol) error {
+	_, size, err := iprot.ReadListBegin(ctx)
+	if err != nil {
+		return thrift.PrependError("error reading list begin: ", err)
+	}
+	tSlice := make([]string, 0, size)
+	p.Command = tSlice
+	for i := 0; i < size; i++ {
+		var _elem2 string
+		if v, err := iprot.ReadString(ctx); err != nil {
+			return thrift.PrependError("error reading field 0: ", err)
+		} else {
+			_elem2 = v
+		}
+		p.Command = append(p.Command, _elem2)
+	}
+	if err := iprot.ReadListEnd(ctx); err != nil {
+		return thrift.PrependError("error reading list end: ", err)
+	}
+	return nil
+}
+
+func (p *TLanceIndexJobReport) ReadField20017(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadString(ctx); err != nil {
+		return thrift.PrependError("error reading field 20017: ", err)
+	} else {
+		p.NoticesJSON = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobReport"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -915,6 +1061,18 @@ func (p *TLanceIndexJobReport) Write(ctx context.Context, oprot thrift.TProtocol
 			return err
 		}
 		if err := p.writeField20013(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20014(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20015(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20016(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20017(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -1273,6 +1431,74 @@ func (p *TLanceIndexJobReport) writeField20013(ctx context.Context, oprot thrift
 	return err
 }
 
+func (p *TLanceIndexJobReport) writeField20014(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetDetail() {
+		if err := oprot.WriteFieldBegin(ctx, "detail", thrift.STRING, 20014); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20014:detail: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Detail)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.detail (20014) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20014:detail: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobReport) writeField20015(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetAction() {
+		if err := oprot.WriteFieldBegin(ctx, "action", thrift.STRING, 20015); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20015:action: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.Action)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.action (20015) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20015:action: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobReport) writeField20016(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetCommand() {
+		if err := oprot.WriteFieldBegin(ctx, "command", thrift.LIST, 20016); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20016:command: ", p), err)
+		}
+		if err := oprot.WriteListBegin(ctx, thrift.STRING, len(p.Command)); err != nil {
+			return thrift.PrependError("error writing list begin: ", err)
+		}
+		for _, v := range p.Command {
+			if err := oprot.WriteString(ctx, string(v)); err != nil {
+				return thrift.PrependError(fmt.Sprintf("%T. (0) field write error: ", p), err)
+			}
+		}
+		if err := oprot.WriteListEnd(ctx); err != nil {
+			return thrift.PrependError("error writing list end: ", err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20016:command: ", p), err)
+		}
+	}
+	return err
+}
+
+func (p *TLanceIndexJobReport) writeField20017(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetNoticesJSON() {
+		if err := oprot.WriteFieldBegin(ctx, "notices_json", thrift.STRING, 20017); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20017:notices_json: ", p), err)
+		}
+		if err := oprot.WriteString(ctx, string(*p.NoticesJSON)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.notices_json (20017) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20017:notices_json: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 	if p == other {
 		return true
@@ -1402,8 +1628,8 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 		return false
 	}
 	for k, _tgt := range p.Figures {
-		_src2 := other.Figures[k]
-		if _tgt != _src2 {
+		_src3 := other.Figures[k]
+		if _tgt != _src3 {
 			return false
 		}
 	}
@@ -1436,6 +1662,39 @@ func (p *TLanceIndexJobReport) Equals(other *TLanceIndexJobReport) bool {
 			return false
 		}
 		if (*p.SkippedJSON) != (*other.SkippedJSON) {
+			return false
+		}
+	}
+	if p.Detail != other.Detail {
+		if p.Detail == nil || other.Detail == nil {
+			return false
+		}
+		if (*p.Detail) != (*other.Detail) {
+			return false
+		}
+	}
+	if p.Action != other.Action {
+		if p.Action == nil || other.Action == nil {
+			return false
+		}
+		if (*p.Action) != (*other.Action) {
+			return false
+		}
+	}
+	if len(p.Command) != len(other.Command) {
+		return false
+	}
+	for i, _tgt := range p.Command {
+		_src4 := other.Command[i]
+		if _tgt != _src4 {
+			return false
+		}
+	}
+	if p.NoticesJSON != other.NoticesJSON {
+		if p.NoticesJSON == nil || other.NoticesJSON == nil {
+			return false
+		}
+		if (*p.NoticesJSON) != (*other.NoticesJSON) {
 			return false
 		}
 	}
@@ -1870,17 +2129,17 @@ func (p *ReportServiceClient) SetLastResponseMeta_(meta thrift.ResponseMeta) {
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, report *TLanceIndexJobReport) (_r *shared.TStatus, _err error) {
-	var _args3 ReportServiceReportLanceIndexJobResultArgs
-	_args3.Report = report
-	var _result5 ReportServiceReportLanceIndexJobResultResult
-	var _meta4 thrift.ResponseMeta
-	_meta4, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args3, &_result5)
-	p.SetLastResponseMeta_(_meta4)
+	var _args5 ReportServiceReportLanceIndexJobResultArgs
+	_args5.Report = report
+	var _result7 ReportServiceReportLanceIndexJobResultResult
+	var _meta6 thrift.ResponseMeta
+	_meta6, _err = p.Client_().Call(ctx, "reportLanceIndexJobResult", &_args5, &_result7)
+	p.SetLastResponseMeta_(_meta6)
 	if _err != nil {
 		return
 	}
-	if _ret6 := _result5.GetSuccess(); _ret6 != nil {
-		return _ret6, nil
+	if _ret8 := _result7.GetSuccess(); _ret8 != nil {
+		return _ret8, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobResult failed: unknown result")
 }
@@ -1888,17 +2147,17 @@ func (p *ReportServiceClient) ReportLanceIndexJobResult_(ctx context.Context, re
 // Parameters:
 //   - Report
 func (p *ReportServiceClient) ReportLanceIndexJobTermination(ctx context.Context, report *TLanceIndexJobTerminationReport) (_r *shared.TStatus, _err error) {
-	var _args7 ReportServiceReportLanceIndexJobTerminationArgs
-	_args7.Report = report
-	var _result9 ReportServiceReportLanceIndexJobTerminationResult
-	var _meta8 thrift.ResponseMeta
-	_meta8, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args7, &_result9)
-	p.SetLastResponseMeta_(_meta8)
+	var _args9 ReportServiceReportLanceIndexJobTerminationArgs
+	_args9.Report = report
+	var _result11 ReportServiceReportLanceIndexJobTerminationResult
+	var _meta10 thrift.ResponseMeta
+	_meta10, _err = p.Client_().Call(ctx, "reportLanceIndexJobTermination", &_args9, &_result11)
+	p.SetLastResponseMeta_(_meta10)
 	if _err != nil {
 		return
 	}
-	if _ret10 := _result9.GetSuccess(); _ret10 != nil {
-		return _ret10, nil
+	if _ret12 := _result11.GetSuccess(); _ret12 != nil {
+		return _ret12, nil
 	}
 	return nil, thrift.NewTApplicationException(thrift.MISSING_RESULT, "reportLanceIndexJobTermination failed: unknown result")
 }
@@ -1923,10 +2182,10 @@ func (p *ReportServiceProcessor) ProcessorMap() map[string]thrift.TProcessorFunc
 
 func NewReportServiceProcessor(handler ReportService) *ReportServiceProcessor {
 
-	self11 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
-	self11.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
-	self11.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
-	return self11
+	self13 := &ReportServiceProcessor{handler: handler, processorMap: make(map[string]thrift.TProcessorFunction)}
+	self13.processorMap["reportLanceIndexJobResult"] = &reportServiceProcessorReportLanceIndexJobResult_{handler: handler}
+	self13.processorMap["reportLanceIndexJobTermination"] = &reportServiceProcessorReportLanceIndexJobTermination{handler: handler}
+	return self13
 }
 
 func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
@@ -1939,12 +2198,12 @@ func (p *ReportServiceProcessor) Process(ctx context.Context, iprot, oprot thrif
 	}
 	iprot.Skip(ctx, thrift.STRUCT)
 	iprot.ReadMessageEnd(ctx)
-	x12 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
+	x14 := thrift.NewTApplicationException(thrift.UNKNOWN_METHOD, "Unknown function "+name)
 	oprot.WriteMessageBegin(ctx, name, thrift.EXCEPTION, seqId)
-	x12.Write(ctx, oprot)
+	x14.Write(ctx, oprot)
 	oprot.WriteMessageEnd(ctx)
 	oprot.Flush(ctx)
-	return false, x12
+	return false, x14
 
 }
 
@@ -1953,7 +2212,7 @@ type reportServiceProcessorReportLanceIndexJobResult_ struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err13 error
+	var _write_err15 error
 	args := ReportServiceReportLanceIndexJobResultArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -1999,21 +2258,21 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc14 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
+		_exc16 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobResult: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err13 = thrift.WrapTException(err2)
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc14.Write(ctx, oprot); _write_err13 == nil && err2 != nil {
-			_write_err13 = thrift.WrapTException(err2)
+		if err2 := _exc16.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err13 == nil && err2 != nil {
-			_write_err13 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err13 == nil && err2 != nil {
-			_write_err13 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
+			_write_err15 = thrift.WrapTException(err2)
 		}
-		if _write_err13 != nil {
-			return false, thrift.WrapTException(_write_err13)
+		if _write_err15 != nil {
+			return false, thrift.WrapTException(_write_err15)
 		}
 		return true, err
 	} else {
@@ -2021,19 +2280,19 @@ func (p *reportServiceProcessorReportLanceIndexJobResult_) Process(ctx context.C
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobResult", thrift.REPLY, seqId); err2 != nil {
-		_write_err13 = thrift.WrapTException(err2)
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err13 == nil && err2 != nil {
-		_write_err13 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err13 == nil && err2 != nil {
-		_write_err13 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err13 == nil && err2 != nil {
-		_write_err13 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
+		_write_err15 = thrift.WrapTException(err2)
 	}
-	if _write_err13 != nil {
-		return false, thrift.WrapTException(_write_err13)
+	if _write_err15 != nil {
+		return false, thrift.WrapTException(_write_err15)
 	}
 	return true, err
 }
@@ -2043,7 +2302,7 @@ type reportServiceProcessorReportLanceIndexJobTermination struct {
 }
 
 func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx context.Context, seqId int32, iprot, oprot thrift.TProtocol) (success bool, err thrift.TException) {
-	var _write_err15 error
+	var _write_err17 error
 	args := ReportServiceReportLanceIndexJobTerminationArgs{}
 	if err2 := args.Read(ctx, iprot); err2 != nil {
 		iprot.ReadMessageEnd(ctx)
@@ -2089,21 +2348,21 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 		if errors.Is(err2, thrift.ErrAbandonRequest) {
 			return false, thrift.WrapTException(err2)
 		}
-		_exc16 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
+		_exc18 := thrift.NewTApplicationException(thrift.INTERNAL_ERROR, "Internal error processing reportLanceIndexJobTermination: "+err2.Error())
 		if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.EXCEPTION, seqId); err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+			_write_err17 = thrift.WrapTException(err2)
 		}
-		if err2 := _exc16.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := _exc18.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
+			_write_err17 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
+			_write_err17 = thrift.WrapTException(err2)
 		}
-		if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
-			_write_err15 = thrift.WrapTException(err2)
+		if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
+			_write_err17 = thrift.WrapTException(err2)
 		}
-		if _write_err15 != nil {
-			return false, thrift.WrapTException(_write_err15)
+		if _write_err17 != nil {
+			return false, thrift.WrapTException(_write_err17)
 		}
 		return true, err
 	} else {
@@ -2111,19 +2370,19 @@ func (p *reportServiceProcessorReportLanceIndexJobTermination) Process(ctx conte
 	}
 	tickerCancel()
 	if err2 := oprot.WriteMessageBegin(ctx, "reportLanceIndexJobTermination", thrift.REPLY, seqId); err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+		_write_err17 = thrift.WrapTException(err2)
 	}
-	if err2 := result.Write(ctx, oprot); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := result.Write(ctx, oprot); _write_err17 == nil && err2 != nil {
+		_write_err17 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.WriteMessageEnd(ctx); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := oprot.WriteMessageEnd(ctx); _write_err17 == nil && err2 != nil {
+		_write_err17 = thrift.WrapTException(err2)
 	}
-	if err2 := oprot.Flush(ctx); _write_err15 == nil && err2 != nil {
-		_write_err15 = thrift.WrapTException(err2)
+	if err2 := oprot.Flush(ctx); _write_err17 == nil && err2 != nil {
+		_write_err17 = thrift.WrapTException(err2)
 	}
-	if _write_err15 != nil {
-		return false, thrift.WrapTException(_write_err15)
+	if _write_err17 != nil {
+		return false, thrift.WrapTException(_write_err17)
 	}
 	return true, err
 }

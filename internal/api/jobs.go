@@ -58,7 +58,7 @@ func (s *Server) registerJobs() {
 
 // JobOf is a record as the API shows it, without what only heartbeats and settings tell.
 func JobOf(rec *job.Record) Job {
-	return Job{Record: *rec, FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open(), Damaged: rec.LeftDamage(), Why: rec.Why()}
+	return Job{Record: rec.Shown(), FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open(), Damaged: rec.LeftDamage(), Why: rec.Why()}
 }
 
 // view shows a record.

@@ -28,6 +28,7 @@ type Attempt struct {
 
 	Outcome WorkerOutcome `cbor:"8,keyasint,omitzero" json:"outcome,omitzero" level:"2" doc:"what happened, as the worker says it"`
 	Why     reason.Code   `cbor:"9,keyasint,omitzero" json:"-" level:"4"`
+	Parts   *reason.Parts `cbor:"10,keyasint,omitzero" json:"-" level:"5"` // of Message; nil: it has only text
 }
 
 // MaxTransaction bounds the id of a transaction, in bytes.
@@ -99,7 +100,7 @@ func endAttempt(v View, p Position, c Complete, r *Record) (Change, *refuse.Refu
 		case ended:
 			r.finish(c, outcome)
 		case level >= OutcomeLevel && r.settlesInVain(c.At):
-			r.giveUpSettling(c)
+			r.giveUpSettling(c, level)
 		}
 		if level >= OutcomeLevel {
 			r.skipRefresh(v.Catalog(r.Target.Catalog), c.At)
@@ -117,6 +118,7 @@ func (r *Record) finish(c Complete, outcome Outcome) {
 		Code: c.Code, Reason: outcome.Reason, Message: safetext.Cut(joined(r.Settling, c.Message), safetext.MaxMessage),
 		MetadataAdvanced: c.MetadataAdvanced, At: c.At, Commit: c.Commit, Work: c.Work,
 		Outcome: c.Outcome, Figures: c.Figures, Measurements: c.Measurements, Integrity: c.Integrity, Why: c.Why, Skipped: c.Skipped,
+		Parts: c.Parts, Remarks: c.Remarks,
 	}
 	r.Settling, r.InDoubt, r.Spec.Queries = "", false, ""
 }
@@ -133,7 +135,7 @@ func (r *Record) endDispatch(c Complete, outcome Outcome, level int32) {
 	r.InDoubt = r.InDoubt || outcome.State == StateUnknown && !d.Settle && !r.Spec.Mutation.Upkeep()
 	ended := Attempt{
 		Number: r.NextAttempt(), Settle: d.Settle, BackendID: d.BackendID, StartedAt: d.StartedAt, EndedAt: c.At,
-		Code: c.Code, Message: c.Message, Outcome: c.Outcome, Why: c.Why,
+		Code: c.Code, Message: c.Message, Outcome: c.Outcome, Why: c.Why, Parts: c.Parts,
 	}
 	// Settling must not displace the last attempt: that one says how long a commit may still come.
 	n := len(r.Attempts)
@@ -205,14 +207,15 @@ func (r *Record) settlesInVain(now times.Millis) bool {
 }
 
 // giveUpSettling ends the job as UNKNOWN. c is the end of the last try.
-func (r *Record) giveUpSettling(c Complete) {
+func (r *Record) giveUpSettling(c Complete, level int32) {
 	const part = safetext.MaxMessage / 3 // so that the next step is never cut off
 	r.Settling = safetext.Cut(r.Settling, part)
-	r.finish(Complete{
-		Header: c.Header, Code: CodeNoTrustedResult, Outcome: OutcomeUnknown,
-		Message: "no worker could find out whether the job changed the table (" + safetext.Cut(c.Message, part) +
-			"); no attempt runs any more; repair the table, look at its indexes, and submit the job again if needed",
-	}, Outcome{State: StateUnknown, Refresh: RefreshNotRequired, Reason: ReasonNone})
+	parts := reason.Parts{
+		Detail: "no worker could find out whether the job changed the table (" + safetext.Cut(c.Message, part) + "); no attempt runs any more",
+		Action: "repair the table, look at its indexes, and submit the job again if needed",
+	}
+	end := Complete{Header: c.Header, Code: CodeNoTrustedResult, Outcome: OutcomeUnknown, Message: parts.Line(), Parts: parts.Beside(parts.Line())}
+	r.finish(withinLevel(end, level), Outcome{State: StateUnknown, Refresh: RefreshNotRequired, Reason: ReasonNone})
 }
 
 func joined(why, message string) string {

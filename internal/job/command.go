@@ -106,6 +106,9 @@ type Complete struct {
 
 	Why     reason.Code    `cbor:"21,keyasint,omitzero" level:"4"` // empty where the outcome says all
 	Skipped []SkippedIndex `cbor:"22,keyasint,omitzero" level:"4"`
+
+	Parts   *reason.Parts  `cbor:"23,keyasint,omitzero" level:"5"` // of Message; nil: it has only text
+	Remarks reason.Remarks `cbor:"24,keyasint,omitzero" level:"5"`
 }
 
 // RecordTermination keeps a proof that the worker is gone and releases the slot.

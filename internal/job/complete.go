@@ -41,7 +41,7 @@ func complete(v View, p Position, c Complete) (Change, *refuse.Refusal) {
 		r.Refresh.State = outcome.Refresh
 		r.Result = &Result{
 			Code: c.Code, Reason: outcome.Reason, Message: c.Message,
-			MetadataAdvanced: c.MetadataAdvanced, At: c.At,
+			MetadataAdvanced: c.MetadataAdvanced, At: c.At, Parts: c.Parts,
 		}
 		r.Dispatch.addProof(proof, c.At)
 	})), nil

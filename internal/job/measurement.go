@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/oldtext"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -57,9 +59,31 @@ type Measurement struct {
 
 	DistanceScale float64 `cbor:"26,keyasint,omitzero" json:"distance_scale,omitzero" level:"3" doc:"with wrong: the rows are right, but distances are so many times the exact ones"`
 
-	LongTexts bool `cbor:"27,keyasint,omitzero" json:"long_texts,omitzero" level:"3" doc:"the column holds long texts, and the index finds only whole values; the first warning says so"`
+	LongTexts bool `cbor:"27,keyasint,omitzero" json:"long_texts,omitzero" level:"3" doc:"the column holds long texts, and the index finds only whole values"`
 
 	Limits []LimitTrial `cbor:"28,keyasint,omitzero" json:"limits,omitzero" level:"5" doc:"the recall at the limits of the goal"`
+
+	// Remarks are stored in place of Warnings. Read them with Notices.
+	Remarks reason.Remarks `cbor:"29,keyasint,omitzero" json:"notices,omitzero" level:"5" doc:"the warnings with their fields; missing: only texts are known"`
+}
+
+// Notices returns the warnings and notes.
+func (m Measurement) Notices() reason.Notices {
+	if len(m.Remarks) > 0 {
+		return m.Remarks.Notices()
+	}
+	return oldtext.Warnings(m.Warnings, m.LongTexts)
+}
+
+// WithLines returns the measurement with the lines of its remarks as Warnings.
+func (m Measurement) WithLines() Measurement {
+	if len(m.Remarks) > 0 {
+		m.Warnings = nil
+	}
+	for _, r := range m.Remarks {
+		m.Warnings = append(m.Warnings, r.Parts.Line())
+	}
+	return m
 }
 
 // LimitTrial is the recall of vector queries with another limit than 10.
@@ -111,6 +135,7 @@ type QueryOptions struct {
 func (m Measurement) Bounded() Measurement {
 	m.Index, m.Column, m.Type, m.Wrong = boundName(m.Index), boundName(m.Column), boundName(m.Type), safetext.SanitizeMessage(m.Wrong)
 	m.Set, m.Warnings = firstOf(m.Set, maxParameters, boundName), firstOf(m.Warnings, MaxWarnings, safetext.SanitizeMessage)
+	m.Remarks = m.Remarks.Bounded(MaxWarnings, safetext.SanitizeMessage)
 	m.Options = nilIfEmpty(m.Options[:min(len(m.Options), MaxQueryOptions)])
 	m.Filters = nilIfEmpty(slices.Clone(m.Filters[:min(len(m.Filters), MaxFilterTrials)]))
 	m.Limits = nilIfEmpty(m.Limits[:min(len(m.Limits), MaxLimitTrials)])
@@ -138,6 +163,9 @@ func (m Measurement) AtLevel(level int32) Measurement {
 	if kept.DistanceScale != 0 && len(kept.Warnings) > 0 {
 		kept.Wrong = kept.Warnings[0]
 		kept.Warnings = nilIfEmpty(kept.Warnings[1:])
+	}
+	if len(kept.Remarks) > 0 {
+		kept.Warnings = nil
 	}
 	if kept.FetchesRows != m.FetchesRows { // they would be compared with times of the search alone
 		kept.QueryMillis = 0

@@ -216,6 +216,10 @@ type Result struct {
 
 	Why     reason.Code    `cbor:"12,keyasint,omitzero" json:"-" level:"4"` // see Record.Why
 	Skipped []SkippedIndex `cbor:"13,keyasint,omitzero" json:"skipped,omitzero" level:"4" doc:"OPTIMIZE: the indexes that it has left alone"`
+
+	Parts *reason.Parts `cbor:"14,keyasint,omitzero" json:"-" level:"5"` // of Message; nil: it has only text
+	// Remarks are read with Notices.
+	Remarks reason.Remarks `cbor:"15,keyasint,omitzero" json:"notices,omitzero" level:"5" doc:"what the message says besides the work: why some or all was left undone, and skipped indexes"`
 }
 
 // Report returns what a VERIFY or a REPAIR has found, or nil.
@@ -337,6 +341,9 @@ type Event struct {
 	FromRefresh RefreshState `cbor:"10,keyasint,omitzero" json:"from_refresh,omitzero"`
 	ToRefresh   RefreshState `cbor:"11,keyasint" json:"to_refresh"`
 	Reason      string       `cbor:"12,keyasint,omitzero" json:"reason,omitzero"` // one line for people: the code, proof or cause, sanitized
+
+	Backend BackendID `cbor:"13,keyasint,omitzero" json:"backend_id,omitzero" level:"5" doc:"MARK_RUNNING: where the job was sent"`
+	Note    string    `cbor:"14,keyasint,omitzero" json:"note,omitzero" level:"5" doc:"CANCELLED: the first line of the note"`
 }
 
 // History keeps the first events of a job and the newest: what lies between is

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -37,7 +38,7 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *refuse.Refusal) {
 		return Change{}, refuse.With(refuse.CodeBackendNotActive, fmt.Sprintf("job %d needs a lancemaster worker, and backend %d is none", r.ID, c.Backend),
 			"choose another")
 	}
-	return one(transition(r, p, c.Header, EventRunning, fmt.Sprintf("backend %d", c.Backend), func(r *Record) {
+	change := transition(r, p, c.Header, EventRunning, fmt.Sprintf("backend %d", c.Backend), func(r *Record) {
 		r.State = StateRunning
 		r.Dispatch = Dispatch{
 			BackendID: c.Backend, ProcessEpoch: c.ProcessEpoch, Revision: c.Expected + 1,
@@ -45,7 +46,11 @@ func markRunning(v View, p Position, c MarkRunning) (Change, *refuse.Refusal) {
 			StartedAt: c.At, DeadlineAt: c.DeadlineAt, SlotHeld: true, Proof: ProofNone,
 			Settles: worker, Settle: r.Settling != "",
 		}
-	})), nil
+	})
+	if v.Cluster().Level >= reason.PartsLevel {
+		change.Event.Backend = c.Backend
+	}
+	return one(change), nil
 }
 
 func checkSend(c MarkRunning) *refuse.Refusal {
@@ -92,9 +97,18 @@ func cancel(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 	if r := refuse.CheckText("the note", c.Note, safetext.MaxNote); r != nil {
 		return Change{}, r
 	}
+	end := cancelPending
 	if r := v.Job(c.Job); r != nil && r.State == StateRunning {
-		return cancelRunning(p, c, r)
+		end = cancelRunning
 	}
+	change, refusal := end(v, p, c)
+	if len(change.Jobs) > 0 && v.Cluster().Level >= reason.PartsLevel {
+		change.Jobs[0].Event.Note = safetext.FirstLine(c.Note)
+	}
+	return change, refusal
+}
+
+func cancelPending(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 	e := ending{
 		kind: EventCancelled, reason: ReasonCancelledBeforeDispatch, what: "cancelled",
 		message: "cancelled before dispatch; nothing was sent", cancelled: &Release{Actor: c.Actor, At: c.At, Note: c.Note},
@@ -106,7 +120,8 @@ func cancel(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
 	return endPending(v, p, c.Header, c.Job, c.Expected, e)
 }
 
-func cancelRunning(p Position, c Cancel, r *Record) (Change, *refuse.Refusal) {
+func cancelRunning(v View, p Position, c Cancel) (Change, *refuse.Refusal) {
+	r := v.Job(c.Job)
 	switch {
 	case !r.Dispatch.Settles:
 		return Change{}, wrongState(fmt.Sprintf("job %d was not cancelled: it is RUNNING, and backend %d cannot stop a job", r.ID, r.Dispatch.BackendID),
@@ -158,11 +173,11 @@ func endPending(v View, p Position, h Header, id ID, expected Revision, e ending
 	if r.Settling != "" {
 		return unchanged(r), nil // it ends already, by what a worker finds out
 	}
-	reason := e.reason.String()
+	why := e.reason.String()
 	if e.note != "" {
-		reason += ": " + e.note
+		why += ": " + e.note
 	}
-	return one(transition(r, p, h, e.kind, reason, func(r *Record) {
+	return one(transition(r, p, h, e.kind, why, func(r *Record) {
 		r.State, r.Cancelled = StateNotCommitted, e.cancelled
 		r.Result = &Result{Reason: e.reason, Message: e.message, At: h.At}
 	})), nil

@@ -91,7 +91,7 @@ func (s *PlannerStatus) succeeded(r *Record) {
 func (s *PlannerStatus) failed(r *Record, interval time.Duration) {
 	b := Backoff{
 		Mutation: r.Spec.Mutation, Index: r.Target.IndexName, TriedAt: r.CreatedAt,
-		Cause: CauseFailed, Message: fmt.Sprintf("job %d failed: %s", r.ID, r.Result.Message),
+		Cause: CauseFailed, Message: failedAs(r.ID, r.Result.Message),
 	}
 	switch {
 	case r.Cancelled != nil && r.Cancelled.Actor == ActorSystem:

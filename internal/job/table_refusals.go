@@ -2,11 +2,13 @@ package job
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // MaxSkippedIndexes bounds those of one result.
@@ -26,11 +28,20 @@ func (s *PlannerStatus) noteRefusals(r *Record, level int32, interval time.Durat
 	case !r.WentWell():
 		s.noteFailure(r, level)
 	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly:
-		s.Compaction.Why = r.Result.Message
+		s.Compaction.noteIdle(r.Result)
 	case r.Spec.Mutation == mutation.Optimize && level < reason.Level:
 		s.noteSkipped(r, s.skippedAtLevel3(r.Result.Message), interval)
 	case r.Spec.Mutation == mutation.Optimize:
 		s.noteSkipped(r, r.Result.Skipped, interval)
+	}
+}
+
+func (c *CompactionStatus) noteIdle(result *Result) {
+	c.Why = result.Message
+	c.Remark = nil
+	if why := result.Idle(); len(result.Remarks) > 0 && why.Code != "" {
+		c.Why = ""
+		c.Remark = &reason.Remark{Code: why.Code, Parts: reason.PartsOf(safetext.Cut(why.Detail, safetext.MaxMessage), why.Step)}
 	}
 }
 
@@ -45,17 +56,40 @@ func (s *PlannerStatus) noteFailure(r *Record, level int32) {
 		if level >= reason.Level {
 			b.Code = r.failureCode()
 		}
+		if r.Result.Parts != nil && r.Cancelled == nil {
+			parts := r.Result.Parts.With(r.Result.Message)
+			parts.Detail = failedAs(r.ID, parts.Detail)
+			b.keep(parts)
+		}
 	}
 }
 
 func (s *PlannerStatus) noteSkipped(r *Record, skipped []SkippedIndex, interval time.Duration) {
 	for _, x := range skipped {
-		if s.Index(x.Index) != nil {
-			s.BackOff(Backoff{
-				Mutation: mutation.Optimize, Index: x.Index, TriedAt: r.CreatedAt, Cause: CauseFailed, Outcome: OutcomeRefused,
-				Code: x.Code, Message: fmt.Sprintf("job %d skipped it: %s", r.ID, x.Detail),
-			}, r.Result.At, interval)
+		if s.Index(x.Index) == nil {
+			continue
 		}
+		lead := fmt.Sprintf("job %d skipped it: ", r.ID)
+		b := Backoff{
+			Mutation: mutation.Optimize, Index: x.Index, TriedAt: r.CreatedAt, Cause: CauseFailed, Outcome: OutcomeRefused,
+			Code: x.Code, Message: lead + x.Detail,
+		}
+		if i := slices.IndexFunc(r.Result.Remarks, func(m reason.Remark) bool { return m.Subject == x.Index }); i >= 0 {
+			parts := r.Result.Remarks[i].Parts
+			parts.Detail = lead + parts.Detail
+			b.keep(parts)
+		}
+		s.BackOff(b, r.Result.At, interval)
+	}
+}
+
+func failedAs(id ID, message string) string { return fmt.Sprintf("job %d failed: %s", id, message) }
+
+// keep stores the parts of the message. They share its bound, so that a status with many backoffs still fits a command.
+func (b *Backoff) keep(parts reason.Parts) {
+	stored := parts.Beside(b.Message)
+	if len(b.Message)+len(stored.Line()) <= safetext.MaxMessage {
+		b.Parts = stored
 	}
 }
 

@@ -121,6 +121,8 @@ type Backoff struct {
 	OutOfMemory bool `cbor:"11,keyasint,omitzero" json:"-" level:"3"`
 	// Code is missing below level 4; see Why.
 	Code reason.Code `cbor:"12,keyasint,omitzero" json:"code,omitzero" level:"4"`
+	// Parts are those of Message. nil: it has only text.
+	Parts *reason.Parts `cbor:"13,keyasint,omitzero" json:"-" level:"5"`
 }
 
 // CompactionStatus keeps a compaction from being repeated for fragments that the last one could not improve.
@@ -130,8 +132,9 @@ type CompactionStatus struct {
 	Settled     Fragments    `cbor:"3,keyasint,omitzero"` // left by one that found nothing to do
 	// Ended is how the last one ended, until the planner has counted what it left.
 	Ended State `cbor:"4,keyasint,omitzero"`
-	// Why is the message of the last one that found nothing to do.
-	Why string `cbor:"5,keyasint,omitzero" level:"3"`
+	// Why is the message of the last one that found nothing to do, unless Remark has its fields. Read them with Idle.
+	Why    string         `cbor:"5,keyasint,omitzero" level:"3"`
+	Remark *reason.Remark `cbor:"6,keyasint,omitzero" level:"5"`
 }
 
 // Fragments counts those that a compaction is for.

@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 
+	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
@@ -29,12 +30,23 @@ func (r *Record) Why() reason.Reason {
 	var why reason.Reason
 	switch {
 	case r.Result != nil && !r.WentWell():
-		why = r.failureCode().With(r.Result.Cause())
+		parts := partsOf(r.Result.Message, r.Result.Parts)
+		parts.Detail = r.Result.Cause()
+		why = parts.Reason(r.shownCode())
 	case r.Waiting() && len(r.Attempts) > 0:
 		a := r.Attempts[len(r.Attempts)-1]
-		why = reasonOf(a.Why, a.Outcome, a.Code).With(a.Message)
+		why = partsOf(a.Message, a.Parts).Reason(reasonOf(a.Why, a.Outcome, a.Code))
 	}
 	return why.For(r.Target.DisplayName())
+}
+
+// shownCode also finds the code of a refusal that was stored below [reason.Level].
+func (r *Record) shownCode() reason.Code {
+	code := r.failureCode()
+	if result := r.Result; code == reason.Refused && result.Outcome == OutcomeRefused && result.Why == "" && result.Parts == nil {
+		return cmp.Or(oldtext.Code(result.Message), code)
+	}
+	return code
 }
 
 func (r *Record) failureCode() reason.Code {
@@ -53,7 +65,7 @@ func (r *Record) failureCode() reason.Code {
 	return reasonOf(result.Why, result.Outcome, result.Code)
 }
 
-// Why says why the task backs off. Below [reason.Level], that follows from the other fields.
+// Why says why the task backs off. Below [reason.Level], that follows from the other fields. The caller names the table.
 func (b Backoff) Why() reason.Reason {
 	code := b.Code
 	switch {
@@ -65,5 +77,13 @@ func (b Backoff) Why() reason.Reason {
 	case b.OutOfMemory:
 		code = reason.OutOfMemory
 	}
-	return reasonOf(code, b.Outcome, 0).With(b.Message)
+	return partsOf(b.Message, b.Parts).Reason(reasonOf(code, b.Outcome, 0))
+}
+
+// Idle says why the last compaction found nothing to do. Its detail is empty if that is not known.
+func (c CompactionStatus) Idle() reason.Reason {
+	if c.Remark != nil {
+		return c.Remark.Notice().Reason
+	}
+	return oldtext.Idle(c.Why)
 }

@@ -55,7 +55,9 @@ type event struct {
 	Outcome     job.WorkerOutcome // of "result"
 	Reason      reason.Code
 	Skipped     []job.SkippedIndex
-	Message     string
+	Message     string       // the whole line
+	Parts       reason.Parts // of Message
+	Notices     reason.Remarks
 	Retry       bool
 	Starved     bool // the job would not fit its memory
 	Back        bool // the worker stopped
@@ -193,6 +195,9 @@ func (c *child) killOrphans() {
 	}
 }
 
+// starvedError says that a job has exceeded its memory limit.
+type starvedError struct{ error }
+
 // death says how the child ended.
 func (c *child) death() error {
 	need := ""
@@ -201,7 +206,7 @@ func (c *child) death() error {
 	}
 	switch {
 	case c.starved.Load():
-		return fmt.Errorf("the job needed more memory than its limit of %d MiB%s: raise --job-memory, or use a larger machine", c.limit>>20, need)
+		return starvedError{fmt.Errorf("the job needed more memory than its limit of %d MiB%s", c.limit>>20, need)}
 	case !c.state.Exited():
 		return fmt.Errorf("the job's process was killed (%s); most often the machine has too little memory then%s", c.state, need)
 	}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -39,6 +40,7 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 		r.MeasurementsJSON = new(measurementsJSON(end.Measurements, t.dispatch.StorageOptions))
 	}
 	r.Reason = new(string(end.Reason))
+	addFields(r, end, t.dispatch.StorageOptions)
 	if len(end.Skipped) > 0 {
 		r.SkippedJSON = new(skippedJSON(end.Skipped, t.dispatch.StorageOptions))
 	}
@@ -49,15 +51,30 @@ func (t *task) report(end event, proof shared.TLanceIndexTerminationProof) *repo
 	return r
 }
 
+// addFields adds those of the message, and the notices. Masters up to release 0.5.0 read only the message.
+func addFields(r *report.TLanceIndexJobReport, end event, options map[string]string) {
+	parts := end.Parts
+	parts.Detail = cmp.Or(parts.Detail, end.Message) // that of a success may be all there is
+	parts = parts.Bounded(cleaner(options))
+	r.Detail = &parts.Detail
+	r.Action = &parts.Action
+	r.Command = parts.Command
+	if len(end.Notices) > 0 {
+		text, _ := json.Marshal(end.Notices.Bounded(job.MaxRemarks, cleaner(options))) //nolint:errchkjson // it has only strings
+		r.NoticesJSON = new(string(text))
+	}
+}
+
 // measurementsJSON encodes measurements. Their texts may quote an error of Lance, so they are cleaned.
 func measurementsJSON(measurements []job.Measurement, options map[string]string) string {
 	for i := range measurements {
 		m := &measurements[i]
 		m.Wrong = clean(m.Wrong, options)
-		for j, warning := range m.Warnings {
+		for j, warning := range m.Warnings { // TEMP
 			m.Warnings[j] = clean(warning, options)
 		}
-		*m = m.ScaleAsWarning()
+		m.Remarks = m.Remarks.Bounded(job.MaxWarnings, cleaner(options))
+		*m = m.WithLines().ScaleAsWarning()
 	}
 	text, _ := json.Marshal(measurements) //nolint:errchkjson // its numbers were read from JSON
 	return string(text)
@@ -78,8 +95,11 @@ const maxIntegrity = 384 << 10
 // integrityJSON returns the engine's integrity report without secrets, or nil if it has none that can be sent.
 func integrityJSON(reported []byte, options map[string]string) *string {
 	r := integrity.Parse(reported, func(text string) string { return redact(text, options) })
-	text, err := json.Marshal(r)
-	if r == nil || err != nil || len(text) > maxIntegrity {
+	if r == nil {
+		return nil
+	}
+	text, err := json.Marshal(r.WithLines())
+	if err != nil || len(text) > maxIntegrity {
 		return nil
 	}
 	return new(string(text))
@@ -88,6 +108,10 @@ func integrityJSON(reported []byte, options map[string]string) *string {
 // clean takes secrets out of a text that other programs wrote.
 func clean(text string, options map[string]string) string {
 	return safetext.SanitizeMessage(redact(text, options))
+}
+
+func cleaner(options map[string]string) func(string) string {
+	return func(text string) string { return clean(text, options) }
 }
 
 // redact masks the values of secret storage options.

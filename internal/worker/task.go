@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
@@ -284,21 +285,28 @@ func (t *task) died(why error) event {
 	if !end.Retry {
 		end.Reason = reason.DeadlineExceeded
 	}
+	if errors.Is(why, syscall.ENOSPC) || errors.Is(why, syscall.EDQUOT) {
+		end.Reason = reason.DiskFull
+	}
+	if _, starved := errors.AsType[starvedError](why); starved {
+		end.Parts.Action = "raise --job-memory, or use a larger machine"
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case t.committing:
-		end.Outcome, end.Message = job.OutcomeUnknown, fmt.Sprintf("it is not known whether the commit succeeded: %v", why)
-		return end
+		end.Outcome = job.OutcomeUnknown
+		end.Parts.Detail = fmt.Sprintf("it is not known whether the commit succeeded: %v", why)
 	case t.kind().Idempotent:
-		end.Message = fmt.Sprintf("it was not finished: %v", why)
+		end.Parts.Detail = fmt.Sprintf("it was not finished: %v", why)
 	default:
-		end.Message = fmt.Sprintf("nothing was committed: %v", why)
+		end.Parts.Detail = fmt.Sprintf("nothing was committed: %v", why)
 	}
-	if t.checkpointed && !errors.Is(why, errAbandoned) {
-		end.Message += "; the next build of this index goes on from its checkpoint"
+	if !t.committing && t.checkpointed && !errors.Is(why, errAbandoned) {
+		end.Parts.Detail += "; the next build of this index goes on from its checkpoint"
 	}
-	end.Back = errors.Is(why, errStopped)
+	end.Back = !t.committing && errors.Is(why, errStopped)
+	end.Message = end.Parts.Line()
 	return end
 }
 

@@ -91,14 +91,12 @@ func Happened(j api.Job) string {
 		return done(j)
 	case len(j.LateResults) > 0:
 		return "a result came too late to count: " + j.LateResults[len(j.LateResults)-1].Code.Meaning()
-	case r.Outcome == job.OutcomeDamaged && r.Integrity == nil: // its message begins with a long URI
-		message := oneLine(strings.ReplaceAll(r.Message, j.Target.Locator+"/", ""))
-		if advice, bare := strings.CutSuffix(message, "lancemaster repair"); bare { // a worker does not know the table's name
-			message = advice + job.RepairCommand(TableName(j.Target)).String()
-		}
-		return "unreadable file: " + message
 	}
-	return oneLine(r.Cause())
+	cause := oneLine(cmp.Or(j.Why.Detail, r.Cause()))
+	if r.Outcome == job.OutcomeDamaged && r.Integrity == nil { // its message begins with a long URI
+		return "unreadable file: " + strings.ReplaceAll(cause, j.Target.Locator+"/", "")
+	}
+	return cause
 }
 
 // Doing says what a job that has not ended is doing, or what it waits for.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 )
 
 // Integrity says what a VERIFY or a REPAIR has found, and what the repair does. Lines of one kind follow each other and
@@ -29,7 +30,7 @@ func Integrity(r *integrity.Report, o integrity.Options) []Line {
 		l.add(true, "key", "%s", key(r.Key))
 	}
 	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
-	for _, note := range r.Notes {
+	for _, note := range r.Notices().Lines(reason.Note) {
 		l.add(true, "note", "%s", note)
 	}
 	return l
@@ -116,7 +117,7 @@ func PlanLoss(r *integrity.Report, o integrity.Options) string {
 		return counted
 	case p.Obstacle != "":
 		return counted + ", but some damage remains"
-	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy) && !slices.ContainsFunc(r.Notes, saysCopyIsUnused):
+	case o.Copy != "" && slices.ContainsFunc(p.Steps, mayUseCopy) && !r.Says(reason.CopyUseless):
 		return counted + ", but Lance has no checksums to prove the copy right"
 	case !p.Automatic, r.Version == 0: // without a whole manifest, nothing says which rows there were
 		return counted + ", but the table's files cannot prove it"
@@ -126,11 +127,6 @@ func PlanLoss(r *integrity.Report, o integrity.Options) string {
 
 func mayUseCopy(s integrity.Step) bool {
 	return !slices.Contains([]string{"set_aside", "rebuild_index", "drop_index", "record"}, s.Action)
-}
-
-// saysCopyIsUnused recognizes a note of the engine's integrity/plan.py.
-func saysCopyIsUnused(note string) bool {
-	return strings.HasPrefix(note, "none of the damaged files can be taken from ")
 }
 
 // BackupHint says how a backup can lessen the loss of a plan. It is empty if there is no loss.

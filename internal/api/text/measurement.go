@@ -96,8 +96,8 @@ func Measured(m job.Measurement, j api.Job) []Line {
 		l.add(is, "metric", "%s; %s", metric, MetricEffect(j.Spec.OldestReader))
 	}
 	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "note", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
-	for _, warning := range m.Warnings {
-		l.add(true, "warning", "%s", job.ForTable(warning, TableName(j.Target), ""))
+	for _, n := range m.Notices() {
+		l.add(true, string(n.Severity), "%s", n.For(TableName(j.Target)).Line())
 	}
 	l.addAdvice(m, j)
 	return l

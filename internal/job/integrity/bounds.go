@@ -99,6 +99,7 @@ func Parse(data []byte, redact func(string) string) *Report {
 		return f
 	})
 	r.Notes = firstOf(r.Notes, MaxNotes, prose)
+	r.Remarks = r.Remarks.Bounded(maxRemarks, prose)
 	r.Record = name(r.Record)
 	if r.Plan != nil {
 		r.Plan = r.Plan.bounded(name, prose)

@@ -2,7 +2,11 @@
 // The engine writes the report in its JSON form.
 package integrity
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+)
 
 // Bounds on a request and a report.
 const (
@@ -10,6 +14,7 @@ const (
 	MaxSteps    = 32
 	MaxFiles    = 32 // in any list of files
 	MaxNotes    = 8
+	maxRemarks  = MaxNotes + 8 // with the obstacles
 )
 
 // Strategy says what a repair does about rows that it cannot get back.
@@ -49,6 +54,8 @@ type Report struct {
 	Record       string    `cbor:"9,keyasint,omitzero" json:"record,omitzero" doc:"the folder in the table with the repair's record, and all that it set aside; an absolute path if it set the whole table aside"`
 
 	Key *Key `cbor:"10,keyasint,omitzero" level:"5" json:"key,omitzero" doc:"missing: none is known, or none was looked for"`
+	// Remarks are stored in place of Notes. Read them with Notices.
+	Remarks reason.Remarks `cbor:"11,keyasint,omitzero" level:"5" json:"notices,omitzero" doc:"the notes with their fields, and as failures the plan's obstacles; missing: only texts are known"`
 }
 
 // Scope says whom a damaged file affects.

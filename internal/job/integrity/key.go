@@ -38,13 +38,3 @@ func (k *Key) clip(name func(string) string) {
 	k.Source = KeySource(name(string(k.Source)))
 	k.Candidates = firstOf(k.Candidates, MaxCandidates, names)
 }
-
-// AtLevel returns the report without what a feature level does not know. The report may be nil.
-func (r *Report) AtLevel(level int32) *Report {
-	if r == nil || level >= KeyLevel {
-		return r
-	}
-	older := *r
-	older.Key = nil
-	return &older
-}

@@ -73,7 +73,15 @@ func (s Step) After(happened string) string {
 	if s.Next == "" || happened == "" {
 		return happened + s.Next
 	}
-	return happened + "; " + s.Next
+	return happened + s.Suffix()
+}
+
+// Suffix is what [Step.After] adds to what happened.
+func (s Step) Suffix() string {
+	if s.Next == "" {
+		return ""
+	}
+	return "; " + s.Next
 }
 
 // For puts arguments that name a table in the place of [Table]. Only the command's first operand counts, since a column

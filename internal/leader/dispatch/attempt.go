@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -308,9 +310,19 @@ func (a *attempt) classify(reply job.Reply, err error) (class, *conclusion) {
 	case reply.Status == job.StatusOK:
 		return classAccepted, nil
 	}
-	text := name
+	var said string
 	if len(reply.Messages) > 0 {
-		text += ": " + reply.Messages[0]
+		said = ": " + reply.Messages[0]
 	}
-	return classRefused, notEnqueued("backend %d answered %s", a.backend.ID, text)
+	refused := notEnqueued("backend %d answered %s%s", a.backend.ID, name, said)
+	refused.cause = message(fmt.Sprintf("backend %d refused the job (%s)%s", a.backend.ID, statusWords(name), said))
+	return classRefused, refused
+}
+
+// statusWords spells the name of a Thrift status for people.
+func statusWords(name string) string {
+	if name == "NOT_IMPLEMENTED_ERROR" {
+		return "not implemented"
+	}
+	return safetext.Lower(strings.ReplaceAll(name, "_", " "))
 }

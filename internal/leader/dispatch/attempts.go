@@ -73,9 +73,10 @@ func (r *run) sweepHopeless(s *state) time.Time {
 	var due []proposal
 	for _, rec := range s.waiting {
 		if rec.Memory > 0 && rec.Settling == "" && r.allTooSmall(rec, s.backends) {
+			last := rec.Attempts[len(rec.Attempts)-1]
 			due = append(due, proposal{rec, "no worker has enough memory for a job", job.Complete{
 				Header: r.header(), Identity: rec.Identity(), Code: job.CodeResourceRejected, Proof: job.ProofNone,
-				Message: message(rec.Attempts[len(rec.Attempts)-1].Message), Why: r.storable(reason.OutOfMemory),
+				Message: message(last.Message), Parts: last.Parts, Why: r.storable(reason.OutOfMemory),
 			}})
 		}
 	}

@@ -49,6 +49,7 @@ type conclusion struct {
 	// notEnqueued: nothing was sent or nothing was accepted. Else: no trusted result.
 	notEnqueued bool
 	message     string
+	cause       string // of one that was not enqueued: the message in plain words
 }
 
 // Close takes the latch of this invocation, if it is still OPEN, so that nothing

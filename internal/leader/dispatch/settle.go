@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -124,6 +125,7 @@ func (r *run) conclusionCommand(rec *job.Record, e *send, c *conclusion) (job.Co
 		return job.Complete{
 			Header: r.header(), Identity: e.identity, Code: job.CodeResourceRejected,
 			Message: c.message, Proof: job.ProofNone, NotEnqueued: true, MayRetry: rec.Dispatch.Settles,
+			Parts: r.storableParts(reason.Parts{Detail: c.cause}, c.message),
 		}, true
 	case rec.State == job.StateRunning:
 		return job.Complete{
@@ -161,8 +163,12 @@ func (r *run) moot(e *send) {
 }
 
 func notEnqueued(format string, args ...any) *conclusion {
-	return &conclusion{notEnqueued: true, message: message(job.NotStarted + ": " + fmt.Sprintf(format, args...))}
+	cause := message(fmt.Sprintf(format, args...))
+	return &conclusion{notEnqueued: true, message: message(notStarted + cause), cause: cause}
 }
+
+// notStarted begins the message of a job that no backend has accepted. Programs of the first release look for it.
+const notStarted = "nothing was sent or nothing was accepted; safe to resubmit: "
 
 func untrusted(format string, args ...any) *conclusion {
 	return &conclusion{message: message(fmt.Sprintf(format, args...))}

@@ -58,8 +58,12 @@ func (r *run) expiry(rec *job.Record) job.Complete {
 	if rec.Waiting() && rec.AwaitsStore() {
 		c.Code, c.Outcome = job.OutcomeUnreachable.Code(), job.OutcomeUnreachable
 		c.Why = ""
-		c.Message = message(fmt.Sprintf("the store was unreachable until the execute deadline of %s passed; submit the job again once it is back: %s",
-			times.FormatDuration(took), rec.Attempts[len(rec.Attempts)-1].Message))
+		parts := reason.Parts{
+			Detail: fmt.Sprintf("the store was unreachable until the execute deadline of %s passed (%s)", times.FormatDuration(took), rec.Why().Detail),
+			Action: "submit the job again once it is back",
+		}.Bounded(message)
+		c.Message = parts.Line()
+		c.Parts = r.storableParts(parts, c.Message)
 	}
 	return c
 }
@@ -189,4 +193,14 @@ func hostOf(address string) string {
 		return host
 	}
 	return address
+}
+
+// storableParts returns the parts to store beside a message, or nil while some master could not read them.
+func (r *run) storableParts(parts reason.Parts, line string) (stored *reason.Parts) {
+	r.d.cfg.Reader.Read(func(l *job.Live) {
+		if l.Cluster().Level >= reason.PartsLevel {
+			stored = parts.Beside(line)
+		}
+	})
+	return stored
 }

@@ -3,13 +3,13 @@ package planner
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -114,14 +114,14 @@ func (p *planner) appWrote() time.Time {
 
 // stopFutile stops a compaction that would achieve nothing. It stays in the plan, so that reports can say why.
 func (p *planner) stopFutile(c *Chore) {
-	const next = "; write the table again with larger fragments, or give the rule --never compact"
+	next := remedy.Do("write the table again with larger fragments, or give the rule --never compact")
 	switch last := p.status.Compaction; {
 	case p.report.Rows == indextype.RowsUnknown:
 		c.Text = "compact " + counted(p.report.Fragments, "fragment")
-		c.refuse(reason.NotCompactable.With("a very old Lance did not note their rows" + next))
+		c.refuse(reason.NotCompactable.With("a very old Lance did not note their rows").Then(next))
 	case p.worseThan(last.Settled):
 	case last.Settled.Small >= health.SmallFragments || last.Settled.ManyDeleted > 0:
-		c.refuse(reason.NotCompactable.With(cmp.Or(strings.TrimPrefix(last.Why, "nothing to compact: "), "the last compaction could rewrite none of them") + next))
+		c.refuse(reason.NotCompactable.With(cmp.Or(last.Idle().Detail, "the last compaction could rewrite none of them")).Then(next))
 	default:
 		why := fmt.Sprintf("the last compaction could not merge %d of them, so the next is due at %d", last.Settled.Small, last.Settled.Small+health.SmallFragments)
 		c.Suspend(reason.NotWorthwhile.With(why))

@@ -125,6 +125,10 @@ func (s *Reports) complete(ctx context.Context, e Report, rec *job.Record) (Verd
 		c.Why = e.Result.Why
 		c.Skipped = e.Result.Skipped
 	}
+	if rec.Dispatch.Settles && level >= reason.PartsLevel {
+		c.Parts = e.Result.Parts
+		c.Remarks = e.Result.Remarks
+	}
 	_, err := s.cfg.Journal.Propose(ctx, c)
 	v := Verdict{Fate: fateApplied, Job: e.ID.Job, Detail: e.Result.Code.String()}
 	return s.settle(v, err)

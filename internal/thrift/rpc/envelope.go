@@ -47,6 +47,9 @@ type Result struct {
 
 	Why     reason.Code        `json:"why,omitzero"`
 	Skipped []job.SkippedIndex `json:"skipped,omitzero"`
+
+	Parts   *reason.Parts  `json:"parts,omitzero"`
+	Remarks reason.Remarks `json:"notices,omitzero"`
 }
 
 // Format keeps every verb from reaching the fields.
@@ -91,8 +94,10 @@ func resultReport(r *report.TLanceIndexJobReport) Report {
 			Integrity:    integrity.Parse([]byte(r.GetIntegrityJSON()), nil),
 			Why:          reasonOf(r),
 			Skipped:      skippedOf(r),
+			Remarks:      remarksOf(r.GetNoticesJSON()),
 		},
 	}
+	e.Result.Parts = partsOf(r, e.Result.Message)
 	if outcome := job.WorkerOutcome(r.GetOutcome()); outcome.Known() { // a newer worker's is left to its code
 		e.Result.Outcome = outcome
 	}

@@ -1,54 +1,15 @@
 package rpc
 
 import (
-	"cmp"
 	"encoding/json"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/gen-go/report"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
-
-// releasedPhrases identify the reasons of workers up to release 0.4.0, which send only text. The first match counts.
-var releasedPhrases = []struct {
-	phrase string
-	code   reason.Code
-}{
-	{"not enough disk space", reason.DiskFull},
-	{"defer_index_remap", reason.DeferredRemap},
-	{"the table is used with ", reason.ReaderTooOld},
-	{"install pylance", reason.WorkerOutdated},
-	{"upgrade lancemaster", reason.WorkerOutdated},
-	{"this worker runs no ", reason.WorkerOutdated},
-	{"this worker builds no ", reason.WorkerOutdated},
-	{"this worker has pylance ", reason.WorkerOutdated},
-	{"lance.auto_cleanup", reason.AutoCleanup},
-	{"the table's MemWAL", reason.MemWAL},
-	{"the table belongs to user", reason.FileOwner},
-	{"the table was left alone: its store", reason.StoreUnsafe},
-	{"is not an index of Lance", reason.ForeignFiles},
-	{"move that table out", reason.ForeignFiles},
-	{"rebuild it with Lance itself", reason.IndexIrreproducible},
-	{"build it with the application's Lance", reason.IndexIrreproducible},
-	{"--replace", reason.RebuildNeeded},
-	{" needs at least ", reason.TooFewRows},
-	{"no vectors to train on", reason.TooFewRows},
-	{"does not take the property", reason.Invalid},
-	{"cannot be undone", reason.NotUndoable},
-	{"the job's deadline passed", reason.DeadlineExceeded},
-}
-
-func translate(message string) reason.Code {
-	for _, p := range releasedPhrases {
-		if strings.Contains(message, p.phrase) {
-			return p.code
-		}
-	}
-	return ""
-}
 
 // reasonOf returns the code of a report, or nothing if its outcome has to tell. So it must for a newer worker's code.
 func reasonOf(r *report.TLanceIndexJobReport) reason.Code {
@@ -62,7 +23,7 @@ func reasonOf(r *report.TLanceIndexJobReport) reason.Code {
 	}
 	switch job.WorkerOutcome(r.GetOutcome()) {
 	case job.OutcomeRefused, job.OutcomeFailed, job.OutcomeStopped:
-		return translate(r.GetSanitizedMessage())
+		return oldtext.Code(r.GetSanitizedMessage())
 	default:
 		return ""
 	}
@@ -72,7 +33,9 @@ func reasonOf(r *report.TLanceIndexJobReport) reason.Code {
 func skippedOf(r *report.TLanceIndexJobReport) (kept []job.SkippedIndex) {
 	var reported []job.SkippedIndex
 	if !r.IsSetReason() {
-		reported = skippedInText(r.GetSanitizedMessage())
+		for _, x := range oldtext.Skipped(r.GetSanitizedMessage()) {
+			reported = append(reported, job.SkippedIndex{Index: x.Subject, Code: x.Code, Detail: x.Parts.Detail})
+		}
 	} else if json.Unmarshal([]byte(r.GetSkippedJSON()), &reported) != nil {
 		return nil
 	}
@@ -88,11 +51,20 @@ func skippedOf(r *report.TLanceIndexJobReport) (kept []job.SkippedIndex) {
 	return kept
 }
 
-func skippedInText(message string) (list []job.SkippedIndex) {
-	for _, part := range strings.Split(message, "; skipped ")[1:] {
-		if index, why, found := strings.Cut(part, ": "); found {
-			list = append(list, job.SkippedIndex{Index: index, Code: cmp.Or(translate(why), reason.RebuildNeeded), Detail: why})
-		}
+// partsOf returns the fields of the message, or nil if the backend has sent only text.
+func partsOf(r *report.TLanceIndexJobReport, message string) *reason.Parts {
+	if !r.IsSetDetail() {
+		return nil
 	}
-	return list
+	sent := reason.Parts{Detail: r.GetDetail(), Action: r.GetAction(), Command: r.GetCommand()}
+	return sent.Bounded(safetext.SanitizeMessage).Beside(message)
+}
+
+// remarksOf keeps the notices that can be read, within the bounds.
+func remarksOf(text string) reason.Remarks {
+	var reported reason.Remarks
+	if json.Unmarshal([]byte(text), &reported) != nil {
+		return nil
+	}
+	return reported.Bounded(job.MaxRemarks, safetext.SanitizeMessage)
 }
