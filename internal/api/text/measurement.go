@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -97,7 +98,7 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	}
 	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "note", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
 	for _, n := range m.Notices() {
-		l.add(true, string(n.Severity), "%s", n.For(TableName(j.Target)).Line())
+		l.add(true, string(n.Severity), "%s", oldtext.For(n.Line(), TableName(j.Target)))
 	}
 	l.addAdvice(m, j)
 	return l

@@ -124,6 +124,12 @@ func Warnings(texts []string, longTexts bool) reason.Notices {
 	return list
 }
 
+// For names the table in the command of a warning.
+func For(warning, table string) string {
+	const create = "lancemaster index create "
+	return strings.ReplaceAll(warning, create+remedy.Table+" ", create+safetext.Quoted(table)+" ")
+}
+
 func notice(code reason.Code, text string, severity reason.Severity) reason.Notice {
 	if code == "" {
 		return reason.Reason{Detail: text}.As(severity)
