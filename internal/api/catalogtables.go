@@ -80,7 +80,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 		}
 	}
 	if err != nil {
-		out.Skipped = append(out.Skipped, report.Skipped{Table: folder, Locator: below, Reason: "not all tables could be found: " + err.Error()})
+		out.Skipped = append(out.Skipped, report.Skip(folder, below, report.NotAllFound(report.ReasonOf(err))))
 	}
 	slices.Sort(out.Tables)
 	if len(out.Tables) > in.Limit {

@@ -15,6 +15,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
@@ -127,7 +128,8 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 }
 
 func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) Submitted {
-	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Warnings: outcome.Warnings, Advice: outcome.Advice, Estimate: outcome.Estimate}
+	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Notices: outcome.Notices, Advice: outcome.Advice, Estimate: outcome.Estimate}
+	out.Warnings = outcome.Notices.Lines(reason.Warning)
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)
 		out.Job = &j

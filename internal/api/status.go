@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -26,6 +27,7 @@ type Status struct {
 	Attention []report.TableHealth `json:"attention" doc:"the 10 worst tables that need attention or are behind their rule"`
 	Degraded  []report.TableHealth `json:"degraded,omitzero" doc:"the 10 worst tables with refused work, or a problem that their rule does not cover"`
 	Gaps      []string             `json:"gaps,omitzero" doc:"rules that count for no table, or name a column that none has"`
+	Notices   reason.Notices       `json:"notices,omitzero" doc:"the gaps with their codes"`
 	Troubles  []report.Trouble     `json:"troubles,omitzero" doc:"the 20 worst tables and catalogs of each code, also damaged tables under no rule"`
 
 	Failed     []FailedJob `json:"failed" doc:"in the last 24 hours, and not made up for by a later job; the 10 newest"`
@@ -50,8 +52,9 @@ func (s Status) Fine() bool { return len(s.Warnings)+len(s.Attention)+len(s.Gaps
 
 // WithoutWorkers takes out what follows only from the lack of a worker, for a journal that is read between two runs.
 func (s Status) WithoutWorkers() Status {
-	if s.Summary.Halted == report.NoWorker {
+	if s.Summary.HaltedWhy.Code == reason.NoWorker {
 		s.Summary.Halted = ""
+		s.Summary.HaltedWhy = reason.Reason{}
 	}
 	s.Warnings = slices.DeleteFunc(slices.Clone(s.Warnings), func(w members.Warning) bool {
 		return slices.Contains([]members.WarningCode{WarnNoBackend, WarnBackend, WarnPending, WarnUnconfirmed}, w.Code) || w.Code == WarnUpkeep && s.Summary.Halted == ""
@@ -71,7 +74,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	}
 	s.cfg.Upkeep.Audit(ctx, "")
 	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows, Scope: scope(ctx)})
-	out := Status{Warnings: append([]members.Warning{}, s.warningsFor(ctx, cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Running: []Job{}}
+	out := Status{Warnings: append([]members.Warning{}, s.warningsFor(ctx, cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Notices: tables.Notices, Running: []Job{}}
 	out.Attention = slices.DeleteFunc(tables.Tables, func(t report.TableHealth) bool { return t.Condition != report.Attention && t.Condition != report.Late })
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })

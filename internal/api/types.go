@@ -39,6 +39,7 @@ type Submitted struct {
 	Outcome  job.SubmissionKind `json:"outcome" doc:"admitted, existing (the request id is known), noop (nothing to do) or dry_run"`
 	Detail   string             `json:"detail,omitzero" doc:"why there is nothing to do, or what else will follow"`
 	Warnings []string           `json:"warnings,omitzero" doc:"what applications will notice of the job, such as another metric in queries that name none"`
+	Notices  reason.Notices     `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
 	Job      *Job               `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Advice   []job.Advice       `json:"advice,omitempty" doc:"what would refuse the submission now, if it were no dry run"`
 	Removes  *lance.Expiry      `json:"removes,omitempty" doc:"of a dry run of CLEANUP: what it would remove; if that is not known, detail says why"`

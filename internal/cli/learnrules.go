@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/learn"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance/planlog"
@@ -152,8 +153,9 @@ func (l *learner) preview(ctx context.Context) error {
 		l.result.Rules = edited.Rules
 		l.result.Plan = edited.Plan
 	}
-	if l.own != nil && l.result.Plan.Halted == report.NoWorker {
+	if l.own != nil && l.result.Plan.HaltedWhy.Code == reason.NoWorker {
 		l.result.Plan.Halted = "" // a run starts one
+		l.result.Plan.HaltedWhy = reason.Reason{}
 	}
 	for _, t := range l.tables {
 		if t.seen == nil || len(t.seen.Calls) == 0 {

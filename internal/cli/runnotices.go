@@ -155,7 +155,7 @@ func (res *runResult) remaining(out *page) [][]notice {
 		n := notice{kind: noticeDeferred, subject: w.Table + ": " + w.Text, message: cmp.Or(w.Waits, w.Reason)}
 		if w.Refused {
 			topic := w.Mutation.String() + w.Index + string(w.Why.Code)
-			refused = append(refused, notice{kind: noticeRefused, subject: w.Table, message: w.Refusal(), why: w.Why.For(w.Table), topic: topic})
+			refused = append(refused, notice{kind: noticeRefused, subject: w.Table, message: w.Refusal().Line(), why: w.Why.For(w.Table), topic: topic})
 			continue
 		}
 		if w.Why.Code == reason.TooFewRows || w.Why.Code == reason.JobUndone || w.Optional && w.Stuck { // it may wait for ever, and that is fine

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -151,8 +152,9 @@ func (r *runner) preview(ctx context.Context, standing []rule.Rule) error {
 	if err != nil {
 		return err
 	}
-	if r.own != nil && plan.Halted == report.NoWorker {
+	if r.own != nil && plan.HaltedWhy.Code == reason.NoWorker {
 		plan.Halted = "" // a real run starts one
+		plan.HaltedWhy = reason.Reason{}
 	}
 	r.adviseByPath(plan.Failed)
 	r.adviseByPath(plan.Blocked)

@@ -189,8 +189,8 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 	})
 	t := scannedTable{Table: address, Report: plan.Report, StoredBytes: found.Stored, Unchecked: found.Loss.Partial, Problems: []scanProblem{}}
 	t.MemWAL = found.MemWAL
-	t.blocked = plan.Blocked != "" || health.NeedsRepair(plan.Problems)
-	if loss := planner.Lost(found.Loss, address, plan.Report); loss != "" {
+	t.blocked = plan.Blocked.Code != "" || health.NeedsRepair(plan.Problems)
+	if loss := planner.Lost(found.Loss, address, plan.Report).Line(); loss != "" {
 		t.Problems, t.degree = append(t.Problems, scanProblem{Text: loss}), math.Inf(1)
 	}
 	command := func(p health.Problem) string {
@@ -198,27 +198,27 @@ func examine(address string, found lance.Found, now time.Time) scannedTable {
 		if c == health.Repair {
 			return job.RepairCommand(address).String()
 		}
-		if c == health.Index && plan.Blocked == "" {
+		if c == health.Index && plan.Blocked.Code == "" {
 			return job.CreateCommand(address, p.Column, "").String()
 		}
-		if c == health.Retarget && plan.Blocked == "" {
+		if c == health.Retarget && plan.Blocked.Code == "" {
 			return job.RebuildCommand(address, p.Column, p.Index, indextype.DefaultRecall).String()
 		}
 		planned := slices.ContainsFunc(plan.Tasks, func(task planner.Chore) bool {
 			return strings.EqualFold(task.Mutation.String(), string(c)) && !task.Stuck
 		})
-		if !planned && (c != health.Cleanup || plan.Blocked != "") { // only the listing knows of files that no version needs
+		if !planned && (c != health.Cleanup || plan.Blocked.Code != "") { // only the listing knows of files that no version needs
 			return ""
 		}
 		return fmt.Sprintf("lancemaster table %s %s", c, safetext.Quoted(address))
 	}
 	for _, p := range plan.Problems {
-		t.Problems = append(t.Problems, scanProblem{p.Text, command(p)})
+		t.Problems = append(t.Problems, scanProblem{p.For(address).Line(), command(p)})
 		t.degree = max(t.degree, p.Degree)
 	}
 	for _, task := range plan.Tasks {
 		if task.Refused {
-			t.Refused = append(t.Refused, task.Refusal())
+			t.Refused = append(t.Refused, task.Refusal().Line())
 		}
 	}
 	for _, c := range health.Cures {

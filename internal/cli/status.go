@@ -139,8 +139,8 @@ func (s *folderSession) conditionText(out *page, status api.Status, c report.Con
 		}
 		out.notice(s.byPath(notice{kind: kind, subject: t.Name, message: message, why: t.Why()}, t.Name, t.Locator))
 		for _, refusal := range t.Refusals() {
-			if refusal != message {
-				out.notice(notice{kind: noticeRefused, subject: t.Name, message: refusal})
+			if refusal.Line() != message {
+				out.notice(notice{kind: noticeRefused, subject: t.Name, message: refusal.Line()})
 			}
 		}
 	}

@@ -94,9 +94,9 @@ func verifiedText(out *page, v report.TableHealth) string {
 
 func refusedText(out *page, task planner.Chore) string {
 	if task.Stuck || !task.At.Time().After(out.now) {
-		return task.Refusal()
+		return task.Refusal().Line()
 	}
-	return task.Refusal() + "; it is tried again in " + out.age(task.At)
+	return task.Refusal().Line() + "; it is tried again in " + out.age(task.At)
 }
 
 // nextLines says what will be done for a table, or why nothing is.

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/value"
@@ -66,7 +67,7 @@ type SubmissionOutcome struct {
 	Kind     SubmissionKind     `json:"outcome" doc:"admitted, existing, noop or dry_run"`
 	Job      *Record            `json:"job,omitempty" doc:"the job; of a dry run as it would be, with id 0"`
 	Detail   string             `json:"detail,omitempty" doc:"why there is nothing to do"`
-	Warnings []string           `json:"warnings,omitempty" doc:"what applications will notice of the job"`
+	Notices  reason.Notices     `json:"notices,omitempty" doc:"what applications will notice of the job"`
 	Advice   []Advice           `json:"advice,omitempty" doc:"what would refuse the job now, found by a dry run"`
 	Estimate *estimate.Estimate `json:"estimate,omitempty" doc:"of a dry run of a build"`
 }

@@ -94,7 +94,7 @@ func (v *visit) submit(path string, body any) (string, any, error) {
 	if v.form("back") != "" {
 		onward = back(v.r)
 	}
-	if len(made.Warnings) > 0 {
+	if len(made.Notices) > 0 {
 		return "submitted.html", submitted{made, onward}, nil
 	}
 	return "", seeOther(onward), nil

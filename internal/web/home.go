@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
@@ -78,7 +79,7 @@ func homePage(v *visit) (string, any, error) {
 		Shares: shares(status.Summary.Conditions), Failures: len(status.Failed) + status.MoreFailed,
 	}
 	if slices.ContainsFunc(d.Warnings, func(w members.Warning) bool { return w.Code == api.WarnNoBackend }) {
-		d.Summary.Halted = "" // which says the same
+		d.Summary.HaltedWhy = reason.Reason{} // which says the same
 	}
 	for _, f := range d.Failed[:min(len(d.Failed), homeRows)] {
 		d.FailedJobs.Rows = append(d.FailedJobs.Rows, jobRow{Job: f.Job, Times: f.Times})

@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -31,7 +32,7 @@ const previewRows = 5
 
 type rules struct {
 	Rules    []rule.Rule
-	Gaps     []string
+	Gaps     reason.Notices
 	Changes  []api.RuleEntry
 	Catalogs []string
 }
@@ -50,7 +51,7 @@ func rulesPage(v *visit) (string, any, error) {
 		return "", nil, err
 	}
 	tables, err := v.tables(report.Query{Limit: 1})
-	d.Gaps = tables.Warnings
+	d.Gaps = tables.Notices
 	return "rules.html", d, err
 }
 
@@ -218,9 +219,6 @@ func (v *visit) preview(changes rule.Edit, digest string) (*preview, error) {
 	}
 	if err != nil && !p.TimedOut {
 		return nil, err
-	}
-	for _, table := range p.SelfCleaning {
-		p.Warnings = append(p.Warnings, text.SelfCleaning(table))
 	}
 	for _, w := range p.Work {
 		if w.Stuck {

@@ -10,6 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -55,6 +57,45 @@ func (t *table) refresh() int {
 		return often
 	}
 	return seldom
+}
+
+// Urgent is what a person has to act on: the damage, and the tasks that are not done before.
+func (t *table) Urgent() (list []reason.Reason) {
+	if t.Blocked != "" {
+		list = append(list, t.Blocker())
+	}
+	for _, task := range t.Next {
+		if task.Wrong {
+			list = append(list, cannot(task))
+		}
+	}
+	return list
+}
+
+// Remarks are the other refused tasks, the problems, the warnings and the notes.
+func (t *table) Remarks() (list reason.Notices) {
+	for _, task := range t.Next {
+		if task.Refused && !task.Wrong {
+			list = append(list, cannot(task).As(reason.Warning))
+		}
+	}
+	for _, n := range t.Notices {
+		if n.Code != t.BlockedWhy.Code {
+			list = append(list, n)
+		}
+	}
+	for _, trouble := range t.Troubles {
+		if trouble.Condition == report.Late {
+			list = append(list, trouble.Then(remedy.Step{}).As(reason.Warning)) // its usual step leads to this page
+		}
+	}
+	return list
+}
+
+func cannot(task planner.Chore) reason.Reason {
+	why := task.Refusal()
+	why.Detail = "Cannot " + why.Detail
+	return why
 }
 
 // BeingChecked reports whether an index is. A table has one check at a time.

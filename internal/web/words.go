@@ -54,6 +54,7 @@ func (s *site) words() template.FuncMap {
 		"memWAL":    text.MemWAL, "held": text.Held,
 		"expiry": text.Expiry,
 
+		"selfCleaning":   text.SelfCleaning,
 		"unprotected":    text.Unprotected,
 		"protectCommand": text.ProtectCommand,
 

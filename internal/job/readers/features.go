@@ -167,7 +167,12 @@ func (have Features) Check(reader LanceVersion, m mutation.Kind, types ...indext
 		return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("%s has faults in every release of Lance: %s", what, faults), "use another type of index")
 	}
 	return refuse.With(refuse.CodeReaderTooOld, fmt.Sprintf("the table is used with %s, and %s needs %s or newer", reader, what, n.since),
-		"upgrade the application; if you have, say so with --oldest-reader lance-"+n.since.Number())
+		"upgrade the application")
+}
+
+// Needs returns the oldest Lance for which [Features.Check] would pass the same work, or [Unreleased].
+func (have Features) Needs(reader LanceVersion, m mutation.Kind, types ...indextype.Type) LanceVersion {
+	return have.need(cmp.Or(reader, CurrentLance), m, types...).since
 }
 
 func isTextFormat(feature string) bool { return feature == oldTextFormat || feature == newTextFormat }

@@ -4,6 +4,7 @@ package reason
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -49,6 +50,9 @@ func (c Code) With(detail string) Reason {
 	return r
 }
 
+// Withf is [Code.With] with a format.
+func (c Code) Withf(format string, args ...any) Reason { return c.With(fmt.Sprintf(format, args...)) }
+
 // Then replaces the code's usual next step with one for this case. An empty step says that there is nothing to do.
 func (r Reason) Then(step remedy.Step) Reason {
 	r.Step = step
@@ -71,6 +75,12 @@ func (r Reason) Line() string { return r.After(r.Text()) }
 
 // Text is the most precise one that the reason has.
 func (r Reason) Text() string { return cmp.Or(r.Detail, r.Message) }
+
+// Of returns a refusal of admission as a reason.
+func Of(r *refuse.Refusal) Reason {
+	why := OfRefusal(r).With(r.Message)
+	return why.Then(r.Or(why.Step))
+}
 
 // OfRefusal returns the code for a refusal of admission. Most have the same name in both.
 func OfRefusal(r *refuse.Refusal) Code {

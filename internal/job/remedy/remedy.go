@@ -68,6 +68,9 @@ func (s Step) Or(other Step) Step {
 	return s
 }
 
+// Preceded returns the step after some words, which end with their own punctuation.
+func (s Step) Preceded(words string) Step { return Run(words+s.Words(), s.Command) }
+
 // After returns what happened and then the step, in one line. It is for logs and for the text fields of released JSON.
 func (s Step) After(happened string) string {
 	if s.Next == "" || happened == "" {

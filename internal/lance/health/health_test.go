@@ -123,7 +123,7 @@ func TestProblems(t *testing.T) {
 	} {
 		var got []string
 		for _, p := range Of(c.d).Problems(c.stored) {
-			got = append(got, p.Text+" ("+string(p.Cure)+")")
+			got = append(got, p.Line()+" ("+string(p.Cure)+")")
 			if p.Degree < 1 {
 				t.Errorf("%s: %+v", c.what, p)
 			}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -29,7 +31,7 @@ var Cures = []Cure{Compact, Optimize, Index, Retarget, Cleanup}
 
 // Problem is why a table needs care.
 type Problem struct {
-	Text string
+	reason.Reason
 	Cure Cure
 	// Column is the one on which to build an index, if that helps, and Index the one to rebuild there.
 	Column, Index string
@@ -44,76 +46,89 @@ func NeedsRepair(problems []Problem) bool {
 
 // Problems returns what is wrong with a table. stored are the bytes of all its files, or 0 if nobody has counted them.
 func (t Report) Problems(stored int64) []Problem {
-	var list []Problem
-	add := func(degree float64, cure Cure, format string, args ...any) {
-		if degree >= 1 {
-			list = append(list, Problem{Text: fmt.Sprintf(format, args...), Cure: cure, Degree: degree})
-		}
-	}
+	var list problems
 	for _, x := range t.Indexes {
-		before := len(list)
-		t.index(x, add)
-		for i := range list[before:] {
-			if p := &list[before+i]; p.Cure == Optimize && indextype.OptimizeRuins(x.Type, string(x.Metric)) {
-				p.Text += ", and an optimize would ruin its recall"
-				p.Cure, p.Column, p.Index = Retarget, strings.Join(x.Columns, ","), x.Name
+		for _, p := range t.indexProblems(x) {
+			if p.Cure == Optimize && indextype.OptimizeRuins(x.Type, string(x.Metric)) {
+				p.Reason = reason.RebuildNeeded.With(p.Detail + ", and an optimize would ruin its recall").Then(remedy.Step{})
+				p.Cure = Retarget
+				p.Column = strings.Join(x.Columns, ",")
+				p.Index = x.Name
 			}
+			list = append(list, p)
 		}
 	}
 	if t.Rows >= UnindexedVectors {
 		for _, column := range t.Unindexed { // each search reads all rows, as with an index that covers nothing
-			text := fmt.Sprintf("column %s has %d vectors and no index", column, t.Rows)
-			list = append(list, Problem{Text: text, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
+			why := reason.NoIndex.Withf("column %s has %d vectors and no index", column, t.Rows)
+			list = append(list, Problem{Reason: why, Cure: Index, Column: column, Degree: 1 / UncoveredShare})
 		}
 	}
 	if t.Rows == indextype.RowsUnknown {
-		add(1, NoCure, "the number of its rows is unknown: a very old Lance wrote it")
+		list.add(1, NoCure, reason.NotCompactable.With("the number of its rows is unknown: a very old Lance wrote it").Then(remedy.Step{}))
 	} else {
 		if !t.Tiered {
-			add(float64(t.SmallFragments)/SmallFragments, Compact, "%d small fragments", t.SmallFragments)
+			list.add(float64(t.SmallFragments)/SmallFragments, Compact, reason.Fragmented.Withf("%d small fragments", t.SmallFragments))
 		}
 		if t.WornFragments > 0 {
 			share := float64(t.WornFragments) / float64(t.Fragments)
-			add(max(share/DeletedShare, 1), Compact, "over %.0f %% of the rows are deleted in %s", DeletedShare*100, fragments(t.WornFragments))
+			why := reason.Fragmented.Withf("over %.0f %% of the rows are deleted in %s", DeletedShare*100, fragments(t.WornFragments))
+			list.add(max(share/DeletedShare, 1), Compact, why)
 		}
 	}
 	if t.LiveBytes != lance.BytesUnknown {
 		unused := float64(stored - t.LiveBytes)
-		add(unused/UnusedBytes, Cleanup, "up to %.1f GB can be freed", unused/1e9)
+		list.add(unused/UnusedBytes, Cleanup, reason.DeadSpace.Withf("up to %.1f GB can be freed", unused/1e9))
 	}
 	return list
 }
 
-func (t Report) index(x IndexHealth, add func(degree float64, cure Cure, format string, args ...any)) {
+type problems []Problem
+
+// add leaves out what is below its limit.
+func (list *problems) add(degree float64, cure Cure, why reason.Reason) {
+	if degree >= 1 {
+		*list = append(*list, Problem{Reason: why, Cure: cure, Degree: degree})
+	}
+}
+
+func (t Report) indexProblems(x IndexHealth) (list problems) {
 	c := x.Coverage
 	if x.Mixed {
-		add(math.Inf(1), NoCure, "two different indexes have the name %s; drop it and create them again", x.Name)
+		why := reason.TableDamaged.With("two different indexes have the name " + x.Name)
+		list.add(math.Inf(1), NoCure, why.Then(remedy.Do("drop it and create them again")))
 	}
-	add(float64(x.Segments-1)/Segments, Optimize, "index %s has %d segments", x.Name, x.Segments)
+	list.add(float64(x.Segments-1)/Segments, Optimize, reason.IndexStale.Withf("index %s has %d segments", x.Name, x.Segments))
 	if c == nil {
-		if t.Deferred {
-			add(1, NoCure, "a compaction with defer_index_remap hides what index %s covers; lancemaster table compact ends that", x.Name)
-		} else {
-			add(1, NoCure, "what index %s covers is unknown; create it again", x.Name)
-		}
-		return
+		list.add(1, NoCure, t.unknownCoverage(x))
+		return list
 	}
 	if c.DoubledFragments > 0 {
-		add(math.Inf(1), NoCure, "index %s has %s twice; drop it and create it again", x.Name, fragments(c.DoubledFragments))
+		why := reason.TableDamaged.Withf("index %s has %s twice", x.Name, fragments(c.DoubledFragments))
+		list.add(math.Inf(1), NoCure, why.Then(remedy.Do("drop it and create it again")))
 	}
 	if t.Rows != indextype.RowsUnknown && t.Rows < FewRows {
-		return
+		return list
 	}
 	share := float64(c.UncoveredRows) / float64(max(t.Rows, 1)) // below 0 if unknown
 	degree := max(share/UncoveredShare, float64(c.UncoveredFragments)/UncoveredFragments)
 	switch {
 	case c.Fragments == 0:
-		add(max(degree, 1/UncoveredShare), Optimize, "index %s covers nothing", x.Name)
+		list.add(max(degree, 1/UncoveredShare), Optimize, reason.IndexStale.Withf("index %s covers nothing", x.Name))
 	case share >= UncoveredShare:
-		add(degree, Optimize, "%.0f %% of the rows are not in index %s", math.Floor(share*100), x.Name)
+		list.add(degree, Optimize, reason.IndexStale.Withf("%.0f %% of the rows are not in index %s", math.Floor(share*100), x.Name))
 	default:
-		add(degree, Optimize, "%s are not in index %s", fragments(c.UncoveredFragments), x.Name)
+		list.add(degree, Optimize, reason.IndexStale.Withf("%s are not in index %s", fragments(c.UncoveredFragments), x.Name))
 	}
+	return list
+}
+
+func (t Report) unknownCoverage(x IndexHealth) reason.Reason {
+	if t.Deferred {
+		why := reason.DeferredRemap.Withf("a compaction with defer_index_remap hides what index %s covers", x.Name)
+		return why.Then(remedy.Run("finish it with", remedy.Lancemaster("table", "compact", remedy.Table)))
+	}
+	return reason.RebuildNeeded.Withf("what index %s covers is unknown", x.Name).Then(remedy.Do("create it again"))
 }
 
 func fragments(n int) string {

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -41,7 +41,8 @@ func (s *Service) takeMetric(p *plan, d *lance.Dataset, column lance.Column) err
 		maps.Copy(properties, p.sub.Properties)
 		p.sub.Properties = properties
 		p.sub.MetricSource = choice.Source
-		p.warnings = append(p.warnings, fmt.Sprintf("the index gets the metric %s, %s; --metric names another", choice.Metric, choice.Source.Words()))
+		chosen := reason.MetricChosen.Withf("the index gets the metric %s, %s", choice.Metric, choice.Source.Words())
+		p.notices = append(p.notices, chosen.As(reason.Warning))
 	case choice.Metric == string(lance.L2):
 		p.sub.MetricSource = choice.Source
 	default:
@@ -52,15 +53,11 @@ func (s *Service) takeMetric(p *plan, d *lance.Dataset, column lance.Column) err
 
 // noteMetric keeps the evidence for the metric, and warns if the job changes that of queries that name none.
 func (p *plan) noteMetric(d *lance.Dataset) {
-	var warning string
-	metric := p.spec.Properties()[indextype.Metric]
 	if p.spec.Mutation == mutation.Drop {
-		warning = planner.DropChangesMetric(d, p.target.IndexName)
-	} else if p.spec.IndexType.IsVector() && !p.sub.MetricSource.IsSent(metric) {
-		warning = planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, metric)
-	}
-	if warning != "" {
-		p.warnings = append(p.warnings, warning)
+		p.notices = append(p.notices, planner.DropChangesMetric(d, p.target.IndexName)...)
+	} else if p.spec.IndexType.IsVector() {
+		metric := planner.MetricChoice{Metric: p.spec.Properties()[indextype.Metric], Source: p.sub.MetricSource}
+		p.notices = append(p.notices, planner.BuildChangesMetric(d, p.target.IndexName, p.spec.Column, metric)...)
 	}
 	if p.level >= indextype.MetricSourceLevel && !p.onlyOthers {
 		p.spec.MetricSource = p.sub.MetricSource

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -71,7 +72,13 @@ func checkFindings(p *plan, d *lance.Dataset, reader readers.LanceVersion) *refu
 		types = slices.DeleteFunc(types, spared)
 		p.spec.Extended = true // the oldest workers would rewrite the index
 	}
-	return have.Check(reader, p.spec.Mutation, types...)
+	refusal := have.Check(reader, p.spec.Mutation, types...)
+	needed := have.Needs(reader, p.spec.Mutation, types...)
+	takesFlag := p.sub.Actor != job.ActorSystem && !p.sub.Reclaim // a rule's job and reclaim have no such flag
+	if refusal == nil || needed == readers.Unreleased || !takesFlag {
+		return refusal
+	}
+	return refusal.Then(remedy.Do(refusal.Next + "; if you have, say so with --oldest-reader lance-" + needed.Number()))
 }
 
 // guardAutoCleanup protects clones and history from the table's own cleanup, which any commit can set off. Only the worker

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -193,7 +194,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	if answer.Existing {
 		kind = job.SubmissionExisting
 	}
-	return job.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail, Warnings: p.warnings}, nil
+	return job.SubmissionOutcome{Kind: kind, Job: answer.Job, Detail: p.detail, Notices: p.notices}, nil
 }
 
 // known answers a repeated request id without looking at anything else. So a retry is answered even if the gate has
@@ -243,7 +244,7 @@ type plan struct {
 	column     indextype.Column // of a build
 	choices    []indextype.Type // that a worker can build if it has the choice
 	detail     string           // what the caller may not expect
-	warnings   []string         // what applications will notice
+	notices    reason.Notices   // what applications will notice
 }
 
 // prepare makes the checks between the gate and the limits. A non-empty noop
@@ -290,7 +291,7 @@ func (p *plan) admit(hash job.Hash, now time.Time) job.Admit {
 
 func (p *plan) dryRun(refusals []*refuse.Refusal, now time.Time) job.SubmissionOutcome {
 	at := times.Millis(now.UnixMilli())
-	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Detail: p.detail, Warnings: p.warnings, Job: &job.Record{
+	out := job.SubmissionOutcome{Kind: job.SubmissionDryRun, Detail: p.detail, Notices: p.notices, Job: &job.Record{
 		Creator: p.sub.Actor, RequestID: p.sub.RequestID, CreatedAt: at, UpdatedAt: at,
 		Target: p.target, Spec: p.spec, Snapshot: p.snapshot,
 		State: job.StatePending, Refresh: job.Refresh{State: job.RefreshNotRequired},

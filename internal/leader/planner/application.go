@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/application"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -54,49 +55,56 @@ func (p *planner) withMetric(x rule.Index) rule.Index {
 func (p *planner) changesScores(x rule.Index) reason.Reason {
 	switch choice := p.metricOf(x.Column, x.Name); {
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "" && len(p.Rule.UseOf(x.Column).Metrics) == 1:
-		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine; to accept that, give the rule --metric cosine")
+		why := reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and an index of multivectors would give them cosine")
+		return why.Then(remedy.Do("to accept that, give the rule --metric cosine"))
 	case choice.Source == indextype.MetricOfQueries && choice.Metric == "":
-		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some; " + sameMetric)
+		return reason.MetricUnknown.With(p.observedMetrics(x.Column) + ", and any index would change the scores of some").Then(sameMetric)
 	case choice.Source == indextype.MetricUnknown && p.reader.IgnoresMetric() && !sets(x.Set, indextype.Metric):
-		return reason.MetricUnknown.With(p.metricChoice())
+		return reason.MetricUnknown.With(p.ignoresMetric()).Then(remedy.Do(findMetric))
 	}
 	return reason.Reason{}
 }
 
-const sameMetric = "once all send the same, give the rule that --metric"
+var sameMetric = remedy.Do("once all send the same, give the rule that --metric")
+
+const findMetric = "find it out with lancemaster learn, or give the rule --metric cosine if your queries send that, or --metric l2 if they name none"
 
 func (p *planner) observedMetrics(column string) string {
 	return fmt.Sprintf("the queries on %s send %s", column, strings.Join(p.Rule.UseOf(column).Metrics, " and "))
 }
 
-// metricChoice asks a person what the application sends.
-func (p *planner) metricChoice() string {
-	return fmt.Sprintf("%s answers a query from the index whatever metric it names, and returns the index's distances;"+
-		" find it out with lancemaster learn, or give the rule --metric cosine if your queries send that, or --metric l2 if they name none", p.reader)
+func (p *planner) ignoresMetric() string {
+	return p.reader.String() + " answers a query from the index whatever metric it names, and returns the index's distances"
 }
 
 // metricWarnings names the indexes that are, or may be, for another metric than the application sends, and that stay.
-func (p *planner) metricWarnings() (list []string) {
+func (p *planner) metricWarnings() (list reason.Notices) {
 	for _, x := range p.report.Indexes {
-		st := p.index(x.Name)
-		has := metricIn(st.Set)
-		if has == "" || p.differs(x.Name) {
-			continue
-		}
-		source := p.metricOf(st.Column, x.Name).Source
-		sender, sent := p.sentMetrics(st.Column)
-		switch {
-		case len(sent) > 1 && source != indextype.MetricOfRule:
-			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s, so some %s; %s",
-				x.Name, has, p.observedMetrics(st.Column), p.reader.OtherMetricEffect(), sameMetric))
-		case len(sent) == 1 && sent[0] != has && sent[0] != l2:
-			list = append(list, fmt.Sprintf("index %s is for the metric %s, but %s send %s and %s; give the rule --metric %[4]s%[6]s",
-				x.Name, has, sender, sent[0], p.reader.OtherMetricEffect(), p.indexFlag(st)))
-		case has == l2 && source == indextype.MetricUnknown && p.reader.IgnoresMetric():
-			list = append(list, fmt.Sprintf("index %s is for the metric l2: %s%s", x.Name, p.metricChoice(), p.indexFlag(st)))
+		if why := p.otherMetric(p.index(x.Name)); why.Code != "" {
+			list = append(list, why.As(reason.Warning))
 		}
 	}
 	return list
+}
+
+func (p *planner) otherMetric(st job.IndexStatus) reason.Reason {
+	has := metricIn(st.Set)
+	if has == "" || p.differs(st.Name) {
+		return reason.Reason{}
+	}
+	source := p.metricOf(st.Column, st.Name).Source
+	sender, sent := p.sentMetrics(st.Column)
+	isFor := fmt.Sprintf("index %s is for the metric %s", st.Name, has)
+	switch {
+	case len(sent) > 1 && source != indextype.MetricOfRule:
+		return reason.MetricMismatch.Withf("%s, but %s, so some %s", isFor, p.observedMetrics(st.Column), p.reader.OtherMetricEffect()).Then(sameMetric)
+	case len(sent) == 1 && sent[0] != has && sent[0] != l2:
+		why := reason.MetricMismatch.Withf("%s, but %s send %s and %s", isFor, sender, sent[0], p.reader.OtherMetricEffect())
+		return why.Then(remedy.Do("give the rule --metric " + sent[0] + p.indexFlag(st)))
+	case has == l2 && source == indextype.MetricUnknown && p.reader.IgnoresMetric():
+		return reason.MetricUnknown.With(isFor + ": " + p.ignoresMetric()).Then(remedy.Do(findMetric + p.indexFlag(st)))
+	}
+	return reason.Reason{}
 }
 
 // sentMetrics returns whose queries on a column are known to name which metrics.
@@ -120,16 +128,17 @@ func (p *planner) indexFlag(st job.IndexStatus) string {
 
 // guessedMetrics names the indexes to which release 0.5.0 may have given a metric that only some releases of the application
 // send. They stay, since the application may have been tuned to their scores since.
-func (p *planner) guessedMetrics() (list []string) {
+func (p *planner) guessedMetrics() (list reason.Notices) {
 	for _, x := range p.report.Indexes {
 		st := p.index(x.Name)
 		source := p.metricOf(st.Column, x.Name).Source
 		settled := source == indextype.MetricOfRule || source == indextype.MetricOfQueries
 		ours := st.Quality.Built() && cmp.Or(st.Quality.MetricSource, indextype.MetricUnknown) == indextype.MetricUnknown
 		if ours && !settled && p.app.Searches(st.Column) && p.app.MaySend != "" && metricIn(st.Set) == p.app.MaySend {
-			list = append(list, fmt.Sprintf("index %s may be for %s only because the table has the columns of %s, of which some releases name no"+
-				" metric, and then get other scores; give the rule --metric l2 if yours names none, or --metric %[2]s if it sends that%[4]s",
-				x.Name, p.app.MaySend, p.app.Name, p.indexFlag(st)))
+			why := reason.MetricGuessed.Withf("index %s may be for %s only because the table has the columns of %s, of which some releases name no"+
+				" metric, and then get other scores", x.Name, p.app.MaySend, p.app.Name)
+			step := remedy.Do("give the rule --metric l2 if yours names none, or --metric " + p.app.MaySend + " if it sends that" + p.indexFlag(st))
+			list = append(list, why.Then(step).As(reason.Warning))
 		}
 	}
 	return list

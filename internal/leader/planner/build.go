@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -66,7 +67,7 @@ func (p *planner) create(m missing) Chore {
 	c.Mutation, c.Reason, c.build = mutation.Replace, m.because+m.instead, new(p.aimed(m.index))
 	c.Text = fmt.Sprintf("rebuild index %s, as %s", name, c.Reason)
 	if p.index(name).Rebuilt {
-		c.Escalate(reason.IndexIrreproducible.With("it was rebuilt, and still differs; change the rule, or drop the index"))
+		c.Escalate(reason.IndexIrreproducible.With("it was rebuilt, and still differs").Then(remedy.Do("change the rule, or drop the index")))
 	}
 	return c
 }
@@ -83,7 +84,7 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 	case q.Wrong != "" && !q.WrongScale():
 		short, c.Reason = "it gives wrong rows", "a check found: "+q.Wrong
 		if st.Quality.Repaired {
-			c.Escalate(reason.IndexWrong.With("it was rebuilt, and is wrong again; drop it, or choose another type"))
+			c.Escalate(reason.IndexWrong.With("it was rebuilt, and is wrong again").Then(remedy.Do("drop it, or choose another type")))
 		}
 	case !kept:
 	case st.Futile > 0 && !st.Rebuilt:
@@ -96,8 +97,8 @@ func (p *planner) rebuild(want rule.Index, kept bool) (c Chore, needed bool) {
 			}
 		}
 		if rows > manyRows && want.Recall == 0 && st.Quality.Goal.Recall == 0 {
-			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long; set a target with --recall, or choose a good time and run: " +
-				job.RebuildCommand(p.Table, want.Column, x.Name, q.Target).String()))
+			step := remedy.Run("set a target with --recall, or choose a good time and run", job.RebuildCommand(p.Table, want.Column, x.Name, q.Target))
+			c.Escalate(reason.RebuildNeeded.With("new rows would wait for long").Then(step))
 		}
 	}
 	if short == "" && q.WrongScale() {

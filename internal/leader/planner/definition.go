@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -61,12 +62,12 @@ func (p *planner) restore(m *missing, was job.IndexStatus, choose func(rule.Inde
 		if _, refusal := choose(with); refusal == nil {
 			*x = with
 		} else if !optional {
-			m.wrong, m.waits = true, reason.IndexIrreproducible.With("it had "+pair+", which only Lance itself can build; do that, or set another value in the rule")
+			m.escalate(reason.IndexIrreproducible.With("it had " + pair + ", which only Lance itself can build").Then(remedy.Do("do that, or set another value in the rule")))
 		}
 	}
 	if kind.Takes("metric") && !sets(x.Set, "metric") && was.Set == nil && (was.Type == "" || indextype.Type(was.Type).Takes("metric")) {
-		m.wrong, m.waits = true, reason.MetricUnknown.With("the metric that it had is not known; set one in the rule, or run: "+
-			job.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC").String())
+		step := remedy.Run("set one in the rule, or run", job.CreateCommand(p.Table, x.Column, x.Name).With("--metric", "METRIC"))
+		m.escalate(reason.MetricUnknown.With("the metric that it had is not known").Then(step))
 	}
 }
 

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -89,7 +91,7 @@ func ignoredFilters(d *lance.Dataset, columns []string) string {
 }
 
 // IgnoredFilters says which filter columns of a rule a table lacks, and which it has; or nothing.
-func IgnoredFilters(d *lance.Dataset, r *rule.Rule) string {
+func IgnoredFilters(d *lance.Dataset, r *rule.Rule) reason.Reason {
 	var columns []string
 	for _, x := range r.Indexes {
 		if holdsVectors(d, x.Column) {
@@ -97,7 +99,7 @@ func IgnoredFilters(d *lance.Dataset, r *rule.Rule) string {
 		}
 	}
 	if ignored := ignoredFilters(d, columns); ignored != "" {
-		return ignored + "; " + filterChoices(d)
+		return reason.FilterIgnored.With(ignored).Then(remedy.Do(filterChoices(d)))
 	}
-	return ""
+	return reason.Reason{}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -52,17 +53,17 @@ func (p *planner) escapes(x rule.Index) bool {
 }
 
 // Retarget says how a person gets an index whose type the worker chooses. A rule that names the type would undo a command.
-func Retarget(table string, r *rule.Rule, column, index string) string {
+func Retarget(table string, r *rule.Rule, column, index string) remedy.Step {
 	return retargetTo(indextype.DefaultRecall, table, r, column, index)
 }
 
-func retargetTo(recall float64, table string, r *rule.Rule, column, index string) string {
+func retargetTo(recall float64, table string, r *rule.Rule, column, index string) remedy.Step {
 	if r != nil && slices.ContainsFunc(r.Indexes, func(x rule.Index) bool {
 		return isAbout(x, column, index) && !indextype.LeavesChoice(string(x.Type), x.Properties())
 	}) {
-		return fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", r.Tables, recall)
+		return remedy.Do(fmt.Sprintf("take its type and parameters out of the rule for %s, and give it --recall %g", r.Tables, recall))
 	}
-	return "run: " + job.RebuildCommand(table, column, index, recall).String()
+	return remedy.Run("run", job.RebuildCommand(table, column, index, recall))
 }
 
 // Target returns the recall that an index is to keep, or 0, as far as can be told without the table. The rule may be nil.

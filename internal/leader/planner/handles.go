@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -58,16 +59,15 @@ func (p *planner) leaveAlone(c *Chore) {
 		return
 	}
 	owner := cmp.Or(p.app.Name, "the application")
-	const cure = "; once it refreshes its handles, give the rule --fresh-handles"
 	switch managed := slices.Contains(p.managed, c.Index); {
 	case managed && c.Mutation != mutation.Optimize:
-		c.refuse(reason.IndexOfApplication.With(owner + " keeps replacing this index, and would lose that commit against ours;" +
-			" leave it to the application, or have that build it only once"))
+		why := reason.IndexOfApplication.With(owner + " keeps replacing this index, and would lose that commit against ours")
+		c.refuse(why.Then(remedy.Do("leave it to the application, or have that build it only once")))
 	case p.freshHandles():
 	case managed:
-		c.refuse(reason.OpenHandles.With(owner + " keeps replacing this index, which fails on an open handle after an optimize" + cure))
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing this index, which fails on an open handle after an optimize"))
 	case c.Mutation == mutation.Compact:
-		c.refuse(reason.OpenHandles.With(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction" + cure))
+		c.refuse(reason.OpenHandles.With(owner + " keeps replacing index " + p.managed[0] + ", which fails on an open handle after a compaction"))
 	}
 }
 

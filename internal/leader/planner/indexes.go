@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -24,6 +25,12 @@ type missing struct {
 	wrong   bool           // and never will be
 	refused bool           // until a person has chosen, but nothing fails meanwhile
 	because string         // who asks for the difference
+}
+
+// escalate says why the index will not be built before a person has acted.
+func (m *missing) escalate(why reason.Reason) {
+	m.waits = why
+	m.wrong = true
 }
 
 // compare finds the indexes of the rule that the table does not have, and those that only the table has.
@@ -65,9 +72,9 @@ func seek(x rule.Index, d *lance.Dataset, asked map[string]bool) (m missing, fou
 		case fits && (named || x.Name == "" && !found):
 			found, m.index.Name = true, has.Name
 		case named && !same && err == nil:
-			m.wrong, m.waits = true, reason.IndexNameTaken.With("there is an index of this name on another column; drop it, or give the new one a name of its own")
+			m.escalate(reason.IndexNameTaken.With("there is an index of this name on another column"))
 		case named && same && (has.Type == indextype.Inverted || has.Type == lance.OtherIndex):
-			m.wrong, m.waits = true, reason.IndexNameTaken.With("searches may need the index of another type that has this name; drop it, or give the new one a name of its own")
+			m.escalate(reason.IndexNameTaken.With("searches may need the index of another type that has this name"))
 		case named:
 			m.instead = differs
 		}
@@ -130,9 +137,9 @@ func (p *planner) define(m *missing) {
 		p.restore(m, was, func(x rule.Index) (indextype.Type, *refuse.Refusal) { return choose(x, enoughRows) })
 	}
 	if _, permanent := choose(m.index, enoughRows); permanent != nil {
-		m.waits, m.wrong = m.waits.Or(reason.OfRefusal(permanent).With(permanent.Error())), true
+		m.escalate(m.waits.Or(reason.Of(permanent)))
 	} else if kind, refusal := choose(m.index, p.Manifest.Rows); refusal != nil {
-		m.waits = m.waits.Or(reason.TooFewRows.With(refusal.Message))
+		m.waits = m.waits.Or(reason.TooFewRows.With(refusal.Message).Then(remedy.Step{}))
 	} else {
 		m.kind = kind
 	}

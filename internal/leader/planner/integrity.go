@@ -7,6 +7,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -26,11 +28,11 @@ func ForUnopened(in Input, symptom string) Plan {
 	p.observeHolds()
 	p.status.Backoffs = p.currentBackoffs()
 	out := Plan{Damage: p.damage(), Tasks: p.againstDamage()}
-	out.Blocked = cmp.Or(out.Damage, "repair it with: "+job.RepairCommand(p.Table).String())
+	out.Blocked = out.Damage.Or(reason.TableDamaged.With("").Then(repairStep(p.Table)))
 	for i := range out.Tasks {
 		out.Tasks[i].AnyHour = true
 		p.schedule(&out.Tasks[i])
-		out.Tasks[i].Why = out.Tasks[i].Why.For(p.Table)
+		out.Tasks[i].WaitFor(out.Tasks[i].Why.For(p.Table))
 	}
 	out.Status, out.Transition = p.nextStatus()
 	return out
@@ -56,21 +58,25 @@ func (p *planner) observeSymptom(symptom string) {
 }
 
 // damage says what the last verification found and what to do, or nothing.
-func (p *planner) damage() string {
+func (p *planner) damage() reason.Reason {
 	found := p.status.Integrity.Last.Damage
 	if found == nil {
-		return ""
+		return reason.Reason{}
 	}
-	var why string
+	why := reason.TableDamaged.With(found.Text).Then(repairStep(p.Table))
 	switch hold := p.status.HoldOn(""); {
 	case !p.Rule.Repair:
 	case hold != nil:
-		why = "; " + HoldText(*hold)
+		why.Detail += "; " + HoldText(*hold)
 	case !found.Automatic:
-		why = "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
-		return found.Text + why + "; see what can be done with: " + job.RepairCommand(p.Table).String() // it may need a backup
+		why.Detail += "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
+		return why.Then(remedy.Run("see what can be done with", job.RepairCommand(p.Table))) // it may need a backup
 	}
-	return found.Text + why + "; repair it with: " + job.RepairCommand(p.Table).String()
+	return why
+}
+
+func repairStep(table string) remedy.Step {
+	return remedy.Run("repair it with", job.RepairCommand(table))
 }
 
 // againstDamage returns the task for a table that is damaged or may be: a verification, or the repair that follows it. A rule
@@ -121,7 +127,7 @@ func (p *planner) writtenByOthers() bool {
 // nextVerification is when the routine one is due, or zero. The default waits for one interval, so that a first run only
 // does what was asked for.
 func (p *planner) nextVerification() time.Time {
-	if !p.verifies() || !p.Rule.Allows(mutation.Verify) || p.blocked() != "" {
+	if !p.verifies() || !p.Rule.Allows(mutation.Verify) || p.blocked().Code != "" {
 		return time.Time{}
 	}
 	last := p.status.Integrity.ReadAt.Time()

@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -11,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -93,14 +93,14 @@ func (p *planner) notYet(x rule.Index) reason.Reason {
 		return reason.Reason{}
 	}
 	if p.report.Rows < rule.ScalarRows {
-		return reason.TooFewRows.With(fmt.Sprintf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")))
+		return reason.TooFewRows.Withf("an index pays for its maintenance only from %s on", counted(rule.ScalarRows, "row")).Then(remedy.Step{})
 	}
 	types := []indextype.Type{x.Type}
 	if x.Type == "" {
 		types = []indextype.Type{indextype.BTree, indextype.Bitmap}
 	}
 	if refusal := p.possibleFeatures(x.Column).Check(p.reader, mutation.Create, types...); refusal != nil {
-		return reason.OfRefusal(refusal).With(refusal.Message)
+		return reason.Of(refusal).Then(remedy.Step{}) // nobody has asked for the index
 	}
 	return reason.Reason{}
 }
@@ -120,14 +120,18 @@ func (p *planner) possibleFeatures(path string) readers.Features {
 }
 
 // unknownColumns warns of learned columns that the table lacks, as after a drop or a misspelling.
-func (p *planner) unknownColumns() (list []string) {
+func (p *planner) unknownColumns() (list reason.Notices) {
+	var unknown []string
 	for _, use := range p.Rule.Learned {
 		for _, path := range append([]string{use.Column}, use.Filters...) {
-			warning := fmt.Sprintf("its rule has learned the column %q, which it lacks; correct that in the rule, or take it out", path)
-			if _, err := p.Manifest.Column(path); err != nil && !p.Rule.Pattern() && !slices.Contains(list, warning) {
-				list = append(list, warning)
+			if _, err := p.Manifest.Column(path); err != nil && !p.Rule.Pattern() && !slices.Contains(unknown, path) {
+				unknown = append(unknown, path)
 			}
 		}
+	}
+	for _, path := range unknown {
+		why := reason.Column.Withf("its rule has learned the column %q, which it lacks", path)
+		list = append(list, why.Then(remedy.Do("correct that in the rule, or take it out")).As(reason.Warning))
 	}
 	return list
 }

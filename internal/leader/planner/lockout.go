@@ -6,6 +6,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -29,7 +31,7 @@ func (p *planner) lockOut() []health.Problem {
 	default:
 		return nil
 	}
-	text := fmt.Sprintf("its application on %s, as version %d has newer feature flags; upgrade the application to %s, or repair it with: %s",
-		what, d.Version, writing.Since, job.RepairCommand(p.Table).String())
-	return []health.Problem{{Text: text, Cure: health.Repair, Degree: math.Inf(1)}}
+	why := reason.LockedOut.Withf("its application on %s, as version %d has newer feature flags", what, d.Version)
+	step := remedy.Run(fmt.Sprintf("upgrade the application to %s, or repair it with", writing.Since), job.RepairCommand(p.Table))
+	return []health.Problem{{Reason: why.Then(step), Cure: health.Repair, Degree: math.Inf(1)}}
 }

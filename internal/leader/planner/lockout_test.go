@@ -33,7 +33,7 @@ func TestLockOut(t *testing.T) {
 		in.History.Writers = c.writers
 		var got string
 		if problems := For(in).Problems; len(problems) > 0 {
-			got = problems[0].Text
+			got = problems[0].Line()
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q", name, got)

@@ -2,68 +2,78 @@ package planner
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // A LanceDB query that names no metric adopts that of its column's index. So a build or a drop can change its scores.
 
-// BuildChangesMetric warns that building a vector index changes the metric of queries that name none, or returns nothing.
-// An empty metric is that of the index of the same name, or else the default.
-func BuildChangesMetric(d *lance.Dataset, index, path, metric string) string {
+// BuildChangesMetric says that building a vector index changes the metric of queries that name none, or returns nothing.
+// An empty metric is that of the index of the same name, or else the default. One that a person has named gets only a note.
+func BuildChangesMetric(d *lance.Dataset, index, path string, choice MetricChoice) reason.Notices {
 	column, err := d.Column(path)
-	if err != nil || !holdsVectors(d, path) {
-		return ""
+	metric := choice.Metric
+	if err != nil || !holdsVectors(d, path) || choice.Source.IsSent(metric) {
+		return nil
 	}
 	if metric == "" && slices.ContainsFunc(d.Indexes, func(x lance.Index) bool { return isNamed(x, index) && isOn(x, column) }) {
-		return ""
+		return nil
+	}
+	severity := reason.Warning
+	if choice.Source == indextype.MetricOfRequest || choice.Source == indextype.MetricOfRule {
+		severity = reason.Note
+		if strings.EqualFold(d.Application().MetricOn(column.Path), metric) { // its queries name the same
+			return nil
+		}
 	}
 	if column.Items != "" { // multivectors have no other
 		metric = "cosine"
 	}
 	after := append(metricsOn(d, column, index), cmp.Or(strings.ToLower(metric), unindexedMetric(column)))
-	return metricChange(d, column, after)
+	return metricChange(d, column, after, severity)
 }
 
 // DropChangesMetric is BuildChangesMetric for dropping an index.
-func DropChangesMetric(d *lance.Dataset, index string) string {
+func DropChangesMetric(d *lance.Dataset, index string) reason.Notices {
 	i := slices.IndexFunc(d.Indexes, func(x lance.Index) bool { return isNamed(x, index) && len(x.FieldIDs) > 0 })
 	if i < 0 {
-		return ""
+		return nil
 	}
 	column, err := d.Column(d.PathOf(d.Indexes[i].FieldIDs[0]))
 	if err != nil || !holdsVectors(d, column.Path) {
-		return ""
+		return nil
 	}
-	return metricChange(d, column, metricsOn(d, column, index))
+	return metricChange(d, column, metricsOn(d, column, index), reason.Warning)
 }
 
-// changesMetric is the same for a task.
-func (c *Chore) changesMetric(d *lance.Dataset) string {
+// Warn notes that the task changes the metric of queries that name none.
+func (c *Chore) Warn(d *lance.Dataset) {
 	switch {
 	case c.Mutation == mutation.Drop:
-		return DropChangesMetric(d, c.Index)
+		c.Notices = DropChangesMetric(d, c.Index)
 	case c.build != nil && c.build.MayBeVector():
-		return BuildChangesMetric(d, c.Index, c.build.Column, c.build.Properties()[indextype.Metric])
+		c.Notices = BuildChangesMetric(d, c.Index, c.build.Column, MetricChoice{c.build.Properties()[indextype.Metric], c.MetricSource})
 	}
-	return ""
+	c.Warnings = c.Notices.Lines(reason.Warning)
 }
 
-func metricChange(d *lance.Dataset, column lance.Column, after []string) string {
+func metricChange(d *lance.Dataset, column lance.Column, after []string, severity reason.Severity) reason.Notices {
 	adopted := func(metrics []string) string {
 		return cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(metrics))), " or "), unindexedMetric(column))
 	}
 	before := metricsOn(d, column, "")
 	if slices.Contains(before, "") || adopted(before) == adopted(after) { // an old manifest does not tell; then the worker warns
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("queries on %s that name no metric get %s now, and will get %s: their scores change, and their rows can, so check any threshold on _distance",
+	change := reason.ScoresChange.Withf("queries on %s that name no metric get %s now, and will get %s: their scores change, and their rows can",
 		column.Path, adopted(before), adopted(after))
+	return reason.Notices{change.Then(remedy.Do("check any threshold on _distance")).As(severity)}
 }
 
 // metricsOn returns those of the indexes on a vector column, but for one of them.

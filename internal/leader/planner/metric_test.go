@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -37,12 +38,33 @@ func TestWhatChangesTheMetricOfQueries(t *testing.T) {
 		for name, metric := range c.has {
 			d.Indexes = append(d.Indexes, lance.Index{Name: name, Type: indextype.IVFSQ, Metric: metric, FieldIDs: []int32{1}})
 		}
-		got := BuildChangesMetric(d, "a", c.column, c.asks)
+		notices := BuildChangesMetric(d, "a", c.column, MetricChoice{Metric: c.asks})
 		if c.asks == drop {
-			got = DropChangesMetric(d, "a")
+			notices = DropChangesMetric(d, "a")
 		}
+		got := strings.Join(notices.Lines(reason.Warning), "")
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestANamedMetricEarnsOneNoteAtMost(t *testing.T) {
+	table := func(columns ...string) *lance.Dataset {
+		d := &lance.Dataset{Fields: []lance.Field{{ParentID: -1, Name: "vector", LogicalType: "fixed_size_list:float:8"}}}
+		for i, name := range columns {
+			d.Fields = append(d.Fields, lance.Field{ID: int32(i + 1), ParentID: -1, Name: name, LogicalType: "string"})
+		}
+		return d
+	}
+	for _, source := range []indextype.MetricSource{indextype.MetricOfRequest, indextype.MetricOfRule} {
+		named := MetricChoice{"cosine", source}
+
+		unknown := BuildChangesMetric(table("id"), "a", "vector", named)
+		sendsCosine := BuildChangesMetric(table("id", "text", "docSource", "docAuthor"), "a", "vector", named)
+
+		if len(unknown) != 1 || unknown[0].Severity != reason.Note || len(sendsCosine) > 0 {
+			t.Errorf("by %s: an unknown application gets %v, and one that sends cosine %v", source, unknown, sendsCosine)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
@@ -19,7 +20,7 @@ const ruinedByOptimize = "Lance's optimize ruins the recall of PQ with the metri
 // optimize has new rows indexed. While nothing fails, the indexes keep one pace, so that one job serves them all. After a
 // failure each goes its own way; also beside one that older workers would ruin. builds are those of the same plan.
 func (p *planner) optimize(builds []Chore) (list []Chore) {
-	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || p.damage() != "" || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
+	apart := len(p.Loss.Indexes)+len(p.managed) > 0 || p.damage().Code != "" || slices.ContainsFunc(p.report.Indexes, p.unoptimizable)
 	together := !apart && !slices.ContainsFunc(p.status.Backoffs, func(b job.Backoff) bool {
 		return b.Mutation == mutation.Optimize && (b.Index != "" || b.Cause == job.CauseFailed || b.Cause == job.CausePermanent)
 	})
@@ -31,7 +32,7 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		st := p.index(x.Name)
 		if p.unoptimizable(x) {
 			if !p.rebuilds(builds, x.Name) && p.stale(x) {
-				c.refuse(reason.RebuildNeeded.With(ruinedByOptimize + "; " + Retarget(p.Table, p.Rule, st.Column, x.Name)))
+				c.refuse(reason.RebuildNeeded.With(ruinedByOptimize).Then(Retarget(p.Table, p.Rule, st.Column, x.Name)))
 				c.Wrong = p.excess(x) != ""
 				list = append(list, c)
 			}
@@ -47,7 +48,7 @@ func (p *planner) optimize(builds []Chore) (list []Chore) {
 		c.notBefore(p.paced(last, p.interval()), reason.Interval.With("the last optimize was less than "+times.FormatDuration(p.interval())+" ago"))
 		c.notBefore(p.roomToOptimize(x), reason.SpaceBudget.With(waitsForSpace))
 		if st.Futile > 0 {
-			why := reason.TooFewRows.With("it covered nothing after the last optimize; see whether its column has values")
+			why := reason.TooFewRows.With("it covered nothing after the last optimize").Then(remedy.Do("see whether its column has values"))
 			c.notBefore(st.OptimizedAt.Time().Add(min(p.Settings.UpkeepInterval<<min(st.Futile-1, 10), job.LongestBackoff)), why)
 			c.WaitFor(why)
 			c.Wrong = st.Futile >= attention

@@ -68,17 +68,15 @@ type Plan struct {
 	Quality  []IndexQuality
 	// Tasks are in the order in which to do them: what is compacted first is indexed only once.
 	Tasks        []Chore
-	Blocked      string // what is damaged; until a person has acted, at most the whole indexes are optimized
-	Damage       string // Blocked, if a verification has found it
+	Blocked      reason.Reason // what is damaged; until a person has acted, at most the whole indexes are optimized
+	Damage       reason.Reason // Blocked, if a verification has found it
 	OldestReader readers.LanceVersion
 	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
 	VerifyAt time.Time
 	// Application is the one that the table's columns show, or the zero value.
 	Application application.Application
 	// Warnings say what a person should know of its indexes, and fail nothing.
-	Warnings []string
-	// Guessed are warnings of indexes whose metric an earlier release may have guessed.
-	Guessed []string
+	Warnings reason.Notices
 	// AppBuilds are the application's recent builds, and AppManaged the indexes that are left to it because of them.
 	AppBuilds  []job.AppBuild
 	AppManaged []string
@@ -141,8 +139,7 @@ func For(in Input) Plan {
 		out.Tasks = p.tasks()
 	}
 	out.Application = p.app
-	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns())
-	out.Guessed = p.guessedMetrics()
+	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics())
 	for i, q := range out.Quality {
 		out.Quality[i].MetricSource = p.metricOf(p.index(q.Index).Column, q.Index).Source
 	}
@@ -170,7 +167,7 @@ func (p *planner) tasks() []Chore {
 	} else {
 		list = slices.Concat(list, cleanup, p.measure(builds))
 	}
-	if p.blocked() != "" {
+	if p.blocked().Code != "" {
 		list = p.despiteDamage(list)
 	}
 	for i := range list {
@@ -187,7 +184,7 @@ func (p *planner) tasks() []Chore {
 	for i, c := range list {
 		list[i].Wrong = c.Wrong && !c.Optional
 		list[i].Refused = (c.Refused || c.Wrong) && !c.Optional
-		list[i].Why = c.Why.For(p.Table)
+		list[i].WaitFor(c.Why.For(p.Table))
 	}
 	return list
 }
@@ -219,7 +216,8 @@ func (p *planner) schedule(c *Chore) {
 		}
 		if b.Cause == job.CauseRejected {
 			c.At = times.MillisOf(p.Now)
-			c.Escalate(reason.IndexRejected.With(b.Message + "; it is tried again when the rule or half of the rows have changed"))
+			why := reason.IndexRejected.With(b.Why().Text() + "; it is tried again when the rule or half of the rows have changed")
+			c.Escalate(why.Then(b.Why().Step))
 			return
 		}
 		if b.TriedAt.Time().Before(p.CatchUp) && worthRetrying(b) {

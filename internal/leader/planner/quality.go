@@ -8,6 +8,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -71,6 +73,19 @@ func (q IndexQuality) Poor() string {
 		return fmt.Sprintf("index %s has recall %s", q.Index, job.FormatRecall(recall))
 	}
 	return ""
+}
+
+// Why is Problem or Poor with its code. It is zero if there is neither.
+func (q IndexQuality) Why() reason.Reason {
+	switch {
+	case q.Wrong != "":
+		return reason.IndexWrong.With(q.Problem())
+	case q.Low != "":
+		return reason.RecallLow.With(q.Problem())
+	case q.Poor() != "":
+		return reason.RecallPoor.With(q.Poor())
+	}
+	return reason.Reason{}
 }
 
 // Qualities returns those of a table's indexes that have a measurement or a target. The rule and the status may be nil,
@@ -192,10 +207,11 @@ func fallen(s, baseline *job.Sample) bool {
 }
 
 // scaleWarnings names the application's own indexes whose distances have another scale.
-func (p *planner) scaleWarnings() (list []string) {
+func (p *planner) scaleWarnings() (list reason.Notices) {
 	for _, q := range p.qualities {
 		if q.OwnScale != "" {
-			list = append(list, fmt.Sprintf("the application's own index %s gives right rows, but %s, as without maintenance", q.Index, q.OwnScale))
+			why := reason.OwnScale.Withf("the application's own index %s gives right rows, but %s, as without maintenance", q.Index, q.OwnScale)
+			list = append(list, why.As(reason.Warning))
 		}
 	}
 	return list
@@ -204,13 +220,13 @@ func (p *planner) scaleWarnings() (list []string) {
 // qualityProblems ranks an index with wrong rows beside a damaged one, and one with low recall beside one that covers nothing.
 func (p *planner) qualityProblems() (list []health.Problem) {
 	for _, q := range p.qualities {
-		problem := health.Problem{Text: cmp.Or(q.Problem(), q.Poor()), Column: p.index(q.Index).Column, Index: q.Index, Degree: 1 / health.UncoveredShare}
+		problem := health.Problem{Reason: q.Why().Then(remedy.Step{}), Column: p.index(q.Index).Column, Index: q.Index, Degree: 1 / health.UncoveredShare}
 		if q.Wrong != "" {
 			problem.Degree = math.Inf(1)
 		} else if q.Poor() != "" {
 			problem.Cure = health.Retarget
 		}
-		if problem.Text != "" {
+		if problem.Code != "" {
 			list = append(list, problem)
 		}
 	}

@@ -44,13 +44,12 @@ func (p *planner) retraining(st job.IndexStatus) (short, reason string) {
 
 // ScaleAdvice precedes the rebuild of an index with distances of another scale. That must let the worker choose the type, since
 // the old one is refused for such an application.
-const ScaleAdvice = "correcting the scale changes the application's scores, so adjust its thresholds;" +
-	" then either upgrade LanceDB past 0.40 and check the index again, or "
+const ScaleAdvice = "adjust the application's thresholds to the corrected scale; then either upgrade LanceDB past 0.40 and check the index again, or "
 
 // heldForScale keeps distances of another scale from causing a rebuild, and says what a person can do.
 func (p *planner) heldForScale(c *Chore, column string) {
 	rebuild := retargetTo(cmp.Or(p.quality(c.Index).Target, indextype.DefaultRecall), p.Table, p.Rule, column, c.Index)
-	c.Escalate(reason.IndexWrong.With(ScaleAdvice + rebuild))
+	c.Escalate(reason.IndexWrong.With("correcting the scale changes the application's scores").Then(rebuild.Preceded(ScaleAdvice)))
 }
 
 // asGoodAsBuilt reports whether a build for this target has ended below it, and recall has not fallen since. Another one

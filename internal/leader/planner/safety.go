@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,41 +11,43 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
 )
 
-// blocked says what a person has to repair.
-func (p *planner) blocked() string {
-	return cmp.Or(p.damage(), p.contradiction(), Lost(p.Loss, p.Table, p.report))
+// blocked says what a person has to repair, or nothing.
+func (p *planner) blocked() reason.Reason {
+	return p.damage().Or(p.contradiction()).Or(Lost(p.Loss, p.Table, p.report))
 }
 
 // Lost says which files a table has lost and what to do, or nothing.
-func Lost(loss lance.Loss, table string, report health.Report) string {
+func Lost(loss lance.Loss, table string, report health.Report) reason.Reason {
+	if loss.String() == "" {
+		return reason.Reason{}
+	}
+	why := reason.TableDamaged.With(loss.String())
 	for _, x := range report.Indexes {
-		if loss.Files == 0 && len(loss.Indexes) > 0 && x.Name == loss.Indexes[0] {
-			return loss.String() + "; rebuild it with: " + job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0).String()
+		if loss.Files == 0 && x.Name == loss.Indexes[0] {
+			return why.Then(remedy.Run("rebuild it with", job.RebuildCommand(table, strings.Join(x.Columns, ","), x.Name, 0)))
 		}
 	}
-	if loss.String() == "" {
-		return ""
-	}
-	return loss.String() + "; repair it with: " + job.RepairCommand(table).String()
+	return why.Then(repairStep(table))
 }
 
-func (p *planner) contradiction() string {
+func (p *planner) contradiction() reason.Reason {
 	for _, x := range p.report.Indexes {
 		if x.Mixed || x.Coverage != nil && x.Coverage.DoubledFragments > 0 {
-			return fmt.Sprintf("index %s is damaged; drop it and create it again", x.Name)
+			return reason.TableDamaged.Withf("index %s is damaged", x.Name).Then(remedy.Do("drop it and create it again"))
 		}
 	}
-	return ""
+	return reason.Reason{}
 }
 
 // despiteDamage returns the tasks that go on: if no rows are affected, the whole indexes stay fresh.
 func (p *planner) despiteDamage(tasks []Chore) []Chore {
 	found := cmp.Or(p.status.Integrity.Last.Damage, &job.Damage{})
-	if p.contradiction() != "" || p.Loss.Files > 0 || found.Rows {
+	if p.contradiction().Code != "" || p.Loss.Files > 0 || found.Rows {
 		return nil
 	}
 	return slices.DeleteFunc(tasks, func(c Chore) bool {
@@ -77,17 +78,16 @@ func (p *planner) check(c *Chore) {
 		have = append(have, readers.Chosen)
 	}
 	if refusal := have.Check(p.reader, c.Mutation, p.writtenTypes(c)...); refusal != nil {
-		cure, _, _ := strings.Cut(refusal.Next, ";") // the rest is about a flag of requests
-		c.Escalate(reason.OfRefusal(refusal).With(refusal.Message + "; " + cure + p.otherCure(c)))
+		c.Escalate(reason.Of(refusal).Then(p.otherCure(c).Preceded(refusal.Next)))
 		if c.choosesNew() || p.optimizesBloomFilter(c) { // a cron job would do no better
 			c.refuse(c.Why)
 		}
 	} else if c.Mutation == mutation.Create && p.Record.SafetyFacts().CreatedTwice(c.Index, max(p.Rule.UpdatedAt, p.History.Overwritten)) {
-		c.Escalate(reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it;" +
-			" once that is fixed, change the rule or run: " + job.CreateCommand(p.Table, c.build.Column, c.Index).String()))
+		why := reason.IndexVanishes.With("it vanished twice after it was built: a program drops it, or one with an older Lance erases it")
+		c.Escalate(why.Then(remedy.Run("once that is fixed, change the rule or run", job.CreateCommand(p.Table, c.build.Column, c.Index))))
 	} else if refusal := spec.CheckProtocol(p.Level); refusal != nil {
 		c.Stuck = true
-		c.WaitFor(reason.UnsupportedLevel.With(refusal.Error())) // the level rises by itself
+		c.WaitFor(reason.UnsupportedLevel.With(refusal.Message).Then(refusal.Step)) // the level rises by itself
 	}
 }
 
@@ -106,25 +106,25 @@ func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 }
 
 // otherCure says how a rule gets past a task that the table's application rules out, as the end of a sentence.
-func (p *planner) otherCure(c *Chore) string {
+func (p *planner) otherCure(c *Chore) remedy.Step {
 	column := p.index(c.Index).Column
 	switch {
 	case c.Optional: // it may wait for ever
-		return ""
+		return remedy.Step{}
 	case c.Mutation == mutation.Compact:
-		return ", or have it compact the table itself, and give this table a rule with --never compact"
+		return remedy.Do(", or have it compact the table itself, and give this table a rule with --never compact")
 	case c.Mutation == mutation.Optimize && holdsVectors(p.Manifest, column) && p.checkReader(mutation.Replace, indextype.IVFFlat) == nil:
-		return ", or for a type that is safe, " + Retarget(p.Table, p.Rule, column, c.Index)
+		return Retarget(p.Table, p.Rule, column, c.Index).Preceded(", or for a type that is safe, ")
 	case p.optimizesBloomFilter(c):
-		return ", or drop the index, which LanceDB cannot list: " + job.DropCommand(p.Table, c.Index).String()
+		return remedy.Run(", or drop the index, which LanceDB cannot list", job.DropCommand(p.Table, c.Index))
 	case c.Mutation == mutation.Optimize:
-		return ", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize"
+		return remedy.Do(", or have it optimize or rebuild the index itself, and give this table a rule with --never optimize")
 	case c.leavesChoice() && (c.kind != "" || c.build.Recall != 0):
-		return ", or take the index out of the rule, as with --index '' and no --recall: no other type is safe either"
+		return remedy.Do(", or take the index out of the rule, as with --index '' and no --recall: no other type is safe either")
 	case c.kind == "": // no new index
-		return ""
+		return remedy.Step{}
 	}
-	return ", or leave the choice of its type to the worker"
+	return remedy.Do(", or leave the choice of its type to the worker")
 }
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.

@@ -32,7 +32,7 @@ const (
 	// cleanupGrace is how long after retention replaced files count, if no cleanup succeeds.
 	cleanupGrace = 48 * time.Hour
 
-	waitsForSpace = "it could take the table past twice its unmaintained size before old versions expire; a shorter --keep-versions frees space sooner"
+	waitsForSpace = "it could take the table past twice its unmaintained size before old versions expire"
 )
 
 // account is the space budget of a table, in bytes.

@@ -46,7 +46,7 @@ func (s spent) waitsWith(m mutation.Kind, change func(*Input)) bool {
 	in := Input{Rule: &rule.Rule{Tables: "lake/t"}, Manifest: d, Status: status, Settings: job.NewLive().Settings(), Level: job.CurrentLevel, Now: now}
 	change(&in)
 	plan := For(in)
-	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Waits == waitsForSpace
+	return plan.Tasks[slices.IndexFunc(plan.Tasks, func(c Chore) bool { return c.Mutation == m })].Why.Detail == waitsForSpace
 }
 
 // The table's budget is 360 MB, of which optimize leaves 36 MB to compaction.

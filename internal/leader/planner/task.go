@@ -10,25 +10,26 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // Chore is a task: something that a table needs, now or later. The API has released this name.
 type Chore struct {
-	Mutation mutation.Kind `json:"mutation"`
-	Index    string        `json:"index,omitzero"`
-	Text     string        `json:"text" doc:"what will be done"`
-	Reason   string        `json:"reason,omitzero" doc:"why it is needed"`
-	At       times.Millis  `json:"at" doc:"when it is due"`
-	Waits    string        `json:"waits,omitzero" doc:"why it is not done yet"`
-	Why      reason.Reason `json:"why,omitzero" doc:"the same, with its code and its next step"`
-	Stuck    bool          `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
-	Wrong    bool          `json:"wrong,omitzero" doc:"a person has to change something"`
-	Refused  bool          `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
-	Warnings []string      `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
+	Mutation mutation.Kind  `json:"mutation"`
+	Index    string         `json:"index,omitzero"`
+	Text     string         `json:"text" doc:"what will be done"`
+	Reason   string         `json:"reason,omitzero" doc:"why it is needed"`
+	At       times.Millis   `json:"at" doc:"when it is due"`
+	Waits    string         `json:"waits,omitzero" doc:"why it is not done yet"`
+	Why      reason.Reason  `json:"why,omitzero" doc:"the same, with its code and its next step"`
+	Stuck    bool           `json:"stuck,omitzero" doc:"not before the table or its rule changes"`
+	Wrong    bool           `json:"wrong,omitzero" doc:"a person has to change something"`
+	Refused  bool           `json:"refused,omitzero" doc:"the rule asks for it, and waiting does not get it done; waits has the reason and the next step"`
+	Warnings []string       `json:"warnings,omitzero" doc:"what applications will notice of it; only where a table was read for the answer"`
+	Notices  reason.Notices `json:"notices,omitzero" doc:"the warnings with their codes, and notes"`
 
 	Column       string                 `json:"column,omitzero" doc:"of a build"`
 	Metric       string                 `json:"metric,omitzero" doc:"that the vector index gets"`
@@ -61,18 +62,26 @@ const (
 // Due reports whether the task can begin.
 func (c *Chore) Due(now time.Time) bool { return !c.Stuck && c.At <= times.MillisOf(now) }
 
-// Refusal says what is not done and why, or nothing if the task is not refused. Older masters set only Wrong.
-func (c *Chore) Refusal() string {
+// Refusal says what is not done and why, or nothing if the task is not refused. Older masters set only Wrong and Waits.
+func (c *Chore) Refusal() reason.Reason {
 	if !c.Refused && !c.Wrong {
-		return ""
+		return reason.Reason{}
 	}
-	return c.Text + ": " + c.Waits
+	why := c.Why.Or(reason.Refused.With(c.Waits).Then(remedy.Step{}))
+	why.Detail = c.Text + ": " + why.Text()
+	return why
 }
+
+// asAsked are the codes of waits that a person has asked for, or can expect. Waits has no next step for them.
+var asAsked = []reason.Code{reason.FirstCleanup, reason.OutsideHours, reason.RuleForbids, reason.JobUndone, reason.RunEnded}
 
 // WaitFor says why the task is not done yet.
 func (c *Chore) WaitFor(why reason.Reason) {
 	c.Why = why
-	c.Waits = why.Detail
+	c.Waits = why.Line()
+	if slices.Contains(asAsked, why.Code) {
+		c.Waits = why.Text()
+	}
 }
 
 // Suspend stops a task until the table or its rule changes. Nobody has to act.
@@ -102,13 +111,6 @@ func (c *Chore) Builds(column string) bool {
 // leavesChoice reports whether the task builds an index whose type the worker may choose.
 func (c *Chore) leavesChoice() bool {
 	return c.build != nil && indextype.LeavesChoice(string(c.build.Type), c.build.Properties())
-}
-
-// Warn notes that the task changes the metric of queries that name none.
-func (c *Chore) Warn(d *lance.Dataset) {
-	if warning := c.changesMetric(d); warning != "" && !c.MetricSource.IsSent(c.Metric) {
-		c.Warnings = append(c.Warnings, warning)
-	}
 }
 
 // notBefore puts the task off.

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -32,9 +32,10 @@ type Backlog struct {
 	Tables int          `json:"tables" doc:"under a rule, as far as they were found"`
 	Left   int          `json:"tables_left" doc:"that are still to be read, or have work"`
 	// Work says that a worker is needed.
-	Work   bool   `json:"work" doc:"a job is due, or has not ended"`
-	Halted string `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Paused bool   `json:"paused,omitzero" doc:"an operator has halted it"`
+	Work      bool          `json:"work" doc:"a job is due, or has not ended"`
+	Halted    string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	HaltedWhy reason.Reason `json:"halted_why,omitzero" doc:"the same, with its code"`
+	Paused    bool          `json:"paused,omitzero" doc:"an operator has halted it"`
 
 	Open, Ended []*job.Record `json:"-"`
 	Report      *Remainder    `json:"report,omitempty" doc:"in the last answer"`
@@ -52,6 +53,11 @@ type Remainder struct {
 
 	Applications Applications `json:"applications,omitzero" doc:"those that the tables' columns show"`
 	Guessed      []string     `json:"guessed_metrics,omitzero" doc:"warnings of indexes whose metric release 0.5.0 may have taken from the table's columns; at most 100"`
+
+	Notices      reason.Notices `json:"notices,omitzero" doc:"with their codes and subjects: attention as failures, warnings and guessed_metrics as warnings, skipped as notes"`
+	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"for every table, its rule or its recognized application says that open handles are refreshed"`
+
+	openHandles int // tables of which that is not known
 }
 
 // Progress is how far a catch-up has come with a table.
@@ -63,36 +69,40 @@ type Progress struct {
 // Add notes what is left of a table.
 func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 	m.Applications.Add(t.Name, t.Outlook.Application)
-	for _, warning := range t.Outlook.Warnings {
-		m.Warnings = append(m.Warnings, t.Name+": "+warning)
+	if !t.Outlook.Application.FreshHandles() && !t.Rule.FreshHandles {
+		m.openHandles++
 	}
-	for _, warning := range t.Outlook.Guessed {
-		m.Guessed = append(m.Guessed, t.Name+": "+warning)
+	for _, warning := range t.Outlook.Warnings {
+		m.Warn(t.Name, warning.Reason)
 	}
 	poor := t.poorRecall()
-	var trouble string
+	undone := -1 // the task that Attention tells of
 	switch {
 	case t.attention() > 0, t.lowRecall() && !t.due(now):
 		h := t.Health(d, now)
-		trouble = h.Trouble()
-		m.Attention = append(m.Attention, UnreadTable{Table: t.Name, Locator: t.Locator, Error: trouble, Why: h.Why()})
+		m.Attention = append(m.Attention, Unread(t.Name, t.Locator, h.Why()))
 		if t.Failed.Code != "" {
 			return
 		}
+		if h.Blocked == "" && h.LockOut == "" {
+			undone = slices.IndexFunc(h.Next, isWrong)
+		}
 	case p.NotSubmitted:
-		m.Attention = append(m.Attention, Unread(t.Name, "", reason.Refused.With("its jobs could not be submitted; the master's log says why, which a run shows with -o wide")))
+		why := reason.Refused.With("its jobs could not be submitted").Then(remedy.Do("the master's log says why, which a run shows with -o wide"))
+		m.Attention = append(m.Attention, Unread(t.Name, "", why))
 		return
 	case poor != "": // nobody has asked for more, so the run does not fail
-		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %s; to have it rebuilt, name its column with --index and add --recall %g", t.Name, poor, indextype.DefaultRecall))
+		step := remedy.Do(fmt.Sprintf("to have it rebuilt, name its column with --index and add --recall %g", indextype.DefaultRecall))
+		m.Warn(t.Name, reason.RecallPoor.With(poor).Then(step))
 	}
-	if t.Outlook.Blocked == "" {
+	if t.Outlook.Blocked.Code == "" {
 		m.AddUnindexed(t.Name, t.Rule, t.Outlook.Report)
 	}
-	for _, task := range t.Outlook.Tasks {
+	for i, task := range t.Outlook.Tasks {
 		if task.Refused {
 			m.Refused = append(m.Refused, PlannedJob{Table: t.Name, Locator: t.Locator, Chore: task})
 		}
-		if task.Refused && trouble == task.Refusal() {
+		if i == undone {
 			continue
 		}
 		if p.Unfinished && task.Due(now) {
@@ -124,20 +134,15 @@ func (j PlannedJob) rank() int {
 // maxRemaining bounds each list of a Remainder.
 const maxRemaining = 100
 
-// Finish sorts and bounds the lists, and warns of columns that rules name. lacking has the tables without each, and ignored
-// those whose filter columns do not apply, by the reason.
-func (m *Remainder) Finish(lacking, ignored map[string][]string) {
+// Warn adds a warning about a table, or about the rules if the subject is empty.
+func (m *Remainder) Warn(subject string, why reason.Reason) {
+	m.Notices = append(m.Notices, why.As(reason.Warning).About(subject))
+}
+
+// Finish sorts and bounds the lists, and derives the notices and the texts from each other.
+func (m *Remainder) Finish() {
 	m.GroupUnindexed()
-	for why, tables := range ignored {
-		m.Warnings = append(m.Warnings, firstNames(tables)+": "+why)
-	}
-	slices.Sort(m.Guessed)
-	m.Guessed = m.Guessed[:min(len(m.Guessed), maxRemaining)]
-	slices.Sort(m.Warnings)
-	m.Warnings = m.Warnings[:min(len(m.Warnings), maxRemaining)]
-	for _, column := range slices.Sorted(maps.Keys(lacking)) {
-		m.Warnings = append(m.Warnings, fmt.Sprintf("there is no column %q to index in %s", column, firstNames(lacking[column])))
-	}
+	m.FreshHandles = m.openHandles == 0
 	slices.SortFunc(m.Attention, func(a, b UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	slices.SortStableFunc(m.Later, func(a, b PlannedJob) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Table, b.Table))
@@ -147,9 +152,36 @@ func (m *Remainder) Finish(lacking, ignored map[string][]string) {
 	m.More = max(len(m.Attention)-maxRemaining, 0) + max(len(m.Later)-maxRemaining, 0)
 	m.Attention = m.Attention[:min(len(m.Attention), maxRemaining)]
 	m.Later = m.Later[:min(len(m.Later), maxRemaining)]
+	m.finishWarnings()
+	for _, u := range m.Attention {
+		m.Notices = append(m.Notices, u.Notice())
+	}
+	for _, s := range m.Skipped {
+		m.Notices = append(m.Notices, s.Notice())
+	}
 }
 
-func firstNames(tables []string) string {
+// finishWarnings puts those about rules first, so that the bound does not cut them off.
+func (m *Remainder) finishWarnings() {
+	all := m.Notices
+	m.Notices = nil
+	slices.SortFunc(all, func(a, b reason.Notice) int {
+		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Detail, b.Detail))
+	})
+	for _, n := range all {
+		texts := &m.Warnings
+		if n.Code == reason.MetricGuessed {
+			texts = &m.Guessed
+		}
+		if len(*texts) < maxRemaining {
+			*texts = append(*texts, n.Line())
+			m.Notices = append(m.Notices, n)
+		}
+	}
+}
+
+// FirstNames names some of many tables.
+func FirstNames(tables []string) string {
 	names := slices.Sorted(slices.Values(tables))
 	if more := len(names) - 3; more > 0 {
 		names = append(names[:3], fmt.Sprintf("and %d more", more))

@@ -116,7 +116,7 @@ func (t *Table) attention() int {
 	switch {
 	case t.Failed.Code != "":
 		return unreadable
-	case t.Outlook.Blocked != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
+	case t.Outlook.Blocked.Code != "" || slices.ContainsFunc(t.Outlook.Tasks, isWrong), health.NeedsRepair(t.Outlook.Problems),
 		slices.ContainsFunc(t.Outlook.Quality, func(q planner.IndexQuality) bool { return q.Wrong != "" }),
 		slices.ContainsFunc(t.Remembered, func(c reason.Code) bool { return c != reason.RecallLow && c != reason.RecallPoor }):
 		return wrong

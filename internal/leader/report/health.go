@@ -1,15 +1,15 @@
 package report
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -40,6 +40,11 @@ type TableHealth struct {
 	LookAt       times.Millis            `json:"next_look_at,omitzero"`
 	Error        string                  `json:"error,omitzero" doc:"why the last poll failed"`
 
+	Notices      reason.Notices `json:"notices,omitzero" doc:"with their codes: error, problems and lock_out as failures, then warnings and notes"`
+	BlockedWhy   reason.Reason  `json:"blocked_why,omitzero" doc:"blocked, with its code"`
+	HaltedWhy    reason.Reason  `json:"halted_why,omitzero" doc:"halted, with its code"`
+	FreshHandles bool           `json:"fresh_handles,omitzero" doc:"its application is known to see each commit without a restart"`
+
 	Condition     Condition      `json:"condition" enum:"attention,behind,degraded,due,healthy,no_rule"`
 	Troubles      []Trouble      `json:"troubles,omitzero" doc:"why it needs attention, is behind or has refused work; the worst first"`
 	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
@@ -68,39 +73,68 @@ func (v TableHealth) Soonest() (first *planner.Chore) {
 	return first
 }
 
-// Undone says what the rule asks for and is not done before a person changes something, or nothing.
-func (v TableHealth) Undone() string {
-	if i := slices.IndexFunc(v.Next, isWrong); i >= 0 {
-		return v.Next[i].Refusal()
-	}
-	return ""
-}
-
 // Refusals say of each refused task what it is, why it is not done, and the next step.
-func (v TableHealth) Refusals() (list []string) {
+func (v TableHealth) Refusals() (list []reason.Reason) {
 	for _, c := range v.Next {
-		if text := c.Refusal(); text != "" {
-			list = append(list, text)
+		if why := c.Refusal(); why.Code != "" {
+			list = append(list, why)
 		}
 	}
 	return list
 }
 
-// Trouble is the worst thing that is wrong with the table, or nothing.
-func (v TableHealth) Trouble() string {
-	worst := []string{v.Error, v.Blocked, v.LockOut, v.Undone()}
-	if v.Condition == Degraded { // a worse condition has another cause
-		worst = append(worst, v.Refusals()...)
+// Failures are the error of the last poll and the problems. Those of an older master have no code.
+func (v TableHealth) Failures() reason.Notices {
+	texts := v.Problems
+	if v.Error != "" {
+		texts = append([]string{v.Error}, texts...)
 	}
-	return cmp.Or(append(worst, v.Problems...)...)
+	return v.Notices.OrTexts(reason.Failure, texts)
 }
 
-// Why is the reason of the worst trouble, or zero.
-func (v TableHealth) Why() reason.Reason {
-	if len(v.Troubles) == 0 {
+// Blocker says what a person has to repair, or nothing.
+func (v TableHealth) Blocker() reason.Reason {
+	if v.Blocked == "" {
 		return reason.Reason{}
 	}
-	return v.Troubles[0].Reason
+	return v.BlockedWhy.Or(reason.TableDamaged.With(v.Blocked).Then(remedy.Step{})) // of an older master
+}
+
+// Why is the worst thing that is wrong with the table, or zero.
+func (v TableHealth) Why() reason.Reason {
+	failures := v.Failures()
+	lockOut := slices.IndexFunc(failures, func(n reason.Notice) bool { return n.Code == reason.LockedOut })
+	undone := slices.IndexFunc(v.Next, isWrong)
+	refusals := v.Refusals()
+	switch {
+	case v.Error != "":
+		return failures[0].Reason
+	case v.Blocked != "":
+		return v.Blocker()
+	case lockOut >= 0:
+		return failures[lockOut].Reason
+	case undone >= 0:
+		return v.Next[undone].Refusal()
+	case v.Condition == Degraded && len(refusals) > 0: // a worse condition has another cause
+		return refusals[0]
+	case len(failures) > 0:
+		return failures[0].Reason
+	}
+	return reason.Reason{}
+}
+
+// Trouble is Why in one line.
+func (v TableHealth) Trouble() string { return errorText(v.Why()) }
+
+// Note adds a note.
+func (v *TableHealth) Note(why reason.Reason) {
+	v.Notices = append(v.Notices, why.As(reason.Note))
+	v.Notes = append(v.Notes, why.Line())
+}
+
+func (v *TableHealth) addProblem(why reason.Reason) {
+	v.Notices = append(v.Notices, why.As(reason.Failure))
+	v.Problems = append(v.Problems, why.Line())
 }
 
 // QualityOf returns that of an index. It is empty if nothing is known.
@@ -112,42 +146,52 @@ func (v TableHealth) QualityOf(index string) planner.IndexQuality {
 type Details struct {
 	Record   *job.TableRecord
 	Status   *job.PlannerStatus
-	Loss     string               // the files that are missing
+	Loss     reason.Reason        // the files that are missing
 	Lacks    []string             // columns that its rule names
 	Others   map[string]time.Time // what somebody else did, and when it was seen
 	NextPoll time.Time
-	Halted   string
+	Halted   reason.Reason
 }
 
 // Health says how the table is, and what will be done for it.
 func (t *Table) Health(d Details, now time.Time) TableHealth {
 	o := &t.Outlook
+	failed := t.Failed.For(t.Name)
 	v := TableHealth{
-		Name: t.Name, Locator: t.Locator, Health: o.Report, Problems: []string{}, Next: append([]planner.Chore{}, o.Tasks...), Blocked: o.Blocked,
-		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), Error: t.Failed.Detail, Halted: d.Halted,
-		LookAt: times.MillisOf(d.NextPoll), Application: o.Application.Name, Warnings: slices.Concat(o.Warnings, o.Guessed), Troubles: t.Troubles(now),
+		Name: t.Name, Locator: t.Locator, Health: o.Report, Problems: []string{}, Next: append([]planner.Chore{}, o.Tasks...),
+		Blocked: o.Blocked.Line(), BlockedWhy: o.Blocked, Halted: d.Halted.Line(), HaltedWhy: d.Halted, Error: errorText(failed),
+		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
+		Application: o.Application.Name, FreshHandles: o.Application.FreshHandles(), Warnings: o.Warnings.Lines(reason.Warning), Troubles: t.Troubles(now),
 		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
 	}
+	if failed.Code != "" {
+		v.Notices = reason.Notices{failed.As(reason.Failure)}
+	}
+	if d.Loss.Code != "" {
+		v.addProblem(d.Loss)
+	}
+	for _, p := range o.Problems {
+		v.addProblem(p.Then(t.advice(p)))
+		if p.Cure == health.Repair {
+			v.LockOut = p.Line()
+		}
+	}
+	v.Notices = append(v.Notices, o.Warnings...)
 	if d.Record != nil && len(d.Record.Days) > 0 {
 		v.Done = d.Record
-	}
-	if d.Loss != "" {
-		v.Problems = append(v.Problems, d.Loss)
 	}
 	if t.Rule != nil {
 		v.Rule = t.Rule.Tables
 		v.Status = d.Status
 		v.VerifyAt = times.MillisOf(o.VerifyAt)
-		v.Notes = v.unsaidHolds()
+		for _, h := range d.Status.Clone().Holds {
+			if !t.explains(h) {
+				v.Note(reason.JobUndone.With(planner.HoldText(h)).Then(remedy.Step{}))
+			}
+		}
 	}
 	if status := d.Record.PlannerStatus(); status != nil && status.Integrity.Last.At != 0 {
 		v.Verified = &status.Integrity.Last
-	}
-	for _, p := range o.Problems {
-		v.Problems = append(v.Problems, p.Text+t.advice(p))
-		if p.Cure == health.Repair {
-			v.LockOut = p.Text
-		}
 	}
 	for _, x := range o.Report.Indexes {
 		if st := d.Status.Clone().Index(x.Name); st != nil && st.StaleSince != 0 {
@@ -158,36 +202,35 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(d.Others)) {
-		v.Notes = append(v.Notes, "somebody else "+what+", last seen "+times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))+" ago")
+		v.Note(reason.OtherProgram.Withf("somebody else %s, last seen %s ago", what, times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))))
 	}
 	return v
 }
 
-// unsaidHolds names those that no task and no damage does.
-func (v TableHealth) unsaidHolds() (notes []string) {
-	for _, h := range v.Status.Clone().Holds {
-		text := planner.HoldText(h)
-		if !strings.Contains(v.Blocked, text) && !slices.ContainsFunc(v.Next, func(c planner.Chore) bool { return c.Waits == text }) {
-			notes = append(notes, text)
-		}
+// explains reports whether a task or the damage already tells of a hold.
+func (t *Table) explains(h job.Hold) bool {
+	if h.Mutation == mutation.Repair {
+		return t.Outlook.Damage.Code != "" && t.Rule.Repair
 	}
-	return notes
+	return slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool {
+		return c.Why.Code == reason.JobUndone && h.Covers(c.Index)
+	})
 }
 
-// advice is the next step against a problem that no task is about.
-func (t *Table) advice(p health.Problem) string {
-	if p.Column == "" || t.Rule != nil && slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }) {
-		return ""
+// advice is the next step against a problem. There is none if a task is about it.
+func (t *Table) advice(p health.Problem) remedy.Step {
+	switch {
+	case p.Column == "":
+		return p.Step.For(t.Name)
+	case t.Rule != nil && slices.ContainsFunc(t.Outlook.Tasks, func(c planner.Chore) bool { return c.Builds(p.Column) }):
+		return remedy.Step{}
+	case p.Cure == health.Index:
+		return remedy.Run("run", job.CreateCommand(t.Name, p.Column, ""))
+	case p.Cure == health.Retarget:
+		return planner.Retarget(t.Name, t.Rule, p.Column, p.Index)
 	}
-	switch p.Cure {
-	case health.Index:
-		return "; run: " + job.CreateCommand(t.Name, p.Column, "").String()
-	case health.Retarget:
-		return "; " + planner.Retarget(t.Name, t.Rule, p.Column, p.Index)
-	default:
-		return "; rebuild it with: " + job.RebuildCommand(t.Name, p.Column, p.Index, 0).String()
-	}
+	return remedy.Run("rebuild it with", job.RebuildCommand(t.Name, p.Column, p.Index, 0))
 }
 
 // NoWorker is why work is halted when nobody has paused it.
-const NoWorker = "no worker takes jobs; see: lancemaster worker list"
+var NoWorker = reason.NoWorker.With("no worker takes jobs").Then(remedy.Run("see", remedy.Lancemaster("worker", "list")))

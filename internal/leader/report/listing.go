@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/leader/tables"
 )
@@ -36,8 +37,15 @@ type Listing struct {
 	Tables  []TableHealth `json:"tables"`
 	More    int           `json:"more,omitzero" doc:"how many are left out"`
 
-	Warnings []string  `json:"warnings,omitzero" doc:"rules that count for no table, or name a column that none has"`
-	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; at most 1000"`
+	Warnings []string       `json:"warnings,omitzero" doc:"rules that count for no table, or name a column that none has"`
+	Skipped  []Skipped      `json:"skipped,omitzero" doc:"tables and folders that rules leave alone, and why; at most 1000"`
+	Notices  reason.Notices `json:"notices,omitzero" doc:"the warnings with their codes"`
+}
+
+// Warn adds a warning.
+func (l *Listing) Warn(why reason.Reason) {
+	l.Notices = append(l.Notices, why.As(reason.Warning))
+	l.Warnings = append(l.Warnings, why.Line())
 }
 
 // Rank is the place of a table in an order; the smallest comes first.
@@ -82,9 +90,27 @@ type Skipped struct {
 	Table   string `json:"table"`
 	Locator string `json:"locator"`
 	Reason  string `json:"reason"`
+
+	Why reason.Reason `json:"why,omitzero" doc:"the same, with its code and its next step"`
+}
+
+// Skip returns the entry for a table or a folder.
+func Skip(name, locator string, why reason.Reason) Skipped {
+	return Skipped{Table: name, Locator: locator, Reason: errorText(why), Why: why}
 }
 
 // SkippedOf says why a table is set aside.
 func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
-	return Skipped{f.FullName(catalogs), f.Locator, f.Aside}
+	return Skip(f.FullName(catalogs), f.Locator, reason.TableSkipped.With(f.Aside))
+}
+
+// Notice returns the entry as a note. Older masters send only Reason.
+func (s Skipped) Notice() reason.Notice {
+	return s.Why.Or(reason.TableSkipped.With(s.Reason)).As(reason.Note).About(s.Table)
+}
+
+// NotAllFound says that a listing has failed.
+func NotAllFound(why reason.Reason) reason.Reason {
+	why.Detail = "not all tables could be found: " + why.Detail
+	return why
 }

@@ -12,15 +12,17 @@ import (
 type Plan struct {
 	Rules []job.RuleChange `json:"rules" doc:"what would change"`
 	// Tables are those under the given rules for which something is due.
-	Tables int           `json:"tables" doc:"under these rules"`
-	Others int           `json:"others,omitzero" doc:"tables that fit, but have a more specific rule"`
-	Work   []PlannedJob  `json:"work" doc:"jobs that follow, the most expensive first"`
-	More   int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
-	Halted string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
-	Failed []UnreadTable `json:"failures" doc:"tables that could not be read"`
+	Tables    int           `json:"tables" doc:"under these rules"`
+	Others    int           `json:"others,omitzero" doc:"tables that fit, but have a more specific rule"`
+	Work      []PlannedJob  `json:"work" doc:"jobs that follow, the most expensive first"`
+	More      int           `json:"more,omitzero" doc:"jobs that are left out of the list"`
+	Halted    string        `json:"halted,omitzero" doc:"why no work begins anywhere"`
+	HaltedWhy reason.Reason `json:"halted_why,omitzero" doc:"the same, with its code"`
+	Failed    []UnreadTable `json:"failures" doc:"tables that could not be read"`
 
-	Warnings []string  `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
-	Skipped  []Skipped `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
+	Warnings []string       `json:"warnings,omitzero" doc:"rules that match no table, or name a column that none has"`
+	Skipped  []Skipped      `json:"skipped,omitzero" doc:"tables and folders that these rules leave alone, and why; at most 1000"`
+	Notices  reason.Notices `json:"notices,omitzero" doc:"warnings and ignored_filters, with their codes"`
 	IndexAdvice
 
 	IgnoredFilters []string `json:"ignored_filters,omitzero" doc:"tables that lack a filter column, and get their index without it; at most 1000"`
@@ -30,6 +32,12 @@ type Plan struct {
 	// SelfCleaning are known only where the plan has the time to read histories.
 	SelfCleaning []string         `json:"self_cleaning,omitzero" doc:"tables whose rule keeps versions, and whose writers have Lance remove them; only in a plan of at most 100 tables"`
 	Cleanups     []PlannedCleanup `json:"cleanups,omitzero" doc:"those of the next two days, the largest first"`
+}
+
+// Warn adds a warning about the rules.
+func (p *Plan) Warn(why reason.Reason) {
+	p.Notices = append(p.Notices, why.As(reason.Warning))
+	p.Warnings = append(p.Warnings, why.Line())
 }
 
 // PlannedJob is a job that would follow for a table.
@@ -50,7 +58,13 @@ type UnreadTable struct {
 
 // Unread returns the entry for a table, a folder or a rule.
 func Unread(name, locator string, why reason.Reason) UnreadTable {
-	return UnreadTable{Table: name, Locator: locator, Error: why.Detail, Why: why.For(name)}
+	why = why.For(name)
+	return UnreadTable{Table: name, Locator: locator, Error: errorText(why), Why: why}
+}
+
+// Notice returns the entry as a failure. Older masters send only Error.
+func (u UnreadTable) Notice() reason.Notice {
+	return u.Why.Or(reason.Reason{Detail: u.Error}).As(reason.Failure).About(u.Table)
 }
 
 // LostProtection is a protection that tables have today, and would not have under changed rules.
@@ -62,7 +76,7 @@ type LostProtection struct {
 }
 
 // Overridden returns the patterns of the rules whose protections would be lost.
-func (p Plan) Overridden() (patterns []string) {
+func (p *Plan) Overridden() (patterns []string) {
 	for _, l := range p.Lost {
 		patterns = append(patterns, l.Rule)
 	}

@@ -35,13 +35,12 @@ type Outlook struct {
 	Problems     []health.Problem
 	Quality      []planner.IndexQuality
 	Tasks        []planner.Chore
-	Blocked      string
-	Damage       string
+	Blocked      reason.Reason
+	Damage       reason.Reason
 	VerifyAt     time.Time
 	OldestReader readers.LanceVersion
 	Application  application.Application
-	Warnings     []string
-	Guessed      []string
+	Warnings     reason.Notices
 	StaleSince   time.Time // of the index that has waited longest for an optimize
 	Revision     int64     // of the status
 }
@@ -50,7 +49,7 @@ type Outlook struct {
 func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
-		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings, Guessed: p.Guessed,
+		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
 		StaleSince: StaleSince(p.Status, p.AppManaged),
 	}
 }

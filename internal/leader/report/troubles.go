@@ -42,6 +42,14 @@ func ReasonOf(err error) reason.Reason {
 	return code.With(err.Error())
 }
 
+// errorText is a reason as the released fields named error have it. Those of a store's errors have no next step.
+func errorText(why reason.Reason) string {
+	if slices.Contains([]reason.Code{reason.Unreadable, reason.StoreUnreachable, reason.AccessDenied}, why.Code) {
+		return why.Text()
+	}
+	return why.Line()
+}
+
 // troubles are those of one table, with each code once.
 type troubles struct {
 	table *Table
@@ -65,12 +73,10 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 	ts := troubles{table: t}
 	o := &t.Outlook
 	ts.add(Attention, t.Failed, 0)
-	if o.Blocked != "" {
-		ts.add(Attention, reason.TableDamaged.With(o.Blocked), 0)
-	}
+	ts.add(Attention, o.Blocked, 0)
 	for _, p := range o.Problems {
 		if p.Cure == health.Repair {
-			ts.add(Attention, reason.LockedOut.With(p.Text), 0)
+			ts.add(Attention, p.Reason, 0)
 		}
 	}
 	for i := range o.Tasks {
@@ -79,14 +85,11 @@ func (t *Table) Troubles(now time.Time) []Trouble {
 		}
 	}
 	for _, q := range o.Quality {
-		switch recall, _ := q.Recall(); {
-		case q.Wrong != "":
-			ts.add(Attention, reason.IndexWrong.With(q.Problem()), 0)
-		case q.Low != "":
-			ts.add(Attention, reason.RecallLow.With(q.Problem()), -recall)
-		case q.Poor() != "":
-			ts.add(Attention, reason.RecallPoor.With(q.Poor()), -recall)
+		var degree float64
+		if recall, _ := q.Recall(); q.Wrong == "" {
+			degree = -recall
 		}
+		ts.add(Attention, q.Why(), degree)
 	}
 	for _, code := range t.Remembered {
 		ts.add(Attention, code.With(""), 0)

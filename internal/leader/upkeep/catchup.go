@@ -58,14 +58,15 @@ func (s *Service) CatchUp(ask report.CatchUp) (report.Backlog, error) {
 			switch {
 			case !overlap(g.folder, ask.Folder):
 			case g.column != nil: // most likely a typing error, which would go unnoticed in a cron job
-				left.Attention = append(left.Attention, report.Unread(g.rule, "", reason.Invalid.With(g.text)))
+				left.Attention = append(left.Attention, report.Unread(g.rule, "", g.why))
 				left.Unknown = append(left.Unknown, *g.column)
 			default:
-				left.Warnings = append(left.Warnings, g.text)
+				left.Warn("", g.why)
 			}
 		}
 		left.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool { return !uri.Within(s.Locator, ask.Folder) })
 		left.Skipped = append(left.Skipped, r.emptyFolders(ask.Folder)...)
+		left.Finish()
 	}
 	return out, err
 }
@@ -158,8 +159,9 @@ func (r *run) backlog(c *catchUp) report.Backlog {
 	out := report.Backlog{Since: c.since, Ended: slices.Clone(c.ended)}
 	var busy map[string]bool
 	r.cfg.State.Read(func(l *job.Live) {
-		out.Halted = r.halted(l)
-		out.Paused = paused(l) != ""
+		out.HaltedWhy = r.halted(l)
+		out.Halted = out.HaltedWhy.Line()
+		out.Paused = out.HaltedWhy.Code == reason.Paused
 		out.Open, busy = r.awaited(c, l)
 	})
 	out.Work = len(out.Open) > 0
@@ -228,11 +230,12 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 	out := &report.Remainder{Attention: []report.UnreadTable{}, Later: []report.PlannedJob{}}
 	for at, l := range r.listings {
 		if l.failure.Code != "" && overlap(c.folder, at.Locator) {
-			out.Attention = append(out.Attention, report.Unread(at.Locator, "", l.failure.Code.With("not all tables could be found: "+l.failure.Detail)))
+			out.Attention = append(out.Attention, report.Unread(at.Locator, "", report.NotAllFound(l.failure)))
 		}
 	}
 	lacking := map[string][]string{} // tables, by column
 	ignored := map[string][]string{} // tables, by what is wrong with their filter columns
+	ignoredFor := map[string]reason.Reason{}
 	columns := r.coverages()
 	for _, t := range r.tables {
 		if !t.absent && c.covers(t) {
@@ -242,12 +245,18 @@ func (r *run) remainder(c *catchUp, now time.Time) *report.Remainder {
 					lacking[column] = append(lacking[column], t.Name)
 				}
 			}
-			if why := t.cache.ignoredFilters; why != "" {
-				ignored[why] = append(ignored[why], t.Name)
+			if why := t.cache.ignoredFilters; why.Code != "" {
+				ignored[why.Line()] = append(ignored[why.Line()], t.Name)
+				ignoredFor[why.Line()] = why
 			}
 		}
 	}
-	out.Finish(lacking, ignored)
+	for line, tables := range ignored {
+		out.Warn(report.FirstNames(tables), ignoredFor[line])
+	}
+	for column, tables := range lacking {
+		out.Warn("", reason.Column.Withf("there is no column %q to index in %s", column, report.FirstNames(tables)).Then(remedy.Step{}))
+	}
 	return out
 }
 

@@ -106,7 +106,7 @@ func TestWhatKeepsFailingNeedsAPerson(t *testing.T) {
 		w.outcome = func(*job.Record) (job.ResultCode, job.Work) { return job.CodeResourceRejected, job.Work{Amount: 5} }
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(8 * 24 * hour)
-		if jobs, told := w.jobs(), w.worst().Undone(); jobs["cleanup t"] > 8 || !strings.Contains(told, "failed: told") {
+		if jobs, told := w.jobs(), undone(w.worst()); jobs["cleanup t"] > 8 || !strings.Contains(told, "failed: told") {
 			t.Errorf("the jobs were %v, and a person is told %q", jobs, told)
 		}
 	})

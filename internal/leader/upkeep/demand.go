@@ -72,7 +72,7 @@ func (r *run) workersWanted() float64 {
 		if !l.Settings().DispatchPaused {
 			d.addWaiting(jobs)
 		}
-		ordering = paused(l) == ""
+		ordering = paused(l).Code == ""
 	})
 	if ordering {
 		d.addTasks(jobs)

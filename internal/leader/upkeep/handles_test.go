@@ -109,7 +109,7 @@ func TestALibraryThatReplacesItsIndexIsKnownFromTheFirstBuild(t *testing.T) {
 			})
 			w.keep(rule.Rule{Tables: "lake/t", FreshHandles: fresh})
 			w.expectMaintenance(3*hour, fresh, fresh)
-			if lines := w.show("t").Refusals(); !fresh && (len(lines) != 1 || !strings.Contains(lines[0], "Agno") || !strings.Contains(lines[0], "--fresh-handles")) {
+			if lines := w.show("t").Refusals(); !fresh && (len(lines) != 1 || !strings.Contains(lines[0].Line(), "Agno") || !strings.Contains(lines[0].Line(), "--fresh-handles")) {
 				t.Errorf("the refusals are %q", lines)
 			}
 		})
@@ -153,7 +153,7 @@ func TestAnOptimizeDoublesDistancesAsTheApplicationsOwnDoes(t *testing.T) {
 		w.write("t", 1000)
 		w.keep(rule.Rule{Tables: "lake/t", OldestReader: readers.Lance(9, 0)})
 		w.expect(hour, "optimize t", 1)
-		if why := w.show("t").Undone(); why != "" {
+		if why := undone(w.show("t")); why != "" {
 			t.Errorf("the table says %q", why)
 		}
 	})

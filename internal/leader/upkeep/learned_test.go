@@ -85,7 +85,7 @@ func TestTheOrderOfEvidenceForAMetric(t *testing.T) {
 				v := w.show("t")
 				said := strings.Join(v.Warnings, "\n")
 				for _, task := range v.Next {
-					said += task.Refusal()
+					said += task.Refusal().Line()
 				}
 				if v.Condition == report.Attention || !strings.Contains(said, c.says) || c.says == "" && said != "" {
 					t.Errorf("the table is %s, and it is said: %s", v.Condition, said)

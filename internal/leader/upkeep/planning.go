@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -120,16 +121,17 @@ func (v *visit) reconcileUnopened(damaged error) (*planner.Plan, error) {
 
 // withCure gives the error of a table that does not open its next step, with what is known of the damage.
 func withCure(damaged error, plan planner.Plan) error {
-	return &lance.Error{Code: lance.ManifestDamaged, Reason: damaged.Error(), Next: plan.Blocked}
+	cured := &lance.Error{Code: lance.ManifestDamaged, Reason: damaged.Error(), Next: plan.Blocked.Next}
+	if known := plan.Blocked.Detail; known != "" {
+		cured.Reason += "; " + known
+	}
+	return cured
 }
 
-// failure says why a table could not be read and, if it is damaged, what to do.
+// failure says why a table could not be read, and what to do.
 func failure(err error) reason.Reason {
 	why := report.ReasonOf(err)
-	if next := lance.NextOf(err); next != "" && lance.CodeOf(err) == lance.ManifestDamaged {
-		why.Detail += "; " + next
-	}
-	return why
+	return why.Then(remedy.Do(lance.NextOf(err)).Or(why.Step))
 }
 
 // forget drops what was cached of the table's versions, whose numbers will be used again.

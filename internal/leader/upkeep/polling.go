@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
-	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -187,10 +186,11 @@ func (r *run) unopened(t *table, v *visit, plan *planner.Plan, err error, now ti
 }
 
 func (r *run) noteFailure(t *table, err error) {
-	if !strings.HasPrefix(t.Failed.Detail, err.Error()) {
+	why := failure(err)
+	if why.Code != t.Failed.Code {
 		r.cfg.Logger.Warn("a table could not be polled; it is tried again", "table", t.Name, "error", err.Error())
 	}
-	t.Failed = failure(err)
+	t.Failed = why
 }
 
 func (t *table) retryPause() time.Duration {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -22,7 +24,7 @@ type mismatch struct {
 	lacks []string
 	has   []string // only if it lacks any; the nearest names come first
 
-	ignoredFilters string // see [planner.IgnoredFilters]
+	ignoredFilters reason.Reason // see [planner.IgnoredFilters]
 }
 
 func mismatchOf(rule *rule.Rule, d *lance.Dataset) (m mismatch) {
@@ -102,14 +104,14 @@ func (c *coverage) unknown(rule *rule.Rule) (list []report.UnknownColumn) {
 }
 
 // noColumn says that a rule names a column that is not there, and which are.
-func noColumn(u report.UnknownColumn) string {
-	text := fmt.Sprintf("no table under the rule for %s has a column %q", u.Rule, u.Column)
+func noColumn(u report.UnknownColumn) reason.Reason {
+	why := reason.Invalid.Withf("no table under the rule for %s has a column %q", u.Rule, u.Column)
 	if len(u.Columns) == 0 {
-		return text
+		return why
 	}
 	listed := strings.Join(u.Columns[:min(len(u.Columns), listedColumns)], ", ")
 	if more := len(u.Columns) - listedColumns; more > 0 {
 		listed += " and more"
 	}
-	return fmt.Sprintf("%s; the nearest name is %q, and the columns are %s", text, safetext.Nearest(u.Column, u.Columns), listed)
+	return why.Then(remedy.Do(fmt.Sprintf("the nearest name is %q, and the columns are %s", safetext.Nearest(u.Column, u.Columns), listed)))
 }

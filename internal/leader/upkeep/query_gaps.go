@@ -1,13 +1,14 @@
 package upkeep
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -24,22 +25,23 @@ func (p places) concerns(rules []*rule.Rule, f tables.Found) bool {
 }
 
 // noTable says that a rule matches none, and which of the tables of its catalog it may mean.
-func noTable(rule *rule.Rule, names []string) string {
-	text := fmt.Sprintf("the rule for %s matches no table", rule.Tables)
+func noTable(rule *rule.Rule, names []string) reason.Reason {
+	why := reason.RuleUnused.Withf("the rule for %s matches no table", rule.Tables)
 	folder := strings.TrimSuffix(rule.Tables, "/*") + "/"
 	switch {
 	case slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, folder) }):
-		return text + "; for the tables in that folder and below, write " + folder + "**"
+		return why.Then(remedy.Do("for the tables in that folder and below, write " + folder + "**"))
 	case len(names) > 0:
-		return text + "; the nearest name is " + safetext.Nearest(rule.Tables, names)
+		return why.Then(remedy.Do("the nearest name is " + safetext.Nearest(rule.Tables, names)))
 	}
-	return text
+	return why.Then(remedy.Step{}) // it may wait for the first one
 }
 
 // gap is something that a rule asks for, and that is not there.
 type gap struct {
-	rule, folder, text string
-	column             *report.UnknownColumn // nil: it is a table
+	rule, folder string
+	why          reason.Reason
+	column       *report.UnknownColumn // nil: it is a table
 }
 
 // gaps says which rules ask for what is not there, and which tables are set aside, as far as the listings and polls know.
@@ -52,21 +54,22 @@ func (r *run) gaps() (warnings []gap, skipped []report.Skipped) {
 		pending[folder.Catalog] = pending[folder.Catalog] || l.at.IsZero() || l.busy && !l.complete || l.failure.Code != "" && !l.empty
 		skipped = append(skipped, l.skipped...)
 		if l.failure.Code != "" {
-			skipped = append(skipped, report.Skipped{Table: catalog.TableName(r.places.catalogs, folder.Locator), Locator: folder.Locator, Reason: "not all tables could be found: " + l.failure.Detail})
+			skipped = append(skipped, report.Skip(catalog.TableName(r.places.catalogs, folder.Locator), folder.Locator, report.NotAllFound(l.failure)))
 		}
 	}
 	for _, rule := range r.places.rules {
 		folder := r.places.folder(rule).Locator
-		see := "; see: lancemaster keep " + safetext.Quoted(rule.Tables) + " --dry-run"
 		if columns[rule] == nil && !pending[r.places.folder(rule).Catalog] {
-			warnings = append(warnings, gap{rule.Tables, folder, "the rule for " + rule.Tables + " applies to no table" + see, nil})
+			why := reason.RuleUnused.Withf("the rule for %s applies to no table", rule.Tables)
+			see := remedy.Run("see", remedy.Lancemaster("keep", rule.Tables, "--dry-run"))
+			warnings = append(warnings, gap{rule.Tables, folder, why.Then(see), nil})
 		}
 		for _, u := range columns[rule].unknown(rule) {
 			warnings = append(warnings, gap{rule.Tables, folder, noColumn(u), &u})
 		}
 	}
 	slices.SortFunc(skipped, func(a, b report.Skipped) int { return strings.Compare(a.Locator, b.Locator) })
-	return warnings, slices.Compact(skipped[:min(len(skipped), mostWork)])
+	return warnings, slices.CompactFunc(skipped[:min(len(skipped), mostWork)], func(a, b report.Skipped) bool { return a.Table == b.Table && a.Why.Code == b.Why.Code })
 }
 
 // coverages says which columns the tables of each rule have. The caller holds r.mu.
@@ -94,7 +97,7 @@ func (r *run) emptyFolders(folder string) (empty []report.Skipped) {
 	slices.Sort(missing)
 	for _, locator := range slices.Compact(missing) {
 		if len(empty) < mostWork && uri.Within(locator, folder) && lance.IsEmptyFolder(locator) {
-			empty = append(empty, report.Skipped{Table: catalog.TableName(catalogs, locator), Locator: locator, Reason: lance.EmptyFolderAdvice(locator)})
+			empty = append(empty, report.Skip(catalog.TableName(catalogs, locator), locator, reason.TableSkipped.With(lance.EmptyFolderAdvice(locator))))
 		}
 	}
 	return empty

@@ -32,7 +32,7 @@ func (s *Service) List(q report.Query) report.Listing {
 	gaps, skipped := r.gaps()
 	for _, g := range gaps {
 		if q.Scope.Meets(g.rule) {
-			out.Warnings = append(out.Warnings, g.text)
+			out.Warn(g.why)
 		}
 	}
 	out.Skipped = slices.DeleteFunc(skipped, func(s report.Skipped) bool {
@@ -40,7 +40,7 @@ func (s *Service) List(q report.Query) report.Listing {
 	})
 	for _, t := range page {
 		stored, _ := s.cfg.State.TableRecord(job.TargetIn(p.catalogs, t.Locator).TableKey()) // the list does without it
-		out.Tables = append(out.Tables, t.view(stored, cmp.Or(stored.PlannerStatus(), t.volatile), s.cfg.Now(), out.Summary.Halted))
+		out.Tables = append(out.Tables, t.view(stored, cmp.Or(stored.PlannerStatus(), t.volatile), s.cfg.Now(), out.Summary.HaltedWhy))
 	}
 	return out
 }

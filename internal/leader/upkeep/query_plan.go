@@ -51,7 +51,8 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	out := report.Plan{Rules: []job.RuleChange{}, Work: []report.PlannedJob{}, Failed: []report.UnreadTable{}}
 	s.cfg.State.Read(func(l *job.Live) {
 		p = placesOf(l)
-		out.Halted = s.halted(l)
+		out.HaltedWhy = s.halted(l)
+		out.Halted = out.HaltedWhy.Line()
 		out.Rules, refusal = job.TryRules(l, rules)
 	})
 	if refusal != nil {
@@ -75,7 +76,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 		out.Unknown = append(out.Unknown, columns[rule].unknown(rule)...)
 	}
 	for _, u := range out.Unknown {
-		out.Warnings = append(out.Warnings, noColumn(u))
+		out.Warn(noColumn(u))
 	}
 	out.GroupUnindexed()
 	out.Lost = lostProtections(before, p, found)
@@ -85,6 +86,7 @@ func (s *Service) plan(ctx context.Context, rules []rule.Rule, ask asking) (repo
 	})
 	slices.Sort(out.SelfCleaning)
 	slices.Sort(out.IgnoredFilters)
+	slices.SortStableFunc(out.Notices, func(a, b reason.Notice) int { return cmp.Compare(a.Subject, b.Subject) })
 	slices.SortFunc(out.Blocked, func(a, b report.UnreadTable) int { return cmp.Compare(a.Table, b.Table) })
 	if n := len(out.Work); n > mostWork {
 		out.Work = out.Work[:mostWork]
@@ -127,7 +129,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 		if _, listed := names[c.Name]; !listed {
 			names[c.Name] = s.namesIn(ctx, p, c)
 		}
-		out.Warnings = append(out.Warnings, noTable(rule, names[c.Name]))
+		out.Warn(noTable(rule, names[c.Name]))
 	}
 	return found
 }
@@ -185,11 +187,13 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	if v.History.AutoCleanup && !v.rule.DefaultRetention() {
 		p.SelfCleaning = append(p.SelfCleaning, name)
 	}
-	if v.ignoredFilters != "" && len(p.IgnoredFilters) < mostWork {
-		p.IgnoredFilters = append(p.IgnoredFilters, name+": "+v.ignoredFilters)
+	if v.ignoredFilters.Code != "" && len(p.IgnoredFilters) < mostWork {
+		ignored := v.ignoredFilters.As(reason.Warning).About(name)
+		p.Notices = append(p.Notices, ignored)
+		p.IgnoredFilters = append(p.IgnoredFilters, ignored.Line())
 	}
-	if plan.Blocked != "" {
-		p.Blocked = append(p.Blocked, report.Unread(name, v.target.Locator, reason.TableDamaged.With(plan.Blocked)))
+	if plan.Blocked.Code != "" {
+		p.Blocked = append(p.Blocked, report.Unread(name, v.target.Locator, plan.Blocked))
 	} else {
 		p.AddUnindexed(name, v.rule, plan.Report)
 	}
@@ -229,7 +233,7 @@ func (v *visit) preview(thorough bool) (planner.Plan, error) {
 		s.OldestReader = cmp.Or(plan.OldestReader, readers.CurrentLance)
 		_, err := v.cfg.Submit(v.ctx, s)
 		if refusal, refused := refuse.As(err); refused && !passing(refusal) && !overtaken(refusal) {
-			plan.Tasks[i].Escalate(reason.OfRefusal(refusal).With(refusal.Error()).For(v.input.Table))
+			plan.Tasks[i].Escalate(reason.Of(refusal).For(v.input.Table))
 			plan.Tasks[i].Refused = true
 		}
 	}

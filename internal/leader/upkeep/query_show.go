@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -25,7 +26,7 @@ func (t *table) details(now time.Time) report.Details {
 	return d
 }
 
-func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now time.Time, halted string) report.TableHealth {
+func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now time.Time, halted reason.Reason) report.TableHealth {
 	d := t.details(now)
 	d.Record = stored
 	d.Status = status
@@ -36,7 +37,7 @@ func (t *table) view(stored *job.TableRecord, status *job.PlannerStatus, now tim
 // Show reads a table now, under a rule or not, and says how it is.
 func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHealth, error) {
 	var p places
-	var halted string
+	var halted reason.Reason
 	s.cfg.State.Read(func(l *job.Live) {
 		p = placesOf(l)
 		halted = s.halted(l)
@@ -77,13 +78,13 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {
-			out.Notes = append(out.Notes, "what is kept for open handles is not known: "+err.Error())
+			out.Note(reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{}))
 		} else if held.Bytes > 0 {
 			out.Handles = &held
 		}
 	}
 	if found.Aside != "" {
-		out.Notes = append(out.Notes, "rules leave it alone: "+found.Aside)
+		out.Note(reason.TableSkipped.With("rules leave it alone: " + found.Aside))
 	}
 	return out, nil
 }

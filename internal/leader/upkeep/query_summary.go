@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -44,8 +43,8 @@ func (r *run) sum(scope rule.Scope) (s report.Summary) {
 				s.Rules++
 			}
 		}
-		s.Halted = r.halted(l)
-		s.HaltedWhy = whyHalted(s.Halted)
+		s.HaltedWhy = r.halted(l)
+		s.Halted = s.HaltedWhy.Line()
 		works = settings.UpkeepPaused || settings.DispatchPaused || slices.ContainsFunc(l.Running(), func(rec *job.Record) bool { return rec.Creator == job.ActorSystem })
 	})
 	r.mu.Lock()
@@ -105,16 +104,6 @@ func (r *run) addUnknown(s *report.Summary, scope rule.Scope, now time.Time) {
 			s.Troubles = append(s.Troubles, report.Trouble{Catalog: folder.Catalog, Condition: report.Attention, Reason: why})
 		}
 	}
-}
-
-func whyHalted(halted string) reason.Reason {
-	switch halted {
-	case "":
-		return reason.Reason{}
-	case report.NoWorker:
-		return reason.NoWorker.With(halted)
-	}
-	return reason.Paused.With(halted)
 }
 
 // Troubles lists the worst tables and catalogs for each reason.

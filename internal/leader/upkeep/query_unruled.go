@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -21,7 +22,7 @@ const unruledTime = 4 * time.Second
 // census has the tables of all catalogs, by name.
 type census struct {
 	tables   []namedTable
-	failures []string
+	failures []reason.Reason
 }
 
 type namedTable struct {
@@ -42,10 +43,12 @@ func (s *Service) ListUnruled(ctx context.Context, q report.Query) report.Listin
 	defer cancel()
 	all, err := r.census.get(listing, r, s.takeCensus)
 	if q.Scope == "" { // they name catalogs and folders
-		out.Warnings = all.failures
+		for _, why := range all.failures {
+			out.Warn(why)
+		}
 	}
 	if err != nil {
-		out.Warnings = []string{"the catalogs are still being listed; ask again in a moment"}
+		out.Warn(reason.StillListing.With(""))
 	}
 	p := s.placesNow()
 	var found []namedTable
@@ -75,7 +78,9 @@ func (s *Service) takeCensus(ctx context.Context) (c census, _ error) {
 		}
 		all, err := s.cfg.Tables.List(ctx, job.Target{Catalog: catalog.Name, Locator: catalog.Root}, lance.Effort{Trust: func(at string) bool { return !local(at) }})
 		if err != nil {
-			c.failures = append(c.failures, "not all tables of the catalog "+catalog.Name+" could be found: "+err.Error())
+			why := report.ReasonOf(err)
+			why.Detail = "not all tables of the catalog " + catalog.Name + " could be found: " + why.Detail
+			c.failures = append(c.failures, why)
 		}
 		for _, f := range all {
 			if (f.Aside == "" || f.Managed) && f.Catalog == catalog.Name {
@@ -111,7 +116,7 @@ func (s *Service) glance(ctx context.Context, p places, found []namedTable) []re
 			} else if ctx.Err() == nil {
 				t.Failed = report.ReasonOf(err)
 			}
-			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), "")
+			list[i] = t.view(v.input.Record, nil, s.cfg.Now(), reason.Reason{})
 			return nil
 		})
 	}

@@ -218,7 +218,7 @@ func TestAnIndexThatOptimizeRuinsGetsNone(t *testing.T) {
 				}
 				return
 			}
-			if told := w.worst().Undone(); len(w.builds()) > 0 || !strings.HasSuffix(told, "lancemaster index create lake/t vec --replace --recall 0.95") {
+			if told := undone(w.worst()); len(w.builds()) > 0 || !strings.HasSuffix(told, "lancemaster index create lake/t vec --replace --recall 0.95") {
 				t.Errorf("a person is told %q", told)
 			}
 			optimized := map[string]int{}
@@ -280,7 +280,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 				w.restart()
 			}
 			w.wait(hour)
-			if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(l.Tables[0].Undone(), "half of the rows") {
+			if l := w.service.List(report.Query{Limit: 1}); l.Summary.Wrong != 1 || l.Summary.Waiting != 0 || !strings.Contains(undone(l.Tables[0]), "half of the rows") {
 				t.Errorf("a person is told %+v", l)
 			}
 			w.fill(5)
@@ -289,7 +289,7 @@ func TestAnImpossibleTargetMakesNoLoop(t *testing.T) {
 			w.expect(10*day, kind, 1)
 			w.keep(aiming(0.95, "vec"))
 			if w.wait(hour); w.service.List(report.Query{Limit: 1}).Summary.Wrong != 0 {
-				t.Errorf("with a target that can be met, a person is told %q", w.worst().Undone())
+				t.Errorf("with a target that can be met, a person is told %q", undone(w.worst()))
 			}
 		})
 	}
@@ -456,8 +456,8 @@ func TestWhatOnlyVectorsTakeIsLeftOutForOtherColumns(t *testing.T) {
 		rule := aiming(0.9, "id")
 		rule.Indexes[0].MaxSize, rule.Indexes[0].Set = 1e6, []string{"metric=cosine"}
 		w.keep(rule)
-		if w.wait(day); len(w.builds()) != 1 || w.builds()[0].Goal.Binding() || w.worst().Undone() != "" {
-			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), w.worst().Undone())
+		if w.wait(day); len(w.builds()) != 1 || w.builds()[0].Goal.Binding() || undone(w.worst()) != "" {
+			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), undone(w.worst()))
 		}
 	})
 }
@@ -477,8 +477,8 @@ func TestAWrongIndexIsRebuiltOnce(t *testing.T) {
 		}
 		w.keep(aiming(0))
 		w.wait(hour)
-		if w.roll(20); len(w.builds()) != 1 || !strings.Contains(w.worst().Undone(), "wrong again") {
-			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), w.worst().Undone())
+		if w.roll(20); len(w.builds()) != 1 || !strings.Contains(undone(w.worst()), "wrong again") {
+			t.Errorf("the builds were %+v, and a person is told %q", w.builds(), undone(w.worst()))
 		}
 	})
 }

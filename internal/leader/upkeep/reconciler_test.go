@@ -129,7 +129,7 @@ func TestLagAndBackoffSurviveTheLeader(t *testing.T) {
 			t.Errorf("the jobs were %v", jobs)
 		}
 		v := w.worst()
-		if since := v.Behind["id_idx"]; since > written || written-since > 30*60*1000 || v.Status.Backoffs[0].Failures != 8 || v.Undone() == "" {
+		if since := v.Behind["id_idx"]; since > written || written-since > 30*60*1000 || v.Status.Backoffs[0].Failures != 8 || undone(v) == "" {
 			t.Errorf("the table is %+v with %+v", v, v.Status)
 		}
 		if behind := w.service.Behind(); len(behind) != 1 || behind[0].Overdue < times.Duration(23*hour) {
@@ -203,7 +203,7 @@ func TestAnIndexComesBackAsItWas(t *testing.T) {
 				w.wait(day)
 				lose(w)
 				w.wait(6 * time.Minute)
-				got := w.worst().Undone()
+				got := undone(w.worst())
 				for _, r := range w.done {
 					got += fmt.Sprint(r.Target.IndexName, " ", r.Spec.IndexType, r.Spec.PropertiesJSON, r.Spec.Origin.Rule, ": ", r.Spec.Origin.Reason)
 				}
@@ -276,8 +276,8 @@ func TestOneFailingIndexHoldsUpNoOther(t *testing.T) {
 		for range 5 {
 			w.write("t", 2000)
 			w.wait(30 * time.Minute)
-			if v := w.worst(); len(v.Behind) != 1 || !strings.Contains(v.Undone(), "id5") {
-				t.Fatalf("stale are %v, and a person is told %q", v.Behind, v.Undone())
+			if v := w.worst(); len(v.Behind) != 1 || !strings.Contains(undone(v), "id5") {
+				t.Fatalf("stale are %v, and a person is told %q", v.Behind, undone(v))
 			}
 		}
 	})
@@ -376,8 +376,8 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		w.index(lance.Index{Name: "ID_IDX", Type: indextype.BTree, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0, 1)})
 		w.keep(indexing("lake/t", "id:bitmap"))
 		w.expect(hour, "replace t", 0)
-		if v := w.worst(); len(v.Status.Backoffs) > 0 || !strings.Contains(v.Undone(), "differ only in case") {
-			t.Errorf("a person is told %q, after %+v", v.Undone(), v.Status.Backoffs)
+		if v := w.worst(); len(v.Status.Backoffs) > 0 || !strings.Contains(undone(v), "differ only in case") {
+			t.Errorf("a person is told %q, after %+v", undone(v), v.Status.Backoffs)
 		}
 	})
 	play(t, func(w *world) { // this depends on other tables
@@ -392,8 +392,8 @@ func TestThePlannerOrdersNothingThatIsRefused(t *testing.T) {
 		w.keep(r)
 		w.expect(time.Minute, "create t", 0)
 		for _, v := range []report.TableHealth{w.worst(), w.show("t")} {
-			if !strings.Contains(v.Undone(), "a clone") {
-				t.Errorf("a person is told %q", v.Undone())
+			if !strings.Contains(undone(v), "a clone") {
+				t.Errorf("a person is told %q", undone(v))
 			}
 		}
 	})

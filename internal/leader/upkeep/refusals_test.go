@@ -78,7 +78,7 @@ func expectSkipped(t *testing.T, level int32, code reason.Code, answer func(*wor
 		w.keep(rule.Rule{Tables: "lake/t"})
 		w.wait(5 * time.Minute)
 		w.write("t", 1000)
-		if got := w.show("t").Refusals(); len(got) != 1 || !strings.HasSuffix(got[0], "in b: job 1 skipped it: too old; upgrade") {
+		if got := w.show("t").Refusals(); len(got) != 1 || !strings.HasSuffix(got[0].Detail, "in b: job 1 skipped it: too old; upgrade") {
 			t.Errorf("refused are %q", got)
 		}
 		if why := w.show("t").Why(); why.Code != code {

@@ -27,8 +27,8 @@ const rememberPage = 100
 type remembered struct {
 	store      string
 	seen       job.LastSeen
-	damage     string // that a job has found
-	symptom    string
+	damage     reason.Reason // that a job has found
+	symptom    reason.Reason
 	staleSince time.Time
 	gone       bool // see job.PlannerStatus.GoneAt
 	missing    bool // it was looked for, and is not there
@@ -68,7 +68,7 @@ func (r *run) remember(key job.TableKey, status *job.PlannerStatus) {
 		return
 	}
 	put(&r.remembered, key.Locator, &remembered{
-		store: key.Store, seen: status.Seen, damage: damageOf(status), symptom: status.Integrity.Symptom,
+		store: key.Store, seen: status.Seen, damage: damageOf(status), symptom: symptomOf(status),
 		staleSince: report.StaleSince(status, status.Seen.AppManaged), gone: status.GoneAt != 0,
 		missing: status.GoneAt > max(status.Integrity.Last.At, status.Integrity.Doubt.Since),
 	})
@@ -83,7 +83,7 @@ func (r *run) remember(key job.TableKey, status *job.PlannerStatus) {
 func (r *run) statusChanged(c job.TableChange) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if status := c.New.PlannerStatus(); r.remembered[c.Table.Locator] != nil || damageOf(status) != "" {
+	if status := c.New.PlannerStatus(); r.remembered[c.Table.Locator] != nil || damageOf(status).Code != "" {
 		r.remember(c.Table, status)
 	}
 }
@@ -131,7 +131,7 @@ func (r *run) dropRemembered() {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.remembered, func(locator string, m *remembered) bool {
 		_, rule := r.identify(locator, m)
-		return m.damage == "" && !r.awaits(locator, m, rule)
+		return m.damage.Code == "" && !r.awaits(locator, m, rule)
 	})
 }
 
@@ -169,7 +169,7 @@ func (r *run) unread() iter.Seq[*report.Table] {
 			}
 			switch {
 			case r.awaits(locator, m, rule):
-				t.Outlook.Blocked = cmp.Or(m.damage, m.symptom)
+				t.Outlook.Blocked = m.damage.Or(m.symptom)
 				t.Outlook.StaleSince = m.staleSince
 				t.Remembered = m.seen.Troubles
 			case r.damagedAndUnpolled(target, m) && !m.missing:

@@ -4,29 +4,40 @@ import (
 	"context"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
 // Nobody polls a table that has no rule, or that rules skip. Its damage is reported until a job finds it whole, or it is deleted.
 
 // damageOf says what jobs have found, or nothing. The status may be nil.
-func damageOf(status *job.PlannerStatus) string {
+func damageOf(status *job.PlannerStatus) reason.Reason {
 	switch {
 	case status == nil:
 	case status.Integrity.Last.Damage != nil:
-		return status.Integrity.Last.Damage.Text
+		return reason.TableDamaged.With(status.Integrity.Last.Damage.Text)
 	case status.Integrity.Doubt.ReadAll:
-		return status.Integrity.Doubt.Reason + ", so verify or repair with --read-data"
-	case status.HoldOn("") != nil: // a repair was undone
-		return status.Integrity.Doubt.Reason
+		step := remedy.Run("find it with", remedy.Lancemaster("verify", remedy.Table, "--read-data"))
+		return reason.TableDamaged.With(status.Integrity.Doubt.Reason).Then(step)
+	case status.HoldOn("") != nil && status.Integrity.Doubt.Reason != "": // a repair was undone
+		return reason.TableDamaged.With(status.Integrity.Doubt.Reason)
 	}
-	return ""
+	return reason.Reason{}
+}
+
+// symptomOf says what damage an earlier leader has seen by itself, or nothing.
+func symptomOf(status *job.PlannerStatus) reason.Reason {
+	if status.Integrity.Symptom == "" {
+		return reason.Reason{}
+	}
+	return reason.TableDamaged.With(status.Integrity.Symptom)
 }
 
 // damagedAndUnpolled leaves out a table that no job can name any more, since nothing could end its alert.
 func (r *run) damagedAndUnpolled(target job.Target, m *remembered) bool {
 	reachable := target.Store == m.store && (target.Catalog != "" || r.places.settings.AnyAddress)
-	return m.damage != "" && r.tables[target.Locator] == nil && reachable
+	return m.damage.Code != "" && r.tables[target.Locator] == nil && reachable
 }
 
 // lookForDamaged notes which of these tables are deleted. Of many, it looks for a random few.

@@ -148,7 +148,7 @@ func TestAnIndexThatVanishesTwiceIsNotBuiltAgain(t *testing.T) {
 		}
 		w.must(job.RemoveResolved{Header: w.head(job.ActorSystem), Before: times.MillisOf(time.Now()), Limit: 100})
 		w.expect(48*hour, "create t", 0)
-		if why := w.worst().Undone(); !strings.Contains(why, "vanished twice") {
+		if why := undone(w.worst()); !strings.Contains(why, "vanished twice") {
 			t.Errorf("the table says %q", why)
 		}
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id"}}, OldestReader: readers.Lance(11, 0)})
@@ -165,7 +165,7 @@ func TestAnOldWriterCountsUntilANewerOneHasReplacedIt(t *testing.T) {
 		writeWith(readers.Lance(7, 0))
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFRQ}}})
 		w.expect(time.Minute, "create t", 0)
-		if why := w.worst().Undone(); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0, Node client 0.31.0)") {
+		if why := undone(w.worst()); !strings.Contains(why, "needs Lance 8.0 (lancedb 0.34.0, Node client 0.31.0)") {
 			t.Errorf("the table says %q", why)
 		}
 		w.history = lance.History{} // a cleanup took its versions
@@ -223,7 +223,7 @@ func TestSearchIndexesAreNeitherShadowedNorTurnedIntoOthers(t *testing.T) {
 		w.index(lance.Index{Name: "id_idx", Type: indextype.Inverted, FieldIDs: []int32{0}, Covers: roaring.BitmapOf(0)})
 		w.keep(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "id", Type: indextype.BTree}}})
 		w.expect(hour, "replace t", 0)
-		if why := w.worst().Undone(); !strings.Contains(why, "a name of its own") {
+		if why := undone(w.worst()); !strings.Contains(why, "a name of its own") {
 			t.Errorf("the table says %q", why)
 		}
 		out, err := w.submit(w.t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace, DryRun: true})

@@ -54,11 +54,11 @@ func TestDistancesOfAnotherScaleAreLeftToAPerson(t *testing.T) {
 		if q := w.quality(); len(w.builds()) > 0 || v.Condition != report.Attention || strings.Contains(q.Problem(), "wrong rows") {
 			t.Errorf("after %d builds the table is %s: %+v", len(w.builds()), v.Condition, q)
 		}
-		advice, flags, _ := strings.Cut(v.Undone(), "run: lancemaster index create lake/t vec ")
+		advice, flags, _ := strings.Cut(undone(v), "run: lancemaster index create lake/t vec ")
 		printed := job.Submission{Actor: "ann", Table: "lake/t", Column: "vec", Mutation: mutation.Replace}
 		_, err := fmt.Sscanf(flags, "--replace --recall %g", &printed.Recall)
 		if err != nil || printed.Recall != 0.96 || !strings.Contains(advice, "changes the application's scores") || !strings.Contains(advice, "upgrade LanceDB") {
-			w.t.Fatalf("the table says %q", v.Undone())
+			w.t.Fatalf("the table says %q", undone(v))
 		}
 		if out, err := w.submit(w.t.Context(), printed); err != nil || !out.Job.Spec.Goal.Choose {
 			t.Errorf("the printed command leads to %+v, %v", out.Job, err)
@@ -69,7 +69,7 @@ func TestDistancesOfAnotherScaleAreLeftToAPerson(t *testing.T) {
 func TestAnotherScaleOfATypeThatTheRuleNames(t *testing.T) {
 	play(t, func(w *world) {
 		w.ourOldCosine(rule.Rule{Tables: "lake/t", Indexes: []rule.Index{{Column: "vec", Type: indextype.IVFSQ}}})
-		if why := w.show("t").Undone(); !strings.Contains(why, "take its type and parameters out of the rule") {
+		if why := undone(w.show("t")); !strings.Contains(why, "take its type and parameters out of the rule") {
 			t.Errorf("the table says %q", why)
 		}
 	})

@@ -93,7 +93,7 @@ func (r *run) schedule(now time.Time) (next time.Time) {
 		return now.Add(idle)
 	}
 	r.cfg.State.Read(func(l *job.Live) {
-		if paused(l) != "" {
+		if paused(l).Code != "" {
 			return
 		}
 		room := r.room(l, now)

@@ -1,10 +1,10 @@
 package upkeep
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -74,8 +74,8 @@ type segment struct {
 	definition *lance.Definition // nil: not read
 }
 
-func (t *table) lost() string {
-	return cmp.Or(t.Outlook.Damage, planner.Lost(t.cache.Loss, t.Name, t.Outlook.Report))
+func (t *table) lost() reason.Reason {
+	return t.Outlook.Damage.Or(planner.Lost(t.cache.Loss, t.Name, t.Outlook.Report))
 }
 
 // place is where its name puts it, and so where its rule looks for it.

@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -113,25 +115,28 @@ func (s *Service) Stop() {
 }
 
 // halted says why no work begins anywhere, or nothing.
-func (s *Service) halted(l *job.Live) string {
+func (s *Service) halted(l *job.Live) reason.Reason {
 	why := paused(l)
-	if why == "" && len(s.countFleet(l, time.Time{}).workers) == 0 {
+	if why.Code == "" && len(s.countFleet(l, time.Time{}).workers) == 0 {
 		return report.NoWorker
 	}
 	return why
 }
 
 // paused says how an operator has stopped all work, or nothing.
-func paused(l *job.Live) string {
+func paused(l *job.Live) reason.Reason {
+	resume := func(setting string) remedy.Step {
+		return remedy.Run("resume with", remedy.Lancemaster("settings", "set", setting+"=false"))
+	}
 	switch settings, gate := l.Settings(), job.CheckGate(l); {
 	case settings.UpkeepPaused:
-		return "maintenance is paused; resume with: lancemaster settings set upkeep.paused=false"
+		return reason.Paused.With("maintenance is paused").Then(resume("upkeep.paused"))
 	case settings.DispatchPaused:
-		return "dispatch is paused; resume with: lancemaster settings set dispatch.paused=false"
+		return reason.Paused.With("dispatch is paused").Then(resume("dispatch.paused"))
 	case gate != nil:
-		return gate.Message
+		return reason.Paused.With(gate.Message).Then(gate.Step)
 	}
-	return ""
+	return reason.Reason{}
 }
 
 func (s *Service) current() *run {

@@ -88,8 +88,8 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		if len(told) != 2 || told[0] != "vec_idx: the table has 100 rows, too few to gain from an index" || !strings.Contains(told[1], `no column "other"`) {
 			t.Errorf("said: %q", told)
 		}
-		if seen := w.service.List(report.Query{Limit: 1}); !strings.Contains(seen.Tables[0].Undone(), "other_idx") || seen.Summary.Wrong != 1 {
-			t.Errorf("a person is told to mend %q, in %d tables", seen.Tables[0].Undone(), seen.Summary.Wrong)
+		if seen := w.service.List(report.Query{Limit: 1}); !strings.Contains(undone(seen.Tables[0]), "other_idx") || seen.Summary.Wrong != 1 {
+			t.Errorf("a person is told to mend %q, in %d tables", undone(seen.Tables[0]), seen.Summary.Wrong)
 		}
 		w.write("t", 200)
 		w.wait(2 * time.Minute)
@@ -99,8 +99,8 @@ func TestIndexesComeWhenTheyCan(t *testing.T) {
 		w.keep(rule.Rule{Tables: "lake/*", Indexes: []rule.Index{{Column: "other"}}, Never: []string{"CLEANUP"}})
 		w.write("u", 100)
 		w.wait(hour)
-		if seen := w.service.List(report.Query{Search: "u", Limit: 1}).Tables[0]; len(seen.Next) != 1 || seen.Undone() != "" {
-			t.Errorf("a rule for many tables asks to mend %q of %v", seen.Undone(), seen.Next)
+		if seen := w.service.List(report.Query{Search: "u", Limit: 1}).Tables[0]; len(seen.Next) != 1 || undone(seen) != "" {
+			t.Errorf("a rule for many tables asks to mend %q of %v", undone(seen), seen.Next)
 		}
 	})
 }
@@ -364,7 +364,7 @@ func TestIndexesAreAsTheRuleSays(t *testing.T) {
 		if jobs := w.jobs(); jobs["replace t"] != 1 { // the index is still none by cosine; to build it for ever would not help
 			t.Errorf("the jobs were %v", jobs)
 		}
-		if told := w.worst().Undone(); !strings.Contains(told, "still differs") {
+		if told := undone(w.worst()); !strings.Contains(told, "still differs") {
 			t.Errorf("a person is told %q", told)
 		}
 		w.must(job.ChangeSettings{Header: w.head("ops"), Values: []settings.Value{{Name: "upkeep.paused", Value: "true"}}})
@@ -426,8 +426,8 @@ func TestAnIndexThatCoversNothing(t *testing.T) {
 			w.write("t", 10)
 			w.wait(hour)
 		}
-		if jobs := w.jobs(); jobs["replace t"] != 1 || !strings.Contains(w.worst().Undone(), "covered nothing") {
-			t.Errorf("the jobs were %v, and a person is told %q", jobs, w.worst().Undone())
+		if jobs := w.jobs(); jobs["replace t"] != 1 || !strings.Contains(undone(w.worst()), "covered nothing") {
+			t.Errorf("the jobs were %v, and a person is told %q", jobs, undone(w.worst()))
 		}
 		w.hollow = "" // somebody cures it
 		if _, err := w.submit(t.Context(), job.Submission{Actor: "ann", Table: "lake/t", Column: "id", Mutation: mutation.Replace}); err != nil {

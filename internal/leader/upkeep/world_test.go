@@ -464,3 +464,13 @@ func (*world) CheckUnmanaged(context.Context, job.Target) error { return nil }
 func (*world) FindCopy(_ context.Context, _ job.Target, backup string) (string, error) {
 	return backup, nil
 }
+
+// undone says what the rule asks for and is not done before a person changes something, or nothing.
+func undone(v report.TableHealth) string {
+	for _, task := range v.Next {
+		if task.Wrong {
+			return task.Refusal().Line()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,28 @@
+package reason
+
+// Problems that slow a table down or waste its space. A rule solves them, so they have no usual step.
+var (
+	IndexStale = define("INDEX_STALE", "an index lacks many rows, or has many segments", "")
+	Fragmented = define("FRAGMENTED", "the table has many small fragments, or many deleted rows", "")
+	DeadSpace  = define("DEAD_SPACE", "files that the newest version does not need take much space", "")
+	NoIndex    = define("NO_INDEX", "a large vector column has no index", "")
+)
+
+// What a person should know of a table, a rule or a request.
+var (
+	MetricChosen = define("METRIC_CHOSEN", "the index gets the metric that the queries are known to send",
+		"--metric names another")
+	MetricMismatch = define("METRIC_MISMATCH", "an index is for another metric than the queries send",
+		"give the rule the --metric that they send")
+	MetricGuessed = define("METRIC_GUESSED", "release 0.5.0 may have taken an index's metric from the table's columns",
+		"give the rule the --metric that your queries send")
+	OwnScale      = define("OWN_SCALE", "the application's own index has distances of another scale", "")
+	FilterIgnored = define("FILTER_IGNORED", "an index is built and measured without a filter column of its rule",
+		"correct the rule's --filter")
+	RuleUnused = define("RULE_UNUSED", "a rule applies to no table",
+		"correct its pattern, or remove it")
+	TableSkipped = define("TABLE_SKIPPED", "rules leave a table or a folder alone", "")
+	OtherProgram = define("OTHER_PROGRAM", "another program maintains the table, too", "")
+	StillListing = define("STILL_LISTING", "the catalogs are still being listed",
+		"ask again in a moment")
+)
