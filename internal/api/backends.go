@@ -8,10 +8,11 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-const lookAtBackends = "look at the backends before asking again: lancemaster backend list"
+var lookAtBackends = remedy.Run("look at the backends before asking again", remedy.Lancemaster("backend", "list"))
 
 type backendID struct {
 	ID job.BackendID `path:"id" minimum:"1"`
@@ -23,9 +24,9 @@ func (s *Server) registerBackends() {
 	register(s, operation{id: "add-backend", method: http.MethodPost, path: "/backends", role: job.RoleOperate, access: writes,
 		summary: "Register a backend", lost: lookAtBackends}, s.addBackend)
 	register(s, operation{id: "register-worker", method: http.MethodPost, path: "/workers", role: job.RoleWorker, access: writes,
-		summary: "Register a worker, which workers do themselves", lost: "register again"}, s.registerWorker)
+		summary: "Register a worker, which workers do themselves", lost: remedy.Do("register again")}, s.registerWorker)
 	register(s, operation{id: "worker-stopped", method: http.MethodPost, path: "/workers/stopped", role: job.RoleWorker, access: writes,
-		summary: "Note that a worker stops on purpose, which workers do themselves", lost: "send it again"}, s.workerStopped)
+		summary: "Note that a worker stops on purpose, which workers do themselves", lost: remedy.Do("send it again")}, s.workerStopped)
 	register(s, operation{id: "remove-backend", method: http.MethodDelete, path: "/backends/{id}", role: job.RoleOperate, access: writes,
 		summary: "Remove a worker, or a backend that runs no job", lost: lookAtBackends}, s.removeBackend)
 	for state, what := range map[job.BackendState][2]string{

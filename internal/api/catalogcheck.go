@@ -1,11 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -28,18 +26,19 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 		return CatalogCheck{}, err
 	}
 	out, catalog := CatalogCheck{Warnings: []members.Warning{}}, &found.Catalog
-	update := "lancemaster catalog update " + catalog.Name
-	warn := func(next, format string, args ...any) {
+	update := remedy.Lancemaster("catalog", "update", catalog.Name)
+	warn := func(next remedy.Step, format string, args ...any) {
 		out.Warnings = append(out.Warnings, members.Warning{
 			Code: WarnCatalog, Message: "catalog " + catalog.Name + fmt.Sprintf(format, args...),
-			Step: remedy.Do(strings.Replace(next, "lancemaster catalog update CATALOG", update, 1)),
+			Step: next.ForCatalog(catalog.Name),
 		})
 	}
 	for _, o := range catalog.UnknownOptions() {
-		if next := fmt.Sprintf("%s --option %s=", update, o.Key); o.Nearest == "" {
-			warn("remove it with: "+next, ": Lance ignores the unknown storage option %q", o.Key)
+		remove := update.With("--option", o.Key+"=")
+		if o.Nearest == "" {
+			warn(remedy.Run("remove it with", remove), ": Lance ignores the unknown storage option %q", o.Key)
 		} else {
-			warn(fmt.Sprintf("%s --option %s=VALUE", next, o.Nearest), ": Lance ignores the unknown storage option %q; the nearest name is %s", o.Key, o.Nearest)
+			warn(remedy.Run("", remove.With("--option", o.Nearest+"=VALUE")), ": Lance ignores the unknown storage option %q; the nearest name is %s", o.Key, o.Nearest)
 		}
 	}
 	if s.cfg.TryCatalog == nil {
@@ -50,11 +49,12 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	switch {
 	case failed:
 		failure.Dataset = ""
-		warn(cmp.Or(failure.Next, "check its root and options: lancemaster catalog show "+catalog.Name), " cannot be read: %s", safetext.SanitizeMessage(failure.Error()))
+		check := remedy.Run("check its root and options", remedy.Lancemaster("catalog", "show", catalog.Name))
+		warn(failure.Or(check), " cannot be read: %s", safetext.SanitizeMessage(failure.Error()))
 	case err != nil:
 		return out, err
 	case remark != "":
-		warn(update+" --option KEY=VALUE", ": %s", remark)
+		warn(remedy.Run("", update.With("--option", "KEY=VALUE")), ": %s", remark)
 	}
 	out.Listed = err == nil && catalog.Root != ""
 	return out, nil

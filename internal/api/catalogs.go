@@ -10,10 +10,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
 )
 
-const lookAtCatalogs = "look at the catalogs before asking again: lancemaster catalog list"
+var lookAtCatalogs = remedy.Run("look at the catalogs before asking again", remedy.Lancemaster("catalog", "list"))
 
 func (s *Server) registerCatalogs() {
 	register(s, operation{id: "list-catalogs", method: http.MethodGet, path: "/catalogs", role: job.RoleRead, access: reads, scoped: true,
@@ -53,7 +54,7 @@ type catalogName struct {
 }
 
 func (s *Server) getCatalog(ctx context.Context, in *catalogName) (out Catalog, err error) {
-	err = problem(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %.128q", in.Name), "list them with: lancemaster catalog list")
+	err = refused(refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %.128q", in.Name), remedy.Run("list them with", remedy.Lancemaster("catalog", "list"))))
 	s.cfg.State.Read(func(l *job.Live) {
 		if c := l.Catalog(in.Name); c != nil && in.Name != "" && scope(ctx).HasCatalog(c.Name) {
 			out, err = viewCatalog(l, c), nil

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/admission"
@@ -45,7 +46,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 		return TableNames{}, err
 	}
 	if cat.Root == "" {
-		return TableNames{}, problem(refuse.CodeInvalid, fmt.Sprintf("catalog %q has no root, so its tables have no names", in.Name), "give it one with: lancemaster catalog update")
+		return TableNames{}, refused(refuse.New(refuse.CodeInvalid, fmt.Sprintf("catalog %q has no root, so its tables have no names", in.Name), remedy.Run("give it one with", remedy.Lancemaster("catalog", "update", in.Name, "--root", "ROOT"))))
 	}
 	below := cat.Root
 	if in.Folder != "" {

@@ -12,9 +12,10 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
-const lookAtCluster = "look at the cluster before asking again: lancemaster cluster status"
+var lookAtCluster = remedy.Run("look at the cluster before asking again", remedy.Lancemaster("cluster", "status"))
 
 func (s *Server) registerCluster() {
 	register(s, operation{id: "get-node", method: http.MethodGet, path: "/node", role: job.RoleRead, access: local, scoped: true,

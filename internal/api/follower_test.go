@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,9 +16,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
 	"github.com/lancemaster/lancemaster/internal/api/auth"
+	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // TestLostLeader: the caller hears of an unknown outcome only if a change may have been made.
@@ -62,6 +65,22 @@ func TestDeposedLeader(t *testing.T) {
 	_, text := call(t, http.MethodPost, "http://"+f.Serve(t)+api.Prefix+"/jobs/1/cancel", "", api.Verb{})
 	if p := problemIn(t, text); p.Code != refuse.CodeNotLeader || !strings.Contains(p.Detail, "master-3") {
 		t.Error(text)
+	}
+}
+
+// TestStepsSurviveAFollower: the leader's refusal reaches the client with its command.
+func TestStepsSurviveAFollower(t *testing.T) {
+	f, _ := followerOf(t, populated(t))
+	c, err := client.New(client.Config{Addresses: []string{f.Serve(t)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, err = c.Job(t.Context(), 4711)
+
+	p, ok := errors.AsType[*api.Problem](err)
+	if !ok || !reflect.DeepEqual(p.Step, remedy.Run(p.Action, remedy.Lancemaster("job", "list"))) {
+		t.Errorf("got %#v", err)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/thrift/thriftnet"
 	"github.com/lancemaster/lancemaster/internal/value"
@@ -45,7 +46,7 @@ type operation struct {
 	summary string // begins with a verb
 	role    job.Role
 	access  access
-	lost    string // what to do when nobody knows whether a change was made
+	lost    remedy.Step // what to do when nobody knows whether a change was made
 	// handsOver says that the leader may give up its leadership for the call, and then goes on with it.
 	handsOver bool
 	// pushed says that services of others call it, with headers and forms of their own: see asPushed.
@@ -236,8 +237,8 @@ func (s *Server) barrier(ctx context.Context) error {
 
 // leaderless is the answer of a master that knows no leader in time.
 func (s *Server) leaderless() *Problem {
-	return problem(refuse.CodeNotLeader, cmp.Or(s.cfg.Node().NotReady, "the leader is changing"),
-		"ask another master, or try again shortly; what this one knows: lancemaster cluster status --stale")
+	return refused(refuse.New(refuse.CodeNotLeader, cmp.Or(s.cfg.Node().NotReady, "the leader is changing"),
+		remedy.Run("ask another master, or try again shortly; what this one knows", remedy.Lancemaster("cluster", "status", "--stale"))))
 }
 
 // WaitingHost is the Host of calls to the leader that wait for a change. The route for it has connections of its own, so
@@ -265,7 +266,8 @@ func (s *Server) passOn(w http.ResponseWriter, r *http.Request, op operation, le
 	if err != nil {
 		p := problem(refuse.CodeInvalid, "the request did not arrive whole: "+err.Error(), "send it again")
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			p.Status, p.Next = http.StatusRequestEntityTooLarge, "send less"
+			p.Status = http.StatusRequestEntityTooLarge
+			p.Step = remedy.Do("send less")
 		}
 		writeProblem(w, p)
 		return
@@ -352,7 +354,7 @@ func (s *Server) unanswered(op operation, leader string, err error) *Problem {
 	if op.access != writes || forwarding(err) == thriftnet.Unsent {
 		return problem(refuse.CodeUnavailable, "the leader, "+leader+", could not be reached; nothing was changed", "try again shortly")
 	}
-	return problem(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost)
+	return refused(refuse.New(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the answer of the leader, "+leader+", was lost", op.lost))
 }
 
 // problem is what the caller is told of an error. The log has the rest.
@@ -372,7 +374,7 @@ func (s *Server) problem(op operation, err error) *Problem {
 	case errors.Is(err, job.ErrNotAppended), errors.Is(err, errBarrier):
 		return problem(refuse.CodeUnavailable, "the cluster cannot serve this now; nothing was changed", "try again shortly")
 	case op.access == writes:
-		return problem(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the journal did not answer", op.lost)
+		return refused(refuse.New(refuse.CodeOutcomeUnknown, "it is not known whether this was done: the journal did not answer", op.lost))
 	}
 	return problem(refuse.CodeInternal, "this master failed to answer", "its log says why; look for "+op.id)
 }

@@ -112,7 +112,7 @@ func (s *Server) inspect(ctx context.Context, in *Inspect) (Table, error) {
 func (in *Inspect) refusal(err error) error {
 	err = admission.DatasetRefusal(err)
 	if refusal, ok := refuse.As(err); ok {
-		refusal.Next = job.ForTable(refusal.Next, in.Table, in.Catalog)
+		refusal.Step = refusal.For(job.TableArgs(in.Table, in.Catalog)...)
 	}
 	return err
 }

@@ -27,9 +27,11 @@ import (
 )
 
 // What to do next after a lost answer.
-const (
-	lookAtJob    = "look at the job before asking again: lancemaster job show"
-	repeatSubmit = "send it again with the same request_id: it is admitted once; without one, look for the job first: lancemaster job list"
+const ()
+
+var (
+	lookAtJob    = remedy.Run("look at the job before asking again", remedy.Lancemaster("job", "show"))
+	repeatSubmit = remedy.Run("send it again with the same request_id: it is admitted once; without one, look for the job first", remedy.Lancemaster("job", "list"))
 )
 
 type jobID struct {
@@ -52,7 +54,7 @@ func (s *Server) registerJobs() {
 	register(s, operation{id: "retry-job", method: http.MethodPost, path: "/jobs/{id}/retry", role: job.RoleMaintain, access: writes, scoped: true,
 		summary: "Submit the request of a failed or cancelled job again, as a new job", lost: repeatSubmit}, s.retry)
 	register(s, operation{id: "force-release-job", method: http.MethodPost, path: "/jobs/{id}/force-release", role: job.RoleOperate, access: writes,
-		summary: "Release the lock and the slot of an UNKNOWN job", lost: "send it again: a job that is released already is answered with its record"}, s.forceRelease)
+		summary: "Release the lock and the slot of an UNKNOWN job", lost: remedy.Do("send it again: a job that is released already is answered with its record")}, s.forceRelease)
 	register(s, operation{id: "release-slot", method: http.MethodPost, path: "/jobs/{id}/release-slot", role: job.RoleOperate, access: writes,
 		summary: "Release the slot of a job that has ended", lost: lookAtJob}, s.releaseSlot)
 }
@@ -276,7 +278,7 @@ func (s *Server) record(ctx context.Context, id job.ID) (*job.Record, error) {
 	rec, err := s.cfg.State.Job(id)
 	if err == nil && (rec == nil || !s.sees(ctx)(rec.Target)) {
 		return nil, &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
-			Step: remedy.Do("list the jobs with: lancemaster job list; one that ended long ago may have been removed")}
+			Step: remedy.Run("a job that ended long ago may have been removed; list the jobs with", remedy.Lancemaster("job", "list"))}
 	}
 	return rec, err
 }

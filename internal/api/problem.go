@@ -24,11 +24,12 @@ type Problem struct { //nolint:errname // it is called a problem document
 }
 
 // Error returns what failed and what to do next.
-func (p *Problem) Error() string {
-	if p.Next == "" {
-		return p.Detail
-	}
-	return p.Detail + "; " + p.Next
+func (p *Problem) Error() string { return p.After(p.Detail) }
+
+// Then replaces the next step.
+func (p *Problem) Then(step remedy.Step) *Problem {
+	p.Step = step
+	return p
 }
 
 // GetStatus returns the HTTP status.
@@ -49,16 +50,15 @@ var statuses = map[refuse.Code]int{
 	refuse.CodeOutcomeUnknown: http.StatusInternalServerError, refuse.CodeInternal: http.StatusInternalServerError,
 }
 
+// problem is a refusal whose next step has no command.
 func problem(code refuse.Code, detail, next string) *Problem {
-	status, ok := statuses[code]
-	if !ok {
-		status = http.StatusConflict
-	}
-	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Detail: detail, Step: remedy.Do(next)}
+	return refused(refuse.With(code, detail, next))
 }
 
 func refused(r *refuse.Refusal) *Problem {
-	p := problem(r.Code, r.Message, r.Next)
-	p.Holder = job.ID(r.Holder)
-	return p
+	status, ok := statuses[r.Code]
+	if !ok {
+		status = http.StatusConflict
+	}
+	return &Problem{Status: status, Title: http.StatusText(status), Code: r.Code, Detail: r.Message, Step: r.Step, Holder: job.ID(r.Holder)}
 }

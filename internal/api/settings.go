@@ -9,10 +9,11 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
-const lookAtSettings = "look at the settings before asking again: lancemaster settings list"
+var lookAtSettings = remedy.Run("look at the settings before asking again", remedy.Lancemaster("settings", "list"))
 
 func (s *Server) registerSettings() {
 	register(s, operation{id: "list-settings", method: http.MethodGet, path: "/settings", role: job.RoleRead, access: reads, scoped: true,
@@ -89,8 +90,8 @@ type settingsQuery struct {
 func (s *Server) settingsHistory(_ context.Context, in *settingsQuery) (SettingsHistory, error) {
 	known := slices.ContainsFunc(settings.All(), func(d settings.Def) bool { return d.Name == in.Name })
 	if in.Name != "" && !known {
-		return SettingsHistory{}, problem(refuse.CodeNotFound, fmt.Sprintf("there is no setting %.128q", in.Name),
-			"list them with: lancemaster settings list")
+		return SettingsHistory{}, refused(refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no setting %.128q", in.Name),
+			remedy.Run("list them with", remedy.Lancemaster("settings", "list"))))
 	}
 	entries, err := s.cfg.State.SettingsHistory(in.Name, in.Limit)
 	out := SettingsHistory{Changes: make([]SettingChange, 0, len(entries))}

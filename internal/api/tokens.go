@@ -9,11 +9,12 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/auth"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
-const lookAtTokens = "look at the tokens before asking again, and revoke one whose text was lost: lancemaster token list"
+var lookAtTokens = remedy.Run("look at the tokens before asking again, and revoke one whose text was lost", remedy.Lancemaster("token", "list"))
 
 func (s *Server) registerTokens() {
 	register(s, operation{id: "list-tokens", method: http.MethodGet, path: "/tokens", role: job.RoleAdmin, access: reads,
@@ -67,7 +68,7 @@ type tokenName struct {
 func (s *Server) revokeToken(ctx context.Context, in *tokenName) (job.Token, error) {
 	answer, err := s.cfg.Journal.Propose(ctx, job.RemoveToken{Header: s.header(ctx), Token: in.Name})
 	if refuse.Is(err, refuse.CodeNotFound) && strings.HasPrefix(in.Name, auth.TokenPrefix) { // the refusal would repeat it
-		return job.Token{}, problem(refuse.CodeNotFound, "this looks like a token, not like its name", "find the name with: lancemaster token list")
+		return job.Token{}, refused(refuse.New(refuse.CodeNotFound, "this looks like a token, not like its name", remedy.Run("find the name with", remedy.Lancemaster("token", "list"))))
 	}
 	if err != nil {
 		return job.Token{}, err

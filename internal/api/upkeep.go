@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -13,7 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
-const lookAtRules = "look at the rules before asking again: lancemaster rule list"
+var lookAtRules = remedy.Run("look at the rules before asking again", remedy.Lancemaster("rule", "list"))
 
 func (s *Server) registerUpkeep() {
 	register(s, operation{id: "list-rules", method: http.MethodGet, path: "/rules", role: job.RoleRead, access: reads, scoped: true,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // registerWorker answers a known worker with its entry. It gets a new one if it has moved one of its ports, or if the old
@@ -51,7 +52,7 @@ func (s *Server) workerStopped(ctx context.Context, in *struct{ Body job.Address
 		}
 	})
 	if b == nil || !b.Worker || b.Address != in.Body {
-		return Backend{}, refuse.With(refuse.CodeNotFound, "no worker is registered at this address", "see: lancemaster worker list")
+		return Backend{}, refuse.New(refuse.CodeNotFound, "no worker is registered at this address", remedy.Run("see", remedy.Lancemaster("worker", "list")))
 	}
 	if refusal := b.CheckOwner(principal(ctx).Credential()); refusal != nil {
 		return Backend{}, refusal

@@ -28,28 +28,28 @@ const (
 func (a *App) lookAtSelf() {
 	own := a.ownMetrics()
 	out := []members.Warning{}
-	warn := func(urgent bool, code members.WarningCode, next, format string, args ...any) {
-		out = append(out, members.Warning{Code: code, Urgent: urgent, Member: a.cfg.NodeID, Message: a.cfg.NodeID + ": " + fmt.Sprintf(format, args...), Step: remedy.Do(next)})
+	warn := func(urgent bool, code members.WarningCode, next remedy.Step, format string, args ...any) {
+		out = append(out, members.Warning{Code: code, Urgent: urgent, Member: a.cfg.NodeID, Message: a.cfg.NodeID + ": " + fmt.Sprintf(format, args...), Step: next})
 	}
 	for _, file := range []struct{ metric, what string }{
 		{"tls_reload_success", "a file of tls.*"}, {"tokens_file_reload_success", "the file of http.tokens_file"}, {"config_last_reload_successful", "the configuration"},
 	} {
 		if ok, known := own[file.metric]; known && ok == 0 {
-			warn(true, warnReload, "correct it before a restart: lancemaster config check", "%s was changed and cannot be used; the one before still counts", file.what)
+			warn(true, warnReload, remedy.Run("correct it before a restart", remedy.Lancemaster("config", "check")), "%s was changed and cannot be used; the one before still counts", file.what)
 		}
 	}
 	if source := a.certs.source; source != nil {
 		if soon, urgent := source.Ending(a.clock()); soon {
-			warn(urgent, warnCertificate, "put a new one in its place: lancemaster tls cert --force", "its certificate expires at %s", source.NotAfter().UTC().Format(time.RFC3339))
+			warn(urgent, warnCertificate, remedy.Run("put a new one in its place", remedy.Lancemaster("tls", "cert", "--force")), "its certificate expires at %s", source.NotAfter().UTC().Format(time.RFC3339))
 		}
 	}
 	if size := own["data_filesystem_size_bytes"]; size > 0 {
 		if free := own["data_filesystem_avail_bytes"] / size; free < littleDisk {
-			warn(free < noDisk, warnDisk, "free space, or make the file system larger", "%.0f%% of the disk of its data directory is free", 100*free)
+			warn(free < noDisk, warnDisk, remedy.Do("free space, or make the file system larger"), "%.0f%% of the disk of its data directory is free", 100*free)
 		}
 	}
 	if entries := own["raft_last_log_index"] - own["raft_snapshot_index"]; entries > longLog {
-		warn(false, warnLog, "its log says why; it needs free disk space", "it has made no Raft snapshot for %.0f entries", entries)
+		warn(false, warnLog, remedy.Do("its log says why; it needs free disk space"), "it has made no Raft snapshot for %.0f entries", entries)
 	}
 	a.warnings.Store(&out)
 }

@@ -57,7 +57,7 @@ func (f folder) isTable() bool {
 func (f folder) isEmptyTable() bool { return lance.IsEmptyFolder(string(f)) }
 
 func (f folder) emptyTableError() error {
-	return &statusError{status: exitFailed, message: "there is no Lance table at or below " + f.String(), next: lance.EmptyFolderAdvice(string(f))}
+	return &statusError{status: exitFailed, message: "there is no Lance table at or below " + f.String(), next: lance.EmptyFolderAdvice(string(f)).Line()}
 }
 
 // resolved follows the links in a path.

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -188,7 +189,7 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		}
 		answer, err := c.Submit(ctx, s.Submission)
 		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
-			p.Next = "run it again with: --request-id " + s.RequestID
+			p.Step = remedy.Do("run it again with: --request-id " + s.RequestID)
 		}
 		if err != nil {
 			return err

@@ -9,8 +9,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -92,7 +92,7 @@ func (res *runResult) noteWarnings(j api.Job) {
 			warnings = warnings[min(len(warnings), 1):] // the worker's command needs a master that stays, so a run gives its own
 		}
 		for _, warning := range warnings {
-			res.IndexWarnings = append(res.IndexWarnings, fmt.Sprintf("%s, index %s: %s", table, m.Index, job.ForTable(warning, table, "")))
+			res.IndexWarnings = append(res.IndexWarnings, fmt.Sprintf("%s, index %s: %s", table, m.Index, oldtext.For(warning, table)))
 		}
 	}
 }

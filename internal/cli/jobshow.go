@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
@@ -41,7 +42,7 @@ func (a *cli) jobShowCmd() *cobra.Command {
 func (s *folderSession) job(ctx context.Context, c *client.Client, id job.ID) (api.Job, error) {
 	j, err := c.Job(ctx, id)
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeNotFound && s.findsByFolder() {
-		p.Next = "a later job of its kind may have replaced it in the list: lancemaster job list " + safetext.Quoted(s.folder.String()) + s.sameMaster()
+		p.Step = remedy.Do("a later job of its kind may have replaced it in the list: lancemaster job list " + safetext.Quoted(s.folder.String()) + s.sameMaster())
 	}
 	return j, err
 }

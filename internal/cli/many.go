@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -131,7 +132,7 @@ func (b *batch) start(ctx context.Context, t *tableOutcome) error {
 		case !refused || ctx.Err() != nil || passing(err):
 			return err
 		case p.Code == refuse.CodeOutcomeUnknown:
-			p.Next = "run it again with: --request-id " + b.s.RequestID
+			p.Step = remedy.Do("run it again with: --request-id " + b.s.RequestID)
 			return p
 		case p.Code == refuse.CodeGateClosed, p.Code == refuse.CodeQuarantined, p.Code == refuse.CodePermission:
 			return p
@@ -139,7 +140,7 @@ func (b *batch) start(ctx context.Context, t *tableOutcome) error {
 			t.Outcome, t.Code, t.Detail = outcomeRefused, p.Code, p.Detail
 			return nil
 		case !b.s.wait:
-			p.Next = "run it again with --wait, which starts the others as jobs end, and with --request-id " + b.s.RequestID
+			p.Step = remedy.Do("run it again with --wait, which starts the others as jobs end, and with --request-id " + b.s.RequestID)
 			return p
 		}
 		if err := b.await(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 func (a *cli) jobRetryCmd() *cobra.Command {
@@ -39,7 +40,7 @@ job was submitted. It is refused then, and also while the first job runs or afte
 		return a.withClient(func(c *client.Client) error {
 			answer, err := c.Retry(ctx, id, body)
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
-				p.Next = "run it again with: --request-id " + body.RequestID
+				p.Step = remedy.Do("run it again with: --request-id " + body.RequestID)
 			}
 			if err != nil {
 				return err

@@ -148,7 +148,7 @@ func (s *scan) add(found lance.Found) {
 	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && lance.IsEmptyFolder(found.Locator)
 	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
 		found.Err = nil
-		found.Aside = lance.EmptyFolderAdvice(found.Locator)
+		found.Aside = lance.EmptyFolderAdvice(found.Locator).Line()
 	}
 	if found.Dataset != nil {
 		t = examine(address, found, s.now())
@@ -161,7 +161,7 @@ func (s *scan) add(found lance.Found) {
 			why += "; repair it with: " + job.RepairCommand(address).String()
 		}
 		if empty {
-			why += "; " + lance.EmptyFolderAdvice(found.Locator)
+			why += "; " + lance.EmptyFolderAdvice(found.Locator).Line()
 		}
 		s.found.Failures = append(s.found.Failures, scanFailure{address, why})
 		return

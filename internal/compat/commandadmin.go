@@ -55,7 +55,7 @@ func runOldCatalog(ctx context.Context, l *Line, today func([]string) error) err
 // runOldSetting takes an unknown name for a failure, which today is wrong usage.
 func runOldSetting(_ context.Context, l *Line, today func([]string) error) error {
 	if l.old && !slices.ContainsFunc(settings.Defaults(), func(s settings.Value) bool { return s.Name == l.args[0] }) {
-		return &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Step: remedy.Do("list them with: lancemaster settings list")}
+		return &api.Problem{Code: refuse.CodeNotFound, Detail: fmt.Sprintf("there is no setting %q", l.args[0]), Step: remedy.Run("list them with", remedy.Lancemaster("settings", "list"))}
 	}
 	return today(l.args)
 }

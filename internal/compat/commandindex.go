@@ -124,7 +124,7 @@ func runOldSubmit(ctx context.Context, l *Line, today func([]string) error) erro
 	return l.withClient(func(c *client.Client) error {
 		submitted, err := c.Submit(ctx, s)
 		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeOutcomeUnknown {
-			p.Next = "run it again with: --request-id " + s.RequestID
+			p.Step = remedy.Do("run it again with: --request-id " + s.RequestID)
 		}
 		if err != nil {
 			return err

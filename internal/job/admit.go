@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -112,8 +113,8 @@ func CheckGate(v interface {
 				" after that, then reopen the cluster")
 	}
 	if !v.Settings().AdmissionEnabled {
-		return refuse.With(refuse.CodeGateClosed, "no job is admitted: the setting admission.enabled is false",
-			"an operator opens the gate with: lancemaster settings set admission.enabled=true")
+		return refuse.New(refuse.CodeGateClosed, "no job is admitted: the setting admission.enabled is false",
+			remedy.Run("an operator opens the gate with", remedy.Lancemaster("settings", "set", "admission.enabled=true")))
 	}
 	return nil
 }
@@ -320,14 +321,17 @@ func CheckFence(v fences, t Target) *refuse.Refusal {
 			what = "the whole table is needed, and " + what
 		}
 	}
-	how, next := "", "see what job %d waits for with: lancemaster job explain %[1]d; ask again when it has ended"
+	how := ""
+	next := fmt.Sprintf("ask again when it has ended; see what job %d waits for with", owner)
 	switch holder := v.Job(owner); {
 	case holder.State == StateUnknown:
-		how, next = ", which is UNKNOWN and keeps the lock until an operator releases it", "see how with: lancemaster job explain %d"
+		how = ", which is UNKNOWN and keeps the lock until an operator releases it"
+		next = "see how with"
 	case holder.Refresh.LastFailure != nil:
-		how, next = ", whose refresh fails", "see why with: lancemaster job explain %d; ask again when that is repaired"
+		how = ", whose refresh fails"
+		next = "ask again when that is repaired; see why with"
 	}
-	refusal := refuse.With(refuse.CodeFenceHeld, fmt.Sprintf("%s is locked by job %d%s", what, owner, how), fmt.Sprintf(next, owner))
+	refusal := refuse.New(refuse.CodeFenceHeld, fmt.Sprintf("%s is locked by job %d%s", what, owner, how), remedy.Run(next, owner.Command("explain")))
 	refusal.Holder = int64(owner)
 	return refusal
 }
@@ -389,25 +393,28 @@ func heldQuotas(v quotas, actor, catalog string) (inCatalog, all int) {
 func CheckQuotas(v quotas, actor string, t Target) *refuse.Refusal {
 	s := v.Settings()
 	heldInCatalog, held := heldQuotas(v, actor, t.Catalog)
-	catalog, inCatalog := fmt.Sprintf("catalog %q", t.Catalog), " --catalog "+t.Catalog
+	catalog := fmt.Sprintf("catalog %q", t.Catalog)
+	all := remedy.Lancemaster("job", "list", "--unresolved")
+	inCatalog := all.With("--catalog", t.Catalog)
 	if t.Catalog == "" {
-		catalog, inCatalog = "everything outside of catalogs", ""
+		catalog = "everything outside of catalogs"
+		inCatalog = all
 	}
 	for _, q := range []struct {
 		code        refuse.Code
 		what        string
 		held, limit int
 		setting     string
-		filter      string // of the list that has them
+		list        remedy.Command
 	}{
 		// Catalogs may share a store, so the dataset's jobs need not be of this catalog.
-		{refuse.CodeQuotaTable, "this table", v.UnresolvedAtTable(t.TableKey()), s.MaxUnresolvedPerTable, "per_table", ""},
+		{refuse.CodeQuotaTable, "this table", v.UnresolvedAtTable(t.TableKey()), s.MaxUnresolvedPerTable, "per_table", all},
 		{refuse.CodeQuotaCatalog, catalog, heldInCatalog, s.MaxUnresolvedPerCatalog, "per_catalog", inCatalog},
-		{refuse.CodeQuotaGlobal, "the cluster", held, s.MaxUnresolvedGlobal, "global", ""},
+		{refuse.CodeQuotaGlobal, "the cluster", held, s.MaxUnresolvedGlobal, "global", all},
 	} {
 		if q.held >= q.limit {
-			return refuse.With(q.code, fmt.Sprintf("%s has as many unresolved jobs as are allowed: %d of %d", q.what, q.held, q.limit),
-				fmt.Sprintf("list the unresolved jobs with: lancemaster job list --unresolved%s; ask again when some are resolved, or raise admission.max_unresolved_%s", q.filter, q.setting))
+			return refuse.New(q.code, fmt.Sprintf("%s has as many unresolved jobs as are allowed: %d of %d", q.what, q.held, q.limit),
+				remedy.Run("ask again when some are resolved, or raise admission.max_unresolved_"+q.setting+"; list the unresolved jobs with", q.list))
 		}
 	}
 	return nil

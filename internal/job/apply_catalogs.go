@@ -6,8 +6,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -82,8 +82,8 @@ func checkMove(v View, old, next *catalog.Catalog) *refuse.Refusal {
 	if old.SamePlace(next) || open == 0 {
 		return nil
 	}
-	return refuse.With(refuse.CodeInUse, fmt.Sprintf("the store or root of catalog %q was not changed under its open jobs (%d)", old.Name, open),
-		seeOpen(old.Name)+"; ask again when they are closed, or create another catalog")
+	return refuse.New(refuse.CodeInUse, fmt.Sprintf("the store or root of catalog %q was not changed under its open jobs (%d)", old.Name, open),
+		seeOpen(old.Name).Preceded("ask again when they are closed, or create another catalog; "))
 }
 
 // checkRoot refuses a root that another catalog has. It also refuses a root above an open job whose fence is at another
@@ -102,8 +102,8 @@ func checkRoot(v View, next *catalog.Catalog) *refuse.Refusal {
 	for _, id := range v.OpenJobs() {
 		r := v.Job(id)
 		if r.HoldsFence() && catalog.Above(after, r.Target.Locator) == next && r.Target.Store != catalog.StoreFor(next, r.Target.Locator) {
-			return refuse.With(refuse.CodeInUse, fmt.Sprintf("job %d works below this root, at another store", id),
-				fmt.Sprintf("ask again when it has ended; see what it waits for with: lancemaster job explain %d", id))
+			return refuse.New(refuse.CodeInUse, fmt.Sprintf("job %d works below this root, at another store", id),
+				remedy.Run("ask again when it has ended; see what it waits for with", id.Command("explain")))
 		}
 	}
 	return nil
@@ -115,8 +115,8 @@ func removeCatalog(v View, c RemoveCatalog) (Change, *refuse.Refusal) {
 		return Change{}, catalog.NotFound(c.Catalog)
 	}
 	if open := v.OpenInCatalog(old.Name); open > 0 {
-		return Change{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("catalog %q was not removed: open jobs (%d) use it", old.Name, open),
-			seeOpen(old.Name)+"; ask again when they are closed")
+		return Change{}, refuse.New(refuse.CodeInUse, fmt.Sprintf("catalog %q was not removed: open jobs (%d) use it", old.Name, open),
+			seeOpen(old.Name).Preceded("ask again when they are closed; "))
 	}
 	if refusal := ruled(v, old.Name, "removed"); refusal != nil {
 		return Change{}, refusal
@@ -124,10 +124,10 @@ func removeCatalog(v View, c RemoveCatalog) (Change, *refuse.Refusal) {
 	return Change{Catalog: &CatalogChange{Name: old.Name, Old: old}, Answer: Answer{Catalog: old}}, nil
 }
 
-// seeOpen says how to find out what a catalog's open jobs wait for. To wait alone may be
-// for ever: an UNKNOWN one holds its name until an operator releases it.
-func seeOpen(catalog string) string {
-	return fmt.Sprintf("list them with: lancemaster job list --open --catalog %s, and see what each waits for with: lancemaster job explain JOB", catalog)
+// seeOpen says how to list a catalog's open jobs. Waiting alone may not do: an UNKNOWN job keeps its lock until an
+// operator releases it.
+func seeOpen(catalog string) remedy.Step {
+	return remedy.Run("list them with", remedy.Lancemaster("job", "list", "--open", "--catalog", catalog))
 }
 
 // moveCatalog moves a catalog and those below its root in one step. The old and the new root may contain each other, so
@@ -199,6 +199,6 @@ func ruled(v View, catalog, what string) *refuse.Refusal {
 	if len(rules) == 0 {
 		return nil
 	}
-	return refuse.With(refuse.CodeInUse, fmt.Sprintf("catalog %q was not %s: rules keep its tables (%d)", catalog, what, len(rules)),
-		"remove them first with: lancemaster rule remove "+safetext.Quoted(rules[0]))
+	return refuse.New(refuse.CodeInUse, fmt.Sprintf("catalog %q was not %s: rules keep its tables (%d)", catalog, what, len(rules)),
+		remedy.Run("remove them first with", remedy.Lancemaster("rule", "remove", rules[0])))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
@@ -49,7 +50,7 @@ func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
 	}
 	for _, tables := range c.Remove {
 		if next[tables] == nil {
-			return Change{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), "see: lancemaster rule list")
+			return Change{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q", safetext.Clipped(tables)), remedy.Run("see", remedy.Lancemaster("rule", "list")))
 		}
 		set(tables, nil)
 		given[tables] = true
@@ -67,7 +68,7 @@ func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
 		}
 		name, _, _ := strings.Cut(r.Tables, "/")
 		if catalog := v.Catalog(name); catalog == nil || catalog.Root == "" {
-			return Change{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", safetext.Clipped(r.Tables)), "see: lancemaster catalog list")
+			return Change{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("%+q is under no catalog that has a root", safetext.Clipped(r.Tables)), remedy.Run("see", remedy.Lancemaster("catalog", "list")))
 		}
 		if least := LeastRetention(v.Cluster().Level, v.Settings()); r.KeepVersions != 0 && r.KeepVersions < least {
 			return Change{}, refuse.With(refuse.CodeInvalid, fmt.Sprintf("the rule for %+q keeps versions for %s; jobs may need those of the last %s", safetext.Clipped(r.Tables), r.KeepVersions, least),
@@ -88,7 +89,8 @@ func changeRules(v ruleView, c ChangeRules) (Change, *refuse.Refusal) {
 		set(r.Tables, &r)
 	}
 	if len(next) > rule.MaxRules {
-		return Change{}, refuse.Invalid("a cluster has at most %d rules; let one with ** stand for many", rule.MaxRules)
+		return Change{}, refuse.Invalid("a cluster has at most %d rules", rule.MaxRules).
+			Then(remedy.Do("let one with ** stand for many"))
 	}
 	change.Answer = Answer{Existing: len(change.Rules) == 0, Count: len(change.Rules)}
 	return change, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -86,9 +87,9 @@ func removeBackend(v View, p Position, c RemoveBackend) (Change, *refuse.Refusal
 		}, nil
 	}
 	if held := v.SlotsHeld(old.ID); held > 0 {
-		return Change{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("backend %d was not removed: slots (%d) are held on it", old.ID, held),
-			fmt.Sprintf("see who holds them with: lancemaster job list --open --backend %d; drain it and wait for termination proofs,"+
-				" or release the slots of jobs whose workers you know to be gone", old.ID))
+		return Change{}, refuse.New(refuse.CodeInUse, fmt.Sprintf("backend %d was not removed: slots (%d) are held on it", old.ID, held),
+			remedy.Run("drain it and wait for termination proofs, or release the slots of jobs whose workers you know to be gone;"+
+				" see who holds them with", remedy.Lancemaster("job", "list", "--open", "--backend", fmt.Sprint(old.ID))))
 	}
 	return Change{Backend: &BackendChange{ID: old.ID, Old: old}, Answer: Answer{Backend: old}}, nil
 }
@@ -110,7 +111,7 @@ func findBackend(v View, id BackendID) (*Backend, *refuse.Refusal) {
 	if b := v.Backend(id); b != nil {
 		return b, nil
 	}
-	return nil, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no worker or backend %d", id), "see: lancemaster worker list")
+	return nil, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no worker or backend %d", id), remedy.Run("see", remedy.Lancemaster("worker", "list")))
 }
 
 func checkAddress(a Address) *refuse.Refusal {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -90,8 +91,8 @@ func (b *Backend) CheckOwner(c Credential) *refuse.Refusal {
 	case owner.Hash != Hash{} && owner.Hash == c.Hash:
 		return nil
 	}
-	return refuse.With(refuse.CodePermission, fmt.Sprintf("worker %d is registered at this address with another credential", b.ID),
-		fmt.Sprintf("use that credential, revoke it, or free the address with: lancemaster worker remove %d", b.ID))
+	return refuse.New(refuse.CodePermission, fmt.Sprintf("worker %d is registered at this address with another credential", b.ID),
+		remedy.Run("use that credential, revoke it, or free the address with", remedy.Lancemaster("worker", "remove", fmt.Sprint(b.ID))))
 }
 
 // registerAgain answers a worker that has an entry, and records its credential there.

@@ -3,13 +3,11 @@ package job
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
 // columnWord is a column as an argument. Lance's backticks keep it from being taken for a flag.
@@ -51,14 +49,22 @@ func DropCommand(table, index string) remedy.Command {
 // RepairCommand is the command that plans a table's repair, and asks before it changes anything.
 func RepairCommand(table string) remedy.Command { return remedy.Lancemaster("repair", table) }
 
-var anyTable = regexp.MustCompile(`lancemaster \w+ \w+ TABLE\b`)
+// Command is a subcommand of "lancemaster job" for this job.
+func (id ID) Command(verb string, flags ...string) remedy.Command {
+	return remedy.Lancemaster("job", verb, fmt.Sprint(id)).With(flags...)
+}
 
-// ForTable names a table in the commands of a text whose author did not know it.
-func ForTable(text, table, catalog string) string {
-	if table = safetext.Quoted(table); catalog != "" {
-		table += " --catalog " + safetext.Quoted(catalog)
+// SeeIndexes is the step of listing the indexes of a table.
+func SeeIndexes(table string) remedy.Step {
+	return remedy.Run("see the indexes with", remedy.Lancemaster("index", "list", table))
+}
+
+// TableArgs are the arguments that name a table. The catalog may be empty.
+func TableArgs(table, catalog string) []string {
+	if catalog == "" {
+		return []string{table}
 	}
-	return anyTable.ReplaceAllStringFunc(text, func(command string) string { return strings.TrimSuffix(command, "TABLE") + table })
+	return []string{table, "--catalog", catalog}
 }
 
 // FormatRecall writes a measured recall. It rounds down, so that one below its target never looks equal to it.

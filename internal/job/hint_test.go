@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 func TestHints(t *testing.T) {
@@ -12,7 +13,7 @@ func TestHints(t *testing.T) {
 		{job.RebuildCommand("lake/t", "vec", "mine", 0.95).String(), "lancemaster index create lake/t vec --name mine --replace --recall 0.95"},
 		{job.CreateCommand("lake/a\n'b\x1b", "-x.y", "").String(), `lancemaster index create $'lake/a\n\'b\033' ` + "'`-x`.y'"},
 		{job.KeepCommand("lake/a*[1").String(), `lancemaster keep 'lake/a\*\[1'`},
-		{job.ForTable("TABLE: lancemaster index list TABLE", "s3://b/$1", "c"), "TABLE: lancemaster index list 's3://b/$1' --catalog c"},
+		{job.SeeIndexes(remedy.Table).For(job.TableArgs("s3://b/$1", "c")...).Next, "see the indexes with: lancemaster index list 's3://b/$1' --catalog c"},
 		{job.FormatRecall(0.989), "0.989"},
 		{job.FormatRecall(0.9499), "0.949"},
 		{job.FormatRecall(1), "1.000"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -104,9 +105,9 @@ func putMember(v View, p Position, c PutMember) (Change, *refuse.Refusal) {
 		return putMemberChange(old, &moved), nil
 	}
 	if c.Replaces != old.InstanceID {
-		return Change{}, refuse.With(refuse.CodeInUse,
+		return Change{}, refuse.New(refuse.CodeInUse,
 			fmt.Sprintf("member %s is registered with another instance: this data directory is not the one that it joined with", c.NodeID),
-			fmt.Sprintf("if the old one is lost for good, run: lancemaster cluster replace %s; else start the node with it", c.NodeID))
+			remedy.Run("start the node with the old one; if that is lost for good, run", remedy.Lancemaster("cluster", "replace", c.NodeID)))
 	}
 	return putMemberChange(old, register(p, c.Header, c.member())), nil
 }
@@ -137,7 +138,7 @@ func removeMember(v View, c RemoveMember) (Change, *refuse.Refusal) {
 }
 
 func noMember(id string) *refuse.Refusal {
-	return refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %+q", safetext.Clipped(id)), "see: lancemaster cluster status")
+	return refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no member %+q", safetext.Clipped(id)), remedy.Run("see", remedy.Lancemaster("cluster", "status")))
 }
 
 func tooManyMembers() *refuse.Refusal {

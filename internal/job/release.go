@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -56,8 +57,8 @@ func Releasable(r *Record) *refuse.Refusal {
 	case r.State == StateUnknown && r.HoldsFence(), r.Settling != "" && last >= 0 && r.Attempts[last].Settle:
 		return nil
 	case r.OnlySettles():
-		return wrongState(fmt.Sprintf("job %d needs no force release: lancemaster workers find out how it ended", r.ID),
-			fmt.Sprintf("see what it waits for: lancemaster job explain %d", r.ID))
+		return refuse.New(refuse.CodeWrongState, fmt.Sprintf("job %d needs no force release: lancemaster workers find out how it ended", r.ID),
+			remedy.Run("see what it waits for", r.ID.Command("explain")))
 	}
 	return wrongState(fmt.Sprintf("job %d was not force released: it is %s", r.ID, r.State),
 		"only an UNKNOWN job can be force released; others are resolved by their outcome")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -38,12 +39,13 @@ func putToken(v View, c PutToken) (Change, *refuse.Refusal) {
 			// The answer to the first may have been lost.
 			return Change{Answer: Answer{Token: old, Existing: true}}, nil
 		}
-		return Change{}, refuse.With(refuse.CodeAlreadyExists, fmt.Sprintf("there is a token %+q already", safetext.Clipped(c.Token)),
-			"choose another name, or revoke it first with: lancemaster token revoke")
+		return Change{}, refuse.New(refuse.CodeAlreadyExists, fmt.Sprintf("there is a token %+q already", safetext.Clipped(c.Token)),
+			remedy.Run("choose another name, or revoke it first with", remedy.Lancemaster("token", "revoke")))
 	}
 	tokens := v.Tokens()
 	if len(tokens) >= MaxTokens {
-		return Change{}, refuse.Invalid("a cluster has at most %d access tokens; revoke those that nobody uses", MaxTokens)
+		return Change{}, refuse.Invalid("a cluster has at most %d access tokens", MaxTokens).
+			Then(remedy.Do("revoke those that nobody uses"))
 	}
 	for _, t := range tokens {
 		// Otherwise the caller's name and role would depend on which token is found first.
@@ -58,7 +60,8 @@ func putToken(v View, c PutToken) (Change, *refuse.Refusal) {
 
 func checkTokenLimits(c PutToken) *refuse.Refusal {
 	if c.ExpiresAt != 0 && c.ExpiresAt <= c.At {
-		return refuse.Invalid("the token would have expired already; give it a positive lifetime")
+		return refuse.Invalid("the token would have expired already").
+			Then(remedy.Do("give it a positive lifetime"))
 	}
 	if c.Tables != "" && !RoleSubmit.Includes(c.Role) {
 		return refuse.With(refuse.CodeInvalid, fmt.Sprintf("the role %s acts on the whole cluster, so it cannot be limited to tables", c.Role),
@@ -71,8 +74,8 @@ func checkTokenLimits(c PutToken) *refuse.Refusal {
 func removeToken(v View, c RemoveToken) (Change, *refuse.Refusal) {
 	old := v.Token(c.Token)
 	if old == nil {
-		return Change{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no token %+q", safetext.Clipped(c.Token)),
-			"see: lancemaster token list; one in the file of a master's http.tokens_file is none of the cluster's: take it out of that file")
+		return Change{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no token %+q", safetext.Clipped(c.Token)),
+			remedy.Run("if it is in a master's http.tokens_file, take it out of that file; list the cluster's tokens with", remedy.Lancemaster("token", "list")))
 	}
 	return Change{Token: &TokenChange{Name: old.Name, Old: old}, Answer: Answer{Token: old}}, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // finalKinds says why jobs of a kind cannot be undone.
@@ -18,29 +19,28 @@ var finalKinds = map[mutation.Kind]string{
 // Undoable returns what an UNDO of the job is given, or refuses it as far as the record tells. The table may give the
 // worker more reasons.
 func (r *Record) Undoable() (Undone, *refuse.Refusal) {
-	no := func(why, next string) (Undone, *refuse.Refusal) {
-		return Undone{}, refuse.With(refuse.CodeWrongState, fmt.Sprintf("job %d cannot be undone: %s", r.ID, why), ForTable(next, r.Target.DisplayName(), ""))
+	no := func(why string, next remedy.Step) (Undone, *refuse.Refusal) {
+		return Undone{}, refuse.New(refuse.CodeWrongState, fmt.Sprintf("job %d cannot be undone: %s", r.ID, why), next)
 	}
-	const byHand = "see the indexes with: lancemaster index list TABLE"
 	kind := r.Spec.Mutation
 	undone := Undone{Job: r.ID, Mutation: kind, UUID: r.Spec.UUID}
 	switch {
 	case kind == mutation.Undo:
-		return no(finalKinds[kind], fmt.Sprintf("to do what job %d did again, submit a new job", r.Spec.Undoes.Job))
+		return no(finalKinds[kind], remedy.Do(fmt.Sprintf("to do what job %d did again, submit a new job", r.Spec.Undoes.Job)))
 	case finalKinds[kind] != "":
-		return no(finalKinds[kind], "only a build, a rebuild, a drop and a repair can be undone")
+		return no(finalKinds[kind], remedy.Do("only a build, a rebuild, a drop and a repair can be undone"))
 	case kind.Def().ReadOnly:
-		return no("a "+kind.String()+" changes nothing", "only a build, a rebuild, a drop and a repair can be undone")
+		return no("a "+kind.String()+" changes nothing", remedy.Do("only a build, a rebuild, a drop and a repair can be undone"))
 	case !r.State.Terminal():
-		return no("it is still "+r.State.String(), fmt.Sprintf("cancel it instead: lancemaster job cancel %d", r.ID))
+		return no("it is still "+r.State.String(), remedy.Run("cancel it instead", r.ID.Command("cancel")))
 	case kind == mutation.Repair && r.mayHaveRepaired():
 		return undone, nil
 	case r.State == StateUnknown:
-		return no("it is not known whether it changed the table", fmt.Sprintf("see: lancemaster job explain %d", r.ID))
+		return no("it is not known whether it changed the table", remedy.Run("see", r.ID.Command("explain")))
 	case r.State != StateCommitted:
-		return no("it has not changed the table", fmt.Sprintf("see how it ended: lancemaster job show %d", r.ID))
+		return no("it has not changed the table", remedy.Run("see how it ended", r.ID.Command("show")))
 	case r.Result == nil || r.Result.Commit.Version <= 0:
-		return no("its backend did not report which version it committed", byHand)
+		return no("its backend did not report which version it committed", SeeIndexes(r.Target.DisplayName()))
 	}
 	undone.Index = r.Target.IndexName
 	undone.Version = r.Result.Commit.Version

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/storage"
 )
 
@@ -116,9 +117,9 @@ func (d dir) listable() error {
 	f, err := os.OpenFile(string(d), os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &Error{Code: DatasetMissing, Reason: "there is no such folder on this master", Next: "create or mount it, or correct the root"}
+		return &Error{Code: DatasetMissing, Reason: "there is no such folder on this master", Step: remedy.Do("create or mount it, or correct the root")}
 	case err != nil:
-		return &Error{Code: Unreadable, Reason: "cannot list the folder", Err: cause(err), Next: "let the master's user read it, or correct the root"}
+		return &Error{Code: Unreadable, Reason: "cannot list the folder", Err: cause(err), Step: remedy.Do("let the master's user read it, or correct the root")}
 	}
 	return f.Close()
 }

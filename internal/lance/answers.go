@@ -8,16 +8,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
-const (
-	nextOptions     = "correct the catalog's options with: lancemaster catalog update CATALOG --option KEY=VALUE"
-	nextCredentials = "check the catalog's credentials, or those of this master, and that they may list and read there"
+var (
+	nextOptions     = remedy.Run("correct the catalog's options with", remedy.Lancemaster("catalog", "update", remedy.Catalog, "--option", "KEY=VALUE"))
+	nextCredentials = remedy.Do("check the catalog's credentials, or those of this master, and that they may list and read there")
 )
 
 // misconfigured is the error for options with which no request can be made.
 func misconfigured(reason string) error {
-	return &Error{Code: Unreadable, Reason: reason, Next: nextOptions}
+	return &Error{Code: Unreadable, Reason: reason, Step: nextOptions}
 }
 
 // meanings explain the codes of stores that do not speak for themselves.
@@ -41,13 +43,16 @@ func answered(status int, code, bucket string) error {
 		return &Error{Code: DatasetMissing, Reason: "there is no bucket " + quote(bucket), NoBucket: true}
 	case status == http.StatusTooManyRequests, throttles(code):
 		e.Reason = "the store is throttling requests: it answered " + quote(cmp.Or(code, strconv.Itoa(status)))
-		e.Down, e.Next = true, "try again later; if it lasts, send the store fewer requests, or have its limit raised"
+		e.Down = true
+		e.Step = remedy.Do("try again later; if it lasts, send the store fewer requests, or have its limit raised")
 	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented, code == "RequestTimeout":
-		e.Down, e.Next = true, "try again when the store is back"
+		e.Down = true
+		e.Step = remedy.Do("try again when the store is back")
 	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden, code == "XAdminUserNotFound":
-		e.Denied, e.Next = true, nextCredentials
+		e.Denied = true
+		e.Step = nextCredentials
 	default:
-		e.Next = nextOptions
+		e.Step = nextOptions
 	}
 	if meaning := meanings[code]; meaning != "" {
 		e.Reason += " (" + meaning + ")"
@@ -70,5 +75,5 @@ func silent(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
-	return &Error{Code: Unreadable, Reason: "no answer from the store", Err: err, Down: true, Next: "check the endpoint, and that this master can reach it"}
+	return &Error{Code: Unreadable, Reason: "no answer from the store", Err: err, Down: true, Step: remedy.Do("check the endpoint, and that this master can reach it")}
 }

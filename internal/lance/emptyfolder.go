@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -55,9 +57,10 @@ func showsUse(e fs.DirEntry) bool {
 }
 
 // EmptyFolderAdvice says what is wrong with an empty folder, and what to do.
-func EmptyFolderAdvice(locator string) string {
+func EmptyFolderAdvice(locator string) reason.Reason {
 	path, _ := uri.LocalPath(locator)
-	return "applications list this folder as a table but cannot open it; repair it with: " + job.RepairCommand(path).String()
+	return reason.TableSkipped.With("applications list this folder as a table but cannot open it").
+		Then(remedy.Run("repair it with", job.RepairCommand(path)))
 }
 
 // WasSetAside reports whether a repair has renamed the folder that was at a path.

@@ -1,10 +1,11 @@
 package lance
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Code says which kind of refusal an [*Error] is; [CodeOf] finds it in any error.
@@ -43,8 +44,8 @@ type Error struct {
 	Err     error // the cause, when there is one
 	Down    bool  // the store did not answer, or said that it cannot serve now
 	REST    bool  // it is about a REST catalog, and not about the store
-	// Next says what to do about a store's refusal; it may be empty.
-	Next string
+	// Step says what to do about a store's refusal; it may be empty.
+	remedy.Step
 	// Denied says that the store refused the credentials, or what they asked for.
 	Denied bool
 	// NoBucket says that not just the dataset is missing.
@@ -79,11 +80,11 @@ func CodeOf(err error) Code {
 }
 
 // NextOf says what to do about an error of a store, or nothing.
-func NextOf(err error) string {
+func NextOf(err error) remedy.Step {
 	if e, ok := errors.AsType[*Error](err); ok {
-		return cmp.Or(e.Next, NextOf(e.Err))
+		return e.Or(NextOf(e.Err))
 	}
-	return ""
+	return remedy.Step{}
 }
 
 // FromREST reports whether an error is that of a REST catalog.

@@ -278,8 +278,8 @@ func TestThrottlingIsNoDenial(t *testing.T) {
 		})
 		_, err := new(Reader).Open(t.Context(), c.locator, options)
 		wantCode(t, err, Unreadable, "throttling")
-		if !StoreDown(err) || !strings.Contains(NextOf(err), "later") {
-			t.Errorf("%+v: %v does not pass by itself; next: %s", c, err, NextOf(err))
+		if !StoreDown(err) || !strings.Contains(NextOf(err).Next, "later") {
+			t.Errorf("%+v: %v does not pass by itself; next: %s", c, err, NextOf(err).Next)
 		}
 	}
 }

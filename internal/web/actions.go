@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // act does what a form asks for, and goes to where the effect can be seen.
@@ -58,7 +59,7 @@ func integrityJob(v *visit, what, ofJob string) (job.Submission, error) {
 		return s, nil
 	}
 	if v.form("confirmed") == "" {
-		return s, &api.Problem{Status: http.StatusBadRequest, Detail: "nothing was changed; tick the box to confirm"}
+		return s, &api.Problem{Status: http.StatusBadRequest, Detail: "nothing was changed", Step: remedy.Do("tick the box to confirm")}
 	}
 	j, err := get[api.Job](v, ofJob, nil)
 	switch {
@@ -70,7 +71,7 @@ func integrityJob(v *visit, what, ofJob string) (job.Submission, error) {
 		s.Mutation, s.Integrity = mutation.Repair, j.Spec.Integrity.Accepting(j.Report())
 		s.Table, s.Catalog = j.Target.Locator, j.Target.Catalog
 	default:
-		return s, &api.Problem{Status: http.StatusConflict, Detail: "this job has no plan to carry out; verify the table first"}
+		return s, &api.Problem{Status: http.StatusConflict, Detail: "this job has no plan to carry out", Step: remedy.Do("verify the table first")}
 	}
 	return s, nil
 }

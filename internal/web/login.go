@@ -68,7 +68,7 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	c := inside.Caller{API: s.api, Request: r, Token: strings.TrimSpace(r.PostFormValue("token"))}
 	if c.Token == "" {
-		s.fail(w, r, &api.Problem{Code: refuse.CodeUnauthenticated, Detail: "no token was given", Step: remedy.Do("an admin makes one with: lancemaster token create")})
+		s.fail(w, r, &api.Problem{Code: refuse.CodeUnauthenticated, Detail: "no token was given", Step: remedy.Run("an admin makes one with", remedy.Lancemaster("token", "create"))})
 		return
 	}
 	if _, err := inside.Call[api.Catalogs](ctx, c, http.MethodGet, "/catalogs", nil, nil); err != nil {

@@ -231,7 +231,7 @@ func (m *Master) Overview(context.Context) (members.Overview, error) { return m.
 // The membership is only what Status says: nothing joins or leads.
 
 func noMember(id string) error {
-	return &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Step: remedy.Do("see: lancemaster cluster status")}
+	return &refuse.Refusal{Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no member %q", id), Step: remedy.Run("see", remedy.Lancemaster("cluster", "status"))}
 }
 
 func (m *Master) find(id string) int {

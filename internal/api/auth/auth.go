@@ -121,10 +121,10 @@ func (a *Authenticator) Authenticate(r *http.Request) (Principal, error) {
 		return a.byCertificate(r)
 	case a.cfg.Anonymous == 0:
 		// Not counted: probes ask without credentials, again and again.
-		return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: "this master must know who calls", Step: remedy.Do("give an access token with --token-file, or a client certificate; an admin makes tokens with: lancemaster token create")}
+		return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: "this master must know who calls", Step: remedy.Run("give an access token with --token-file, or a client certificate; an admin makes tokens with", remedy.Lancemaster("token", "create"))}
 	case !ownHost(r):
 		// A page of another site can have its own name lead here. The browser then takes this master for that site.
-		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), "call it localhost, or give an access token")
+		return a.refuse(foreignHost, fmt.Sprintf("%.100q is not this machine", r.Host), remedy.Do("call it localhost, or give an access token"))
 	}
 	return Principal{Role: a.cfg.Anonymous, Alias: alias(r)}, nil
 }
@@ -143,9 +143,9 @@ func ownHost(r *http.Request) bool {
 	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-func (a *Authenticator) refuse(reason, message, next string) (Principal, error) {
+func (a *Authenticator) refuse(reason, message string, next remedy.Step) (Principal, error) {
 	a.refused.WithLabelValues(reason).Inc()
-	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Step: remedy.Do(next)}
+	return Principal{}, &refuse.Refusal{Code: refuse.CodeUnauthenticated, Message: message, Step: next}
 }
 
 // Tokens returns the tokens that are known here, expired or not: the cluster's, then those of this node's file.
@@ -159,18 +159,18 @@ func (a *Authenticator) Tokens() []*job.Token {
 func (a *Authenticator) byToken(header string) (Principal, error) {
 	text, ok := strings.CutPrefix(header, "Bearer ")
 	if !ok {
-		return a.refuse(badToken, "the header Authorization is not Bearer with an access token", "correct it")
+		return a.refuse(badToken, "the header Authorization is not Bearer with an access token", remedy.Do("correct it"))
 	}
 	given, err := HashToken(text)
 	if err != nil {
-		return a.refuse(badToken, err.Error(), "check that the whole token was given and nothing else")
+		return a.refuse(badToken, err.Error(), remedy.Do("check that the whole token was given and nothing else"))
 	}
 	t := find(given, a.Tokens())
 	switch {
 	case t == nil:
-		return a.refuse(badToken, "this access token is not known", "it may have been revoked; ask an admin for one: lancemaster token create")
+		return a.refuse(badToken, "this access token is not known", remedy.Run("it may have been revoked; ask an admin for one", remedy.Lancemaster("token", "create")))
 	case t.Expired(times.MillisOf(a.cfg.Now())):
-		return a.refuse(badToken, fmt.Sprintf("the access token %s expired at %s", t.Name, t.ExpiresAt), "ask an admin for a new one: lancemaster token create")
+		return a.refuse(badToken, fmt.Sprintf("the access token %s expired at %s", t.Name, t.ExpiresAt), remedy.Run("ask an admin for a new one", remedy.Lancemaster("token", "create")))
 	}
 	return Principal{Name: t.Name, Role: t.Role, TokenHash: t.Hash, ExpiresAt: t.ExpiresAt, Tables: t.Tables}, nil
 }
@@ -179,15 +179,15 @@ func (a *Authenticator) byToken(header string) (Principal, error) {
 func (a *Authenticator) byCertificate(r *http.Request) (Principal, error) {
 	peer, err := tlsconf.PeerOf(*r.TLS)
 	if err != nil {
-		return a.refuse(badCert, err.Error(), "have the certificate issued again: lancemaster tls cert")
+		return a.refuse(badCert, err.Error(), remedy.Run("have the certificate issued again", remedy.Lancemaster("tls", "cert")))
 	}
 	role, ok := job.ParseRole(string(peer.Role))
 	if !ok {
 		return a.refuse(badCert, fmt.Sprintf("the certificate of %q has the role %s, which calls no master", peer.Name, peer.Role),
-			"use a certificate with one of the roles read, notify, maintain, submit, operate and admin, or a token")
+			remedy.Do("use a certificate with one of the roles read, notify, maintain, submit, operate and admin, or a token"))
 	}
 	if err := job.CheckCaller(peer.Name); err != nil {
-		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), "have it issued for another name")
+		return a.refuse(badCert, fmt.Sprintf("a certificate for the name %q cannot be used: %v", peer.Name, err), remedy.Do("have it issued for another name"))
 	}
 	return Principal{Name: peer.Name, Role: role, ExpiresAt: times.Millis(peer.NotAfter.UnixMilli())}, nil
 }

@@ -248,7 +248,8 @@ func (c *Client) do(ctx context.Context, r request, take func(*http.Response) er
 			lost = failed
 		} else if failed.Code != refuse.CodeNotLeader && failed.Code != refuse.CodeUnavailable {
 			if lost != nil {
-				failed.Lost, failed.Next = true, "an earlier attempt got no answer and may still be carried out; "+lost.Next
+				failed.Lost = true
+				failed.Step = lost.Preceded("an earlier attempt got no answer and may still be carried out; ")
 			}
 			return failed
 		}
@@ -300,7 +301,7 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 	if r.body != nil {
 		text, err := json.Marshal(r.body)
 		if err != nil {
-			return problem(refuse.CodeInvalid, r.what+" cannot be sent: "+err.Error(), "correct it")
+			return problem(refuse.CodeInvalid, r.what+" cannot be sent: "+err.Error(), remedy.Do("correct it"))
 		}
 		body = bytes.NewReader(text)
 	}
@@ -321,7 +322,7 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
 		return problem(refuse.CodeUnavailable, fmt.Sprintf("cannot connect to %s: %v", address, dial.Err),
-			"start a master there, such as lancemaster up, or name another one with --addr")
+			remedy.Run("name another master with --addr, or start one there, as with", remedy.Lancemaster("up")))
 	}
 	if lost, ok := errors.AsType[*url.Error](err); ok {
 		err = lost.Err // it names the whole address
@@ -333,7 +334,7 @@ func (c *Client) attempt(ctx, attempts context.Context, address string, r reques
 		return problem(refuse.CodeUnavailable, fmt.Sprintf("%s did not answer: %v", address, err), nextAfter(err))
 	}
 	return problem(refuse.CodeOutcomeUnknown, fmt.Sprintf("%s may or may not have been done: %s did not answer: %v", r.what, address, err),
-		"look at the present state before you ask again")
+		remedy.Do("look at the present state before you ask again"))
 }
 
 func (c *Client) send(ctx context.Context, address string, r request, body io.Reader) (*http.Response, error) {
@@ -365,19 +366,19 @@ func (c *Client) send(ctx context.Context, address string, r request, body io.Re
 	return c.http.Do(req)
 }
 
-func problem(code refuse.Code, detail, next string) *api.Problem {
-	return &api.Problem{Code: code, Detail: detail, Step: remedy.Do(next)}
+func problem(code refuse.Code, detail string, next remedy.Step) *api.Problem {
+	return &api.Problem{Code: code, Detail: detail, Step: next}
 }
 
 // nextAfter is what to do about a read that got no answer.
-func nextAfter(err error) string {
+func nextAfter(err error) remedy.Step {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "name the CA of the master's certificate with --tls-ca"
+		return remedy.Do("name the CA of the master's certificate with --tls-ca")
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "name a host that the master's certificate is for with --tls-server-name"
+		return remedy.Do("name a host that the master's certificate is for with --tls-server-name")
 	}
-	return "see which masters are healthy: lancemaster health"
+	return remedy.Run("see which masters are healthy", remedy.Lancemaster("health"))
 }
 
 // problemOf reads an answer that is no success.
@@ -388,13 +389,13 @@ func problemOf(address string, answer *http.Response) *api.Problem {
 	case json.Unmarshal(text, p) == nil && p.Detail != "":
 		return p
 	case bytes.Contains(text, []byte("HTTP request to an HTTPS server")):
-		return problem(refuse.CodeInvalid, address+" speaks TLS", "name the CA of its certificate with --tls-ca")
+		return problem(refuse.CodeInvalid, address+" speaks TLS", remedy.Do("name the CA of its certificate with --tls-ca"))
 	}
 	says := fmt.Sprintf("%s answers with HTTP status %d and no problem document", address, answer.StatusCode)
 	if answer.StatusCode >= http.StatusInternalServerError && answer.Request.Method != http.MethodGet { // a proxy's
-		return problem(refuse.CodeOutcomeUnknown, "it may or may not have been done: "+says, "look at the present state before you ask again")
+		return problem(refuse.CodeOutcomeUnknown, "it may or may not have been done: "+says, remedy.Do("look at the present state before you ask again"))
 	}
-	return problem(refuse.CodeInvalid, says, "check that it is the http address of a master (default port 8030)")
+	return problem(refuse.CodeInvalid, says, remedy.Do("check that it is the http address of a master (default port 8030)"))
 }
 
 func (c *Client) forget(address string) {

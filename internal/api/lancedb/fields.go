@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // fields are what a route takes beside the fields that name its target. Every other field is refused: the protocols
@@ -100,13 +101,16 @@ func (c *call) checkField(takes fields, name, value string) error {
 	case name == "version" && takes.version:
 		t, err := c.inspect()
 		if err == nil && value != strconv.FormatInt(t.Version, 10) {
-			return invalid("only the newest version, %d, can be described here; open the table at its storage for others", t.Version)
+			return invalid("only the newest version, %d, can be described here", t.Version).
+				Then(remedy.Do("open the table at its storage for others"))
 		}
 		return err
 	case name == "branch", name == "tag", name == "version":
-		return invalid("%s cannot be chosen here: calls act on the newest version of the main branch; open the table at its storage for others", name)
+		return invalid("%s cannot be chosen here: calls act on the newest version of the main branch", name).
+			Then(remedy.Do("open the table at its storage for others"))
 	}
-	return invalid("%.64s cannot be chosen here; leave it out", name)
+	return invalid("%.64s cannot be chosen here", name).
+		Then(remedy.Do("leave it out"))
 }
 
 // samePlace reports whether an id is another spelling of the path's, such as one with its catalog.
@@ -130,7 +134,8 @@ func (c *call) useDatabase(name string) error {
 
 func agree(field, one, other string) error {
 	if one != other {
-		return invalid("the request has two values for %s, %.64q and %.64q; give only one", field, one, other)
+		return invalid("the request has two values for %s, %.64q and %.64q", field, one, other).
+			Then(remedy.Do("give only one"))
 	}
 	return nil
 }

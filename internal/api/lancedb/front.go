@@ -172,7 +172,7 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) {
 		m.code, m.status, m.word = codeConflict, http.StatusConflict, "conflict"
 	}
 	if p.Code == refuse.CodeIndexExists { // it speaks of flags of ours
-		p.Next = "to rebuild it, call create_index with replace=True"
+		p.Step = remedy.Do("to rebuild it, call create_index with replace=True")
 	}
 	if p.Status == http.StatusNotAcceptable {
 		m.code, m.status, m.word = codeUnsupported, p.Status, "unsupported"
@@ -196,6 +196,6 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) {
 // ofLanceDB reports whether a call about tables is of LanceDB's own clients, which end it with a slash.
 func ofLanceDB(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/") }
 
-func invalid(format string, args ...any) error {
+func invalid(format string, args ...any) *api.Problem {
 	return &api.Problem{Status: http.StatusBadRequest, Code: refuse.CodeInvalid, Detail: fmt.Sprintf(format, args...)}
 }

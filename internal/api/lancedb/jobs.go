@@ -22,6 +22,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -38,7 +39,7 @@ func (c *call) createIndex(body []byte) (any, error) {
 	if raw, ok := given["index_type"]; ok && json.Unmarshal(raw, &kind) == nil {
 		ours, built := typeNamed(kind)
 		if !built {
-			return nil, invalid("indexes of the type %.64s are not built here; choose %s", kind, builtTypes())
+			return nil, invalid("indexes of the type %.64s are not built here", kind).Then(remedy.Do("choose " + builtTypes()))
 		}
 		kind = ours
 	}
@@ -149,7 +150,7 @@ func (c *call) dropIndex(_ []byte) (any, error) {
 		}, nil)
 		select {
 		case <-c.ctx.Done():
-			return nil, invalid("job %d has yet to drop the index; see what it waits for with: lancemaster job explain %d", id, id)
+			return nil, invalid("job %d has yet to drop the index", id).Then(remedy.Run("see what it waits for with", id.Command("explain")))
 		case <-time.After(pause): // a master that stops holds no call back
 		}
 		if err != nil {

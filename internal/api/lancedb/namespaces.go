@@ -113,7 +113,8 @@ func (c *call) paging() (limit int, token string, err error) {
 	limit = usualPage
 	if text := query.Get("limit"); text != "" {
 		if limit, err = strconv.Atoi(text); err != nil || limit < 1 {
-			return 0, "", invalid("the limit is %.20q; give a whole number from 1", text)
+			return 0, "", invalid("the limit is %.20q", text).
+				Then(remedy.Do("give a whole number from 1"))
 		}
 	}
 	return min(limit, longestPage), query.Get("page_token"), nil

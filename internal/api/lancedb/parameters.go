@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // renamed are the parameters of theirs that we know by another name.
@@ -93,7 +94,10 @@ func isParameter(name string) bool {
 	return slices.ContainsFunc(indextype.All(), func(d indextype.Def) bool { return d.Name.Takes(name) })
 }
 
-func notChosen(name string) error { return invalid("%.64s cannot be chosen here; leave it out", name) }
+func notChosen(name string) error {
+	return invalid("%.64s cannot be chosen here", name).
+		Then(remedy.Do("leave it out"))
+}
 
 // plainText spells a JSON value as a property.
 func plainText(raw json.RawMessage) string {

@@ -2,6 +2,7 @@ package text
 
 import (
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func ParseRecall(s string) (float64, error) {
 		return 0, fmt.Errorf("the recall is a share above 0 and at most 1, not %.40q; write it as 0.95", s)
 	}
 	if refusal := (indextype.Goal{Recall: recall}).CheckBounds(); refusal != nil {
-		return 0, fmt.Errorf("%s; %s", refusal.Message, refusal.Next)
+		return 0, errors.New(refusal.Error())
 	}
 	return recall, nil
 }

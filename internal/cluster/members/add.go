@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // AddMember takes a node with an empty disk in. It does not vote before it has caught up. Repeating
@@ -37,8 +38,8 @@ func (c *Cluster) AddMember(ctx context.Context, actor, id, address string) (Mem
 	_, listed := c.listed(id)
 	switch {
 	case known != nil && known.InstanceID != other.InstanceID && listed:
-		return MemberStatus{}, refuse.With(refuse.CodeInUse, fmt.Sprintf("%s is a member, and answers with another disk than the registered one", id),
-			fmt.Sprintf("if its disk is gone for good, run `lancemaster cluster replace %s`; else start it with the disk it had", id))
+		return MemberStatus{}, refuse.New(refuse.CodeInUse, fmt.Sprintf("%s is a member, and answers with another disk than the registered one", id),
+			remedy.Run("start it with the disk it had; if that is gone for good, run", remedy.Lancemaster("cluster", "replace", id)))
 	case known != nil && known.InstanceID == other.InstanceID && listed:
 		return c.describe(id), nil // all is done; its address follows from what it advertises
 	}
@@ -58,7 +59,7 @@ func (c *Cluster) ReplaceMember(ctx context.Context, actor, id, address string) 
 	}
 	known := c.member(id)
 	if known == nil {
-		return MemberStatus{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "a new member is added with `lancemaster cluster add`")
+		return MemberStatus{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), remedy.Run("a new member is added with", remedy.Lancemaster("cluster", "add")))
 	}
 	if address == "" {
 		address = c.address(id)
@@ -79,7 +80,7 @@ func (c *Cluster) ReplaceMember(ctx context.Context, actor, id, address string) 
 		case !server.Voter: // replaced before; it catches up
 			return c.describe(id), nil
 		}
-		return MemberStatus{}, refuse.With(refuse.CodeAlreadyExists, fmt.Sprintf("%s answers with its registered disk; there is nothing to replace", id), "see `lancemaster cluster status`")
+		return MemberStatus{}, refuse.New(refuse.CodeAlreadyExists, fmt.Sprintf("%s answers with its registered disk; there is nothing to replace", id), seeStatus)
 	}
 	if listed {
 		c.peers.askAll(ctx, pollTimeout)

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
 
@@ -277,4 +278,4 @@ func (c *Cluster) recheck() {
 	}
 }
 
-var errStarting = &peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting; try again shortly"}
+var errStarting = (&peer.Refusal{Code: peer.CodeStarting, Message: "this node is starting"}).Then(remedy.Do("try again shortly"))

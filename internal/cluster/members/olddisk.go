@@ -1,11 +1,11 @@
 package members
 
 import (
-	"fmt"
 	"maps"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Held is the most that a disk was seen to hold, and the start of the process that said so last.
@@ -38,8 +38,8 @@ func (p *peers) checkDisk(other peer.Identity) *peer.Refusal {
 	if !was.outdates(other) {
 		return nil
 	}
-	return &peer.Refusal{Code: peer.CodeOldDisk, Message: fmt.Sprintf("the data directory of %s is an old copy;"+
-		" start %s with an empty data directory, then run `lancemaster cluster replace %s`", other.NodeID, other.NodeID, other.NodeID)}
+	refusal := &peer.Refusal{Code: peer.CodeOldDisk, Message: "the data directory of " + other.NodeID + " is an old copy"}
+	return refusal.Then(remedy.Run("start "+other.NodeID+" with an empty data directory, then run", remedy.Lancemaster("cluster", "replace", other.NodeID)))
 }
 
 // keep stores what the disks of silent members held, or of all when this node stops. So it is known after a restart.

@@ -23,7 +23,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, actor, id string) error {
 	registered := c.member(id) != nil
 	switch {
 	case !listed && !registered:
-		return refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
+		return refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), seeStatus)
 	case listed && len(servers) == 1:
 		return refuse.With(refuse.CodeInUse, fmt.Sprintf("%s is the only member", id), "a cluster keeps at least one member")
 	case listed:
@@ -66,11 +66,11 @@ func (c *Cluster) keepsQuorum(servers []raftnode.Server, without string) *refuse
 		return nil
 	}
 	if voters == 0 {
-		return refuse.With(refuse.CodeInUse, fmt.Sprintf("no voting member is left without %s", without), "wait until the others have caught up and vote; see `lancemaster cluster status`")
+		return refuse.New(refuse.CodeInUse, fmt.Sprintf("no voting member is left without %s", without), seeStatus.Preceded("wait until the others have caught up and vote; "))
 	}
-	return refuse.With(refuse.CodeInUse,
+	return refuse.New(refuse.CodeInUse,
 		fmt.Sprintf("without %s, %d of %d voting members would be reachable, which is no quorum (%s is not reachable)", without, reachable, voters, missing),
-		"bring the others back first; see `lancemaster cluster status`")
+		seeStatus.Preceded("bring the others back first; "))
 }
 
 // reachable says whether a member answered lately, with the disk that is registered.
@@ -93,7 +93,7 @@ func (r *farewell) look() {
 	now := r.c.Removed() && ok && instance == r.c.cfg.InstanceID
 	if now && r.before && !r.said {
 		r.said = true
-		r.c.log.Warn(removedText)
+		r.c.log.Warn(afterRemoval.After(removedText))
 	}
 	r.before = now
 }

@@ -27,7 +27,7 @@ func TestRemove(t *testing.T) {
 		}
 		o, err := a.Overview(within(t))
 		ok(t, err)
-		if got := texts(o); !strings.HasSuffix(got, "HALF_ADDED c: c is registered, but no member; run `lancemaster cluster add c c.example:9010` again, or `lancemaster cluster remove c`") {
+		if got := texts(o); !strings.HasSuffix(got, "HALF_ADDED c: c is registered, but no member; remove it, or add it again with: lancemaster cluster add c c.example:9010") {
 			t.Errorf("warnings: %s", got)
 		}
 		w.mu.Lock()
@@ -153,7 +153,7 @@ func TestRemovedIsLogged(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		nodes := w.cluster("a", "b", "c")
 		a, c := nodes[0], nodes[2]
-		said := func() int { return strings.Count(c.log.String(), "no member any more: stop it") }
+		said := func() int { return strings.Count(c.log.String(), "no member any more; stop it") }
 		w.failOnce("propose REMOVE_MEMBER", false, errLost) // which it does not hear of
 		if err := a.RemoveMember(within(t), "ops", "c"); !errors.Is(err, errLost) {
 			t.Fatalf("removed with %v", err)

@@ -31,7 +31,7 @@ func TestReplace(t *testing.T) {
 			t.Error("an empty disk under an old id may talk to Raft")
 		}
 		_, err = a.AddMember(within(t), "ops", "c", c.address)
-		refusedWith(t, err, refuse.CodeInUse, "c is a member, and answers with another disk than the registered one", "run `lancemaster cluster replace c`")
+		refusedWith(t, err, refuse.CodeInUse, "c is a member, and answers with another disk than the registered one", "run: lancemaster cluster replace c")
 
 		var steps []string
 		w.mu.Lock()

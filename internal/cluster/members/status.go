@@ -46,6 +46,8 @@ type Warning struct {
 	remedy.Step
 }
 
+var seeStatus = remedy.Run("see", remedy.Lancemaster("cluster", "status"))
+
 // WarningCode says for programs what a Warning is about.
 type WarningCode string
 
@@ -138,35 +140,35 @@ func (c *Cluster) behind(members []MemberStatus) map[string]uint64 {
 
 func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) []Warning {
 	out := []Warning{}
-	warn := func(code WarningCode, member, next, format string, args ...any) {
-		out = append(out, Warning{Code: code, Urgent: slices.Contains(urgent, code), Member: member, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
+	warn := func(code WarningCode, member string, next remedy.Step, format string, args ...any) {
+		out = append(out, Warning{Code: code, Urgent: slices.Contains(urgent, code), Member: member, Message: fmt.Sprintf(format, args...), Step: next})
 	}
 	if o.Voters == 0 {
 		if why := c.Waiting(); why != "" {
-			warn(WarnWaiting, "", "", "this master is waiting: %s", why)
+			warn(WarnWaiting, "", remedy.Step{}, "this master is waiting: %s", why)
 		}
 		return out
 	}
 	switch {
 	case reachable < o.Quorum:
-		warn(WarnNoQuorum, "", "bring the missing masters back", "%d of %d voting members are reachable, which is no quorum: nothing can be changed", reachable, o.Voters)
+		warn(WarnNoQuorum, "", remedy.Do("bring the missing masters back"), "%d of %d voting members are reachable, which is no quorum: nothing can be changed", reachable, o.Voters)
 	case o.Voters == 2:
-		warn(WarnNoSpare, "", "add a third: lancemaster cluster add", "two voting members tolerate no failure")
+		warn(WarnNoSpare, "", remedy.Run("add a third", remedy.Lancemaster("cluster", "add")), "two voting members tolerate no failure")
 	case o.Voters > 1 && o.Tolerated == 0:
-		warn(WarnNoSpare, "", "bring the missing masters back, or replace them: lancemaster cluster replace", "no further voting member may fail")
+		warn(WarnNoSpare, "", remedy.Run("bring the missing masters back, or replace them", remedy.Lancemaster("cluster", "replace")), "no further voting member may fail")
 	}
 	if o.Voters > 2 && o.Voters%2 == 0 {
-		warn(WarnEvenMembers, "", "", "%d voting members tolerate no more failures than %d would", o.Voters, o.Voters-1)
+		warn(WarnEvenMembers, "", remedy.Step{}, "%d voting members tolerate no more failures than %d would", o.Voters, o.Voters-1)
 	}
 	removed := c.Removed()
 	if removed {
-		warn(WarnRemoved, "", "", removedText)
+		warn(WarnRemoved, "", afterRemoval, removedText)
 	}
 	versions := map[string]bool{}
 	for i, m := range o.Members {
 		c.warnOf(m, removed, warn)
 		if lacks := behind[m.NodeID]; m.Voter && lacks > 0 {
-			warn(WarnBehind, m.NodeID, "wait until it has caught up; if it does not, see its log and the leader's",
+			warn(WarnBehind, m.NodeID, remedy.Do("wait until it has caught up; if it does not, see its log and the leader's"),
 				"%s lacks %d entries of the journal, so it cannot take the place of another master", m.NodeID, lacks)
 		}
 		if m.Reachable {
@@ -176,10 +178,10 @@ func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) 
 		o.Members[i].Warnings = nil // they are told once
 	}
 	if len(versions) > 1 {
-		warn(WarnVersions, "", "finish the upgrade", "the masters run different versions: %s", strings.Join(slices.Sorted(maps.Keys(versions)), ", "))
+		warn(WarnVersions, "", remedy.Do("finish the upgrade"), "the masters run different versions: %s", strings.Join(slices.Sorted(maps.Keys(versions)), ", "))
 	}
 	for _, id := range c.unfenced(o) {
-		warn(WarnUnfenced, id, "list all masters in its cluster.members", "%s founds a cluster of its own if its disk is emptied", id)
+		warn(WarnUnfenced, id, remedy.Do("list all masters in its cluster.members"), "%s founds a cluster of its own if its disk is emptied", id)
 	}
 	c.cfg.State.Read(func(l *job.Live) {
 		for _, m := range l.Members() {
@@ -187,7 +189,7 @@ func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) 
 				continue // its own registry ends before it was forgotten
 			}
 			if !slices.ContainsFunc(o.Members, func(s MemberStatus) bool { return s.NodeID == m.NodeID }) {
-				warn(WarnHalfAdded, m.NodeID, fmt.Sprintf("run `lancemaster cluster add %s %s` again, or `lancemaster cluster remove %s`", m.NodeID, m.Address, m.NodeID),
+				warn(WarnHalfAdded, m.NodeID, remedy.Run("remove it, or add it again with", remedy.Lancemaster("cluster", "add", m.NodeID, m.Address)),
 					"%s is registered, but no member", m.NodeID)
 			}
 		}
@@ -196,28 +198,29 @@ func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) 
 }
 
 // warnOf says what there is to say of one member. A master that was removed knows why others refuse it.
-func (c *Cluster) warnOf(m MemberStatus, removed bool, warn func(code WarningCode, member, next, format string, args ...any)) {
+func (c *Cluster) warnOf(m MemberStatus, removed bool, warn func(code WarningCode, member string, next remedy.Step, format string, args ...any)) {
 	if !m.Reachable {
-		warn(WarnUnreachable, m.NodeID, "start it, or replace it if its disk is lost: lancemaster cluster replace "+m.NodeID, "%s is not reachable: %s", m.NodeID, m.LastError)
+		warn(WarnUnreachable, m.NodeID, remedy.Run("start it, or replace it if its disk is lost", remedy.Lancemaster("cluster", "replace", m.NodeID)), "%s is not reachable: %s", m.NodeID, m.LastError)
 	} else if r := c.peers.get(m.NodeID).refusal; r != nil && !r.Passing() && !removed {
-		warn(WarnRefused, m.NodeID, "", "%s refuses this master: %s", m.NodeID, r.Message)
+		warn(WarnRefused, m.NodeID, r.Step, "%s refuses this master: %s", m.NodeID, r.Cause())
 	}
 	if m.ConfiguredAddress != "" {
-		warn(WarnAddress, m.NodeID, "correct cluster.members there, or see docs/operate.md#members",
+		warn(WarnAddress, m.NodeID, remedy.Do("correct cluster.members there, or see docs/operate.md#members"),
 			"%s is registered at %s, and %s has it at %s in its configuration", m.NodeID, m.Address, c.cfg.NodeID, m.ConfiguredAddress)
 	}
 	if !m.Voter {
-		warn(WarnNotVoting, m.NodeID, "", "%s does not vote: it has not caught up yet", m.NodeID)
+		warn(WarnNotVoting, m.NodeID, remedy.Step{}, "%s does not vote: it has not caught up yet", m.NodeID)
 	}
 	if d := m.ClockOffset; d != nil && time.Duration(*d).Abs() > maxClockDifference {
-		warn(WarnClock, m.NodeID, "set the clocks by NTP",
+		warn(WarnClock, m.NodeID, remedy.Do("set the clocks by NTP"),
 			"the clocks of this master and %s differ by %s: deadlines then run for their full time after a change of the leader, and nothing is removed by retention",
 			m.NodeID, time.Duration(*d).Abs().Round(time.Second))
 	}
 }
 
-// removedText says what a removed master is.
-const removedText = "this master is no member any more: stop it; to come back it needs an empty data directory and `lancemaster cluster add`"
+const removedText = "this master is no member any more"
+
+var afterRemoval = remedy.Run("stop it; to come back it needs an empty data directory and", remedy.Lancemaster("cluster", "add"))
 
 // Removed says that this master knows the members and is not among them.
 func (c *Cluster) Removed() bool {
@@ -228,7 +231,7 @@ func (c *Cluster) Removed() bool {
 // RemovedText says what to do with a master that was removed; empty for any other.
 func (c *Cluster) RemovedText() string {
 	if c.Removed() {
-		return removedText
+		return afterRemoval.After(removedText)
 	}
 	return ""
 }

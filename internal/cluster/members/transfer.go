@@ -28,12 +28,12 @@ func (c *Cluster) transfer(ctx context.Context, id string) (string, error) {
 		return id, nil
 	case id == "":
 		if id = c.successor(); id == "" {
-			return "", refuse.With(refuse.CodeUnavailable, "no other voting member is reachable", "see `lancemaster cluster status`")
+			return "", refuse.New(refuse.CodeUnavailable, "no other voting member is reachable", seeStatus)
 		}
 	case !listed:
-		return "", refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), "see `lancemaster cluster status`")
+		return "", refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no member %q", id), seeStatus)
 	case !server.Voter:
-		return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s does not vote yet", id), "wait until it has caught up; see `lancemaster cluster status`")
+		return "", refuse.New(refuse.CodeInvalid, fmt.Sprintf("%s does not vote yet", id), seeStatus.Preceded("wait until it has caught up; "))
 	case !c.reachable(id):
 		return "", refuse.With(refuse.CodeUnavailable, fmt.Sprintf("%s is not reachable", id), "choose another member, or none to take the best")
 	}
@@ -42,7 +42,7 @@ func (c *Cluster) transfer(ctx context.Context, id string) (string, error) {
 		if errors.Is(err, raftnode.ErrNotLeader) {
 			return "", journalError(err)
 		}
-		return "", refuse.With(refuse.CodeUnavailable, fmt.Sprintf("the leadership was not handed over to %s: %v", id, err), "see `lancemaster cluster status`, and try again")
+		return "", refuse.New(refuse.CodeUnavailable, fmt.Sprintf("the leadership was not handed over to %s: %v", id, err), seeStatus.Preceded("try again; "))
 	}
 	leader := ""
 	err := poll(ctx, func() bool {
@@ -51,7 +51,7 @@ func (c *Cluster) transfer(ctx context.Context, id string) (string, error) {
 		return leader != "" && leader != c.cfg.NodeID || leads && term > before
 	})
 	if err != nil {
-		return "", refuse.With(refuse.CodeTimeout, "this master gave the leadership up, and no new leader is known yet", "see `lancemaster cluster status`")
+		return "", refuse.New(refuse.CodeTimeout, "this master gave the leadership up, and no new leader is known yet", seeStatus)
 	}
 	if leader == "" || leader == c.cfg.NodeID {
 		return "", refuse.With(refuse.CodeUnavailable, "this master was elected again", "try again")

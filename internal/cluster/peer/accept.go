@@ -10,6 +10,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // serve does the accepting side of a connection until it ends, or until Raft has taken it over.
@@ -173,7 +175,7 @@ func (l *link) consider(version byte, first hello, self Identity) *Refusal {
 		return otherVersion(version)
 	}
 	if first.Kind != KindRaft && first.Kind != KindCall {
-		return refuse(CodeUnsupportedProtocol, "node %s knows no connections of kind %q; upgrade it", self.NodeID, first.Kind)
+		return refuse(CodeUnsupportedProtocol, "node %s knows no connections of kind %q", self.NodeID, first.Kind).Then(remedy.Do("upgrade it"))
 	}
 	if err := first.Identity.check(); err != nil {
 		return refuse(CodeRefused, "the identity is not one of a lancemaster node: %v", err)
@@ -206,8 +208,8 @@ func (l *link) checkHolder(other Identity) *Refusal {
 		return refuse(CodeWrongCertificate, "the certificate of node %s does not say which master holds it: %v", other.NodeID, err)
 	}
 	if holder != other.NodeID {
-		return refuse(CodeWrongCertificate, "the certificate of node %s is that of node %s; give each master its own (`lancemaster tls cert --role master --node %s`)",
-			other.NodeID, holder, other.NodeID)
+		return refuse(CodeWrongCertificate, "the certificate of node %s is that of node %s", other.NodeID, holder).
+			Then(remedy.Run("give each master its own", remedy.Lancemaster("tls", "cert", "--role", "master", "--node", other.NodeID)))
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // A connection begins with three messages: the dialler's hello, the acceptor's answer, the dialler's
@@ -103,6 +105,6 @@ func readMessage(r io.Reader, message any) (version byte, err error) {
 
 // otherVersion is the refusal of a side that speaks another version of the protocol.
 func otherVersion(theirs byte) *Refusal {
-	return refuse(CodeUnsupportedProtocol, "the one side speaks version %d of the protocol between masters, the other version %d; upgrade the older",
-		protocolVersion, theirs)
+	return refuse(CodeUnsupportedProtocol, "the one side speaks version %d of the protocol between masters, the other version %d",
+		protocolVersion, theirs).Then(remedy.Do("upgrade the older"))
 }

@@ -1,10 +1,13 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Identity is what a node says of itself at the begin of a connection.
@@ -91,9 +94,23 @@ type Refusal struct {
 	Code Code `json:"code"`
 	// Message says what was refused, why, and what to do next, to the operator of either side.
 	Message string `json:"message"`
+	// Detail and Step are the parts of Message, if it has a next step. Older masters send neither.
+	Detail string `json:"detail,omitzero"`
+	remedy.Step
 	// ByOther is true when the other side refused, false when this one did.
 	ByOther bool `json:"-"`
 }
+
+// Then adds the next step.
+func (r *Refusal) Then(step remedy.Step) *Refusal {
+	r.Detail = r.Cause()
+	r.Step = step
+	r.Message = step.After(r.Detail)
+	return r
+}
+
+// Cause is the message without its next step.
+func (r *Refusal) Cause() string { return cmp.Or(r.Detail, r.Message) }
 
 func (r *Refusal) Error() string {
 	if r.ByOther {
@@ -139,17 +156,16 @@ type Registry func(nodeID string) (instanceID string, registeredAt uint64, ok bo
 func Check(self Identity, known Registry, appliedIndex uint64, other Identity) *Refusal {
 	// First what holds for untrusted nodes too.
 	if other.NodeID == self.NodeID && other.InstanceID != self.InstanceID {
-		return refuse(CodeDuplicateNode, "two nodes call themselves %s, with different disks; give one of them another node_id,"+
-			" or another address if it was reached in place of a third", self.NodeID)
+		return refuse(CodeDuplicateNode, "two nodes call themselves %s, with different disks", self.NodeID).
+			Then(remedy.Do("give one of them another node_id, or another address if it was reached in place of a third"))
 	}
 	if self.ClusterID != 0 && other.ClusterID != 0 && self.ClusterID != other.ClusterID {
-		return refuse(CodeOtherCluster, "node %s belongs to cluster %d, node %s to cluster %d;"+
-			" correct the addresses in cluster.members, or empty the data directory of the node that is to change its cluster",
-			other.NodeID, other.ClusterID, self.NodeID, self.ClusterID)
+		return refuse(CodeOtherCluster, "node %s belongs to cluster %d, node %s to cluster %d", other.NodeID, other.ClusterID, self.NodeID, self.ClusterID).
+			Then(remedy.Do("correct the addresses in cluster.members, or empty the data directory of the node that is to change its cluster"))
 	}
 	if other.Level > self.MaxLevel {
-		return refuse(CodeUnsupportedLevel, "node %s uses feature level %d (version %s), node %s reads up to %d (version %s); upgrade %s",
-			other.NodeID, other.Level, other.Version, self.NodeID, self.MaxLevel, self.Version, self.NodeID)
+		return refuse(CodeUnsupportedLevel, "node %s uses feature level %d (version %s), node %s reads up to %d (version %s)",
+			other.NodeID, other.Level, other.Version, self.NodeID, self.MaxLevel, self.Version).Then(remedy.Do("upgrade " + self.NodeID))
 	}
 	// Then what makes a node untrusted.
 	if self.ClusterID == 0 || other.ClusterID == 0 || self.Incarnation == 0 || other.Incarnation == 0 {
@@ -157,7 +173,8 @@ func Check(self Identity, known Registry, appliedIndex uint64, other Identity) *
 		if other.ClusterID == 0 || other.Incarnation == 0 {
 			unformed = other
 		}
-		return refuse(CodeNotFormed, "node %s belongs to no cluster yet; wait until the cluster is formed, or let it join with cluster add", unformed.NodeID)
+		return refuse(CodeNotFormed, "node %s belongs to no cluster yet", unformed.NodeID).
+			Then(remedy.Run("wait until the cluster is formed, or let it join with", remedy.Lancemaster("cluster", "add")))
 	}
 	if r := checkIncarnation(self, other); r != nil {
 		return r
@@ -174,9 +191,9 @@ func checkIncarnation(self, other Identity) *Refusal {
 	if other.Incarnation < self.Incarnation {
 		older, newer, code = other, self, CodeOldIncarnation
 	}
-	return refuse(code, "cluster %d was restored: node %s knows incarnation %d, node %s still has %d;"+
-		" stop %s, empty its data directory and let it join again",
-		self.ClusterID, newer.NodeID, newer.Incarnation, older.NodeID, older.Incarnation, older.NodeID)
+	return refuse(code, "cluster %d was restored: node %s knows incarnation %d, node %s still has %d",
+		self.ClusterID, newer.NodeID, newer.Incarnation, older.NodeID, older.Incarnation).
+		Then(remedy.Do("stop " + older.NodeID + ", empty its data directory and let it join again"))
 }
 
 // checkRegistered looks the other node up among the members.
@@ -188,12 +205,12 @@ func checkRegistered(self Identity, known Registry, appliedIndex uint64, other I
 	case other.RegisteredAt > appliedIndex:
 		return nil
 	case !ok:
-		return refuse(CodeUnknownMember, "node %s is not a member of cluster %d as node %s knows it: it was never added, or was removed;"+
-			" to add it, empty its data directory, start it with cluster.join and run `lancemaster cluster add`",
-			other.NodeID, self.ClusterID, self.NodeID)
+		return refuse(CodeUnknownMember, "node %s is not a member of cluster %d as node %s knows it: it was never added, or was removed",
+			other.NodeID, self.ClusterID, self.NodeID).
+			Then(remedy.Run("to add it, empty its data directory, start it with cluster.join and run", remedy.Lancemaster("cluster", "add")))
 	default:
-		return refuse(CodeOtherInstance, "node %s answers with another disk than the registered one;"+
-			" if its disk was replaced, run `lancemaster cluster replace %s`", other.NodeID, other.NodeID)
+		return refuse(CodeOtherInstance, "node %s answers with another disk than the registered one", other.NodeID).
+			Then(remedy.Run("if its disk was replaced, run", remedy.Lancemaster("cluster", "replace", other.NodeID)))
 	}
 }
 

@@ -216,7 +216,8 @@ func (b *movingBody) Read(into []byte) (int, error) {
 
 // Refuse answers that nothing was done, and why.
 func Refuse(w http.ResponseWriter, refusal *Refusal) {
-	text, _ := json.Marshal(Refusal{Code: refusal.Code, Message: shorten(refusal.Message)}) // two texts
+	sent := &Refusal{Code: refusal.Code, Message: shorten(refusal.Cause())}
+	text, _ := json.Marshal(sent.Then(refusal.Step)) // only texts
 	w.Header().Set(refusalHeader, string(text))
 	w.WriteHeader(http.StatusForbidden)
 }

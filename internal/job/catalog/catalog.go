@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -78,5 +79,5 @@ func (c *Catalog) SamePlace(o *Catalog) bool {
 
 // NotFound refuses the name of a catalog that does not exist.
 func NotFound(name string) *refuse.Refusal {
-	return refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %+q", safetext.Clipped(name)), "see: lancemaster catalog list")
+	return refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no catalog %+q", safetext.Clipped(name)), remedy.Run("see", remedy.Lancemaster("catalog", "list")))
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -23,8 +24,8 @@ func Above(catalogs []*Catalog, locator string) *Catalog {
 
 // NoneAbove refuses an address that belongs to no catalog.
 func NoneAbove() *refuse.Refusal {
-	return refuse.With(refuse.CodeNotFound, "the address is below no catalog's root",
-		"add one with: lancemaster catalog create NAME ROOT; or allow all: lancemaster settings set admission.any_address=true")
+	return refuse.New(refuse.CodeNotFound, "the address is below no catalog's root",
+		remedy.Run("set admission.any_address=true to allow all addresses, or add a catalog with", remedy.Lancemaster("catalog", "create", "NAME", "ROOT")))
 }
 
 // TableName is what people call the table at a locator: CATALOG/NAME, or the locator itself if it has no such name. A

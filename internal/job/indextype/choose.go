@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
@@ -34,16 +35,16 @@ func Choose(
 		return "", "", refuse.With(refuse.CodeColumn, fmt.Sprintf("%s needs a dimension that is a multiple of %d, and that of column %+q is %d", d.Name, d.Multiple, safetext.Clipped(c.Name), c.Dimension),
 			instead(c, workers, "choose another column"))
 	case d.Announced && !workers:
-		return "", "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("only workers build %s indexes, and none is registered", d.Name),
-			instead(c, false, "start one with: lancemaster worker"))
+		return "", "", refuse.New(refuse.CodeInvalid, fmt.Sprintf("only workers build %s indexes, and none is registered", d.Name),
+			remedy.Run(instead(c, false, "start one with"), remedy.Lancemaster("worker")))
 	case !workers && !d.basic().takes(c):
-		return "", "", refuse.With(refuse.CodeColumn, fmt.Sprintf("only workers build %s on column %+q, which is %s, and none is registered", d.Name, safetext.Clipped(c.Name), c.typeText()),
-			instead(c, false, "start one with: lancemaster worker"))
+		return "", "", refuse.New(refuse.CodeColumn, fmt.Sprintf("only workers build %s on column %+q, which is %s, and none is registered", d.Name, safetext.Clipped(c.Name), c.typeText()),
+			remedy.Run(instead(c, false, "start one with"), remedy.Lancemaster("worker")))
 	}
 	properties, refusal := d.properties(given, c, s)
 	if refusal == nil && !workers && d.extends(given, c, s) {
-		return "", "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("only workers build %s with these properties, and none is registered", d.Name),
-			"start one with: lancemaster worker")
+		return "", "", refuse.New(refuse.CodeInvalid, fmt.Sprintf("only workers build %s with these properties, and none is registered", d.Name),
+			remedy.Run("start one with", remedy.Lancemaster("worker")))
 	}
 	return d.Name, properties, refusal
 }

@@ -21,12 +21,15 @@ type Refusal struct {
 // Error returns the message and the next step.
 func (r *Refusal) Error() string { return r.After(r.Message) }
 
-// With returns a refusal: why, and what to do next.
-func With(code Code, message, next string) *Refusal {
-	return &Refusal{Code: code, Message: message, Step: remedy.Do(next)}
+// New returns a refusal: why, and what to do next.
+func New(code Code, message string, next remedy.Step) *Refusal {
+	return &Refusal{Code: code, Message: message, Step: next}
 }
 
-// Then gives the refusal a next step that may have a command.
+// With is [New] for a next step without a command.
+func With(code Code, message, next string) *Refusal { return New(code, message, remedy.Do(next)) }
+
+// Then replaces the next step.
 func (r *Refusal) Then(step remedy.Step) *Refusal {
 	r.Step = step
 	return r
@@ -39,9 +42,9 @@ func Invalid(format string, args ...any) *Refusal {
 
 // AboveLevel refuses what needs a higher feature level than the cluster has.
 func AboveLevel(what string, need, level int32) *Refusal {
-	return With(CodeUnsupportedLevel,
+	return New(CodeUnsupportedLevel,
 		fmt.Sprintf("%s needs feature level %d, and the cluster's is %d", what, need, level),
-		"upgrade every master; the level rises by itself once all are online (see: lancemaster cluster status)")
+		remedy.Run("upgrade every master; the level rises by itself once all are online; see", remedy.Lancemaster("cluster", "status")))
 }
 
 // As returns the refusal in err's chain.

@@ -9,8 +9,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
-// Table is the argument that stands for the table, where the author of a step does not know its name. See [Step.For].
-const Table = "TABLE"
+// Table and Catalog stand for a name that the author of a step does not know. See [Step.For].
+const (
+	Table   = "TABLE"
+	Catalog = "CATALOG"
+)
 
 // Command is a command line, with the program first. Its arguments are not quoted.
 type Command []string
@@ -89,12 +92,17 @@ func (s Step) Suffix() string {
 
 // For puts arguments that name a table in the place of [Table]. Only the command's first operand counts, since a column
 // may have that name, too.
-func (s Step) For(table ...string) Step {
+func (s Step) For(table ...string) Step { return s.fill(Table, table...) }
+
+// ForCatalog puts a name in the place of [Catalog].
+func (s Step) ForCatalog(name string) Step { return s.fill(Catalog, name) }
+
+func (s Step) fill(placeholder string, args ...string) Step {
 	i := slices.IndexFunc(s.Command, func(arg string) bool { return !isSubcommand(arg) })
-	if i < 0 || s.Command[i] != Table {
+	if i < 0 || s.Command[i] != placeholder {
 		return s
 	}
-	return Run(s.Action, slices.Concat(s.Command[:i], table, s.Command[i+1:]))
+	return Run(s.Action, slices.Concat(s.Command[:i], args, s.Command[i+1:]))
 }
 
 func isSubcommand(arg string) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
@@ -55,7 +56,8 @@ func Check(r Rule) (Rule, *refuse.Refusal) {
 
 func (r *Rule) checkHours(of string) *refuse.Refusal {
 	if _, ok := value.ReadWindow(r.Hours); !ok {
-		return refuse.Invalid("%s has the hours %+q; write them as 22:00-06:00, in UTC", of, safetext.Clipped(r.Hours))
+		return refuse.Invalid("%s has the hours %+q", of, safetext.Clipped(r.Hours)).
+			Then(remedy.Do("write them as 22:00-06:00, in UTC"))
 	}
 	return nil
 }
@@ -93,7 +95,8 @@ func (r *Rule) checkRows(of string) *refuse.Refusal {
 	case !(0 <= r.RowsShare && r.RowsShare <= 1):
 		return refuse.Invalid("%s has a rows_share of %v; it is above 0 and at most 1", of, r.RowsShare)
 	case r.RowsShare != 0 && r.Rows != 0:
-		return refuse.Invalid("%s has both rows and rows_share; keep one", of)
+		return refuse.Invalid("%s has both rows and rows_share", of).
+			Then(remedy.Do("keep one"))
 	}
 	return nil
 }
@@ -146,7 +149,8 @@ func checkIndex(x *Index, of string) *refuse.Refusal {
 	}
 	for _, pair := range x.Set {
 		if key, _, ok := strings.Cut(pair, "="); !ok || key == "" {
-			return refuse.Invalid("%s sets %+q; write it as metric=cosine", of, safetext.Clipped(pair))
+			return refuse.Invalid("%s sets %+q", of, safetext.Clipped(pair)).
+				Then(remedy.Do("write it as metric=cosine"))
 		}
 		if advice, ok := x.Type.Accepts(pair); !ok {
 			return refuse.With(refuse.CodeInvalid, fmt.Sprintf("%s sets %+q on %+q, which no index takes", of, safetext.Clipped(pair), safetext.Clipped(x.Column)), advice)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // IndexGoal is what a command or a form says of vector indexes. What is nil stays, and a zero value brings back the default.
@@ -65,8 +66,7 @@ func (g IndexGoal) Set(x *Index) {
 func (g IndexGoal) SetDefaults(r *Rule) *refuse.Refusal {
 	own := r.Indexes
 	if refusal := g.apply(r, Schema{}); refusal != nil {
-		refusal.Next = "add the vector column, as in indexes: [vector]"
-		return refusal
+		return refusal.Then(remedy.Do("add the vector column, as in indexes: [vector]"))
 	}
 	for i, x := range own {
 		to := &r.Indexes[i]

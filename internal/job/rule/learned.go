@@ -7,6 +7,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/predicate"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -77,7 +78,8 @@ func (r *Rule) checkLearned(of string) *refuse.Refusal {
 			return refusal
 		}
 		if slices.ContainsFunc(r.Learned[:i], func(earlier Use) bool { return u.IsOf(earlier.Column) }) {
-			return refuse.Invalid("%s has the learned column %+q twice; keep one", of, safetext.Clipped(u.Column))
+			return refuse.Invalid("%s has the learned column %+q twice", of, safetext.Clipped(u.Column)).
+				Then(remedy.Do("keep one"))
 		}
 		if refusal := u.check(); refusal != nil {
 			refusal.Message = of + ", at the learned column " + safetext.Printable(u.Column) + ": " + refusal.Message

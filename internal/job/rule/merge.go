@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -97,10 +98,11 @@ func (m *Merged) apply(e Edit, lookups Lookups) (request, *refuse.Refusal) {
 		return request{}, refuse.Invalid("the rule for %+q is given twice", safetext.Clipped(e.Tables))
 	}
 	if e.Columns != nil && len(e.Indexes) > 0 {
-		return request{}, refuse.Invalid("the rule for %+q has both indexes and index_columns; keep one", safetext.Clipped(e.Tables))
+		return request{}, refuse.Invalid("the rule for %+q has both indexes and index_columns", safetext.Clipped(e.Tables)).
+			Then(remedy.Do("keep one"))
 	}
 	if e.CopyOf != "" && Find(m.stored, e.CopyOf) == nil {
-		return request{}, refuse.With(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q to copy", safetext.Clipped(e.CopyOf)), "see: lancemaster rule list")
+		return request{}, refuse.New(refuse.CodeNotFound, fmt.Sprintf("there is no rule for %+q to copy", safetext.Clipped(e.CopyOf)), remedy.Run("see", remedy.Lancemaster("rule", "list")))
 	}
 	r, inherited := m.startOf(&e, lookups)
 	if refusal := e.applyTo(&r, inherited, lookups.Schemas[e.Tables]); refusal != nil {
@@ -205,6 +207,6 @@ func (r *Rule) catalog() string {
 
 // ChangedMeanwhile refuses a change that was made for an earlier state of a rule.
 func ChangedMeanwhile(tables string) *refuse.Refusal {
-	return refuse.With(refuse.CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %+q meanwhile", safetext.Clipped(tables)),
-		"look at it as it is now, and ask again if you still want the change: lancemaster rule list")
+	return refuse.New(refuse.CodeRevisionMismatch, fmt.Sprintf("somebody has changed the rule for %+q meanwhile", safetext.Clipped(tables)),
+		remedy.Run("look at it as it is now, and ask again if you still want the change", remedy.Lancemaster("rule", "list")))
 }

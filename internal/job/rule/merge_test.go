@@ -127,7 +127,7 @@ func TestMergeRefuses(t *testing.T) {
 		`{tables: l/a, lag: 5m, if_updated_at: ""}`:                        "meanwhile",
 		`{tables: l/b, if_updated_at: "2026-01-01T00:00:00Z"}`:             "meanwhile",
 	} {
-		if _, refusal := Merge(stored, listOf[Edit](t, edits), Lookups{}); refusal == nil || !strings.Contains(refusal.Message, want) {
+		if _, refusal := Merge(stored, listOf[Edit](t, edits), Lookups{}); refusal == nil || !strings.Contains(refusal.Error(), want) {
 			t.Errorf("%s: got %v, want %q", edits, refusal, want)
 		}
 	}

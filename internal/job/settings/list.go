@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -119,7 +120,7 @@ func find(name string) (Def, bool) {
 func Check(name, value string) (string, *refuse.Refusal) {
 	d, ok := find(name)
 	if !ok {
-		return "", refuse.With(refuse.CodeInvalid, fmt.Sprintf("there is no setting %+q", safetext.Clipped(name)), "see their names with: lancemaster settings list")
+		return "", refuse.New(refuse.CodeInvalid, fmt.Sprintf("there is no setting %+q", safetext.Clipped(name)), remedy.Run("see their names with", remedy.Lancemaster("settings", "list")))
 	}
 	return d.check(value)
 }

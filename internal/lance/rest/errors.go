@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -39,7 +40,7 @@ func busy(status int) bool {
 }
 
 func (c *Client) failure(what, next string) *lance.Error {
-	return &lance.Error{Code: lance.Unreadable, REST: true, Reason: "the REST catalog at " + c.address + " " + what, Next: next}
+	return &lance.Error{Code: lance.Unreadable, REST: true, Reason: "the REST catalog at " + c.address + " " + what, Step: remedy.Do(next)}
 }
 
 func (c *Client) malformed(r request) error {
@@ -78,7 +79,7 @@ func (c *Client) refused(r request, status int, body []byte) error {
 	case status == http.StatusNotFound && (problem.Code == codeNamespaceNotFound || problem.Code == codeTableNotFound):
 		err.Err = errNotFound
 	case status == http.StatusNotFound:
-		err.Next = checkAddress
+		err.Step = remedy.Do(checkAddress)
 	case status == http.StatusBadRequest:
 		err.Err = errInvalid
 	case status == http.StatusNotAcceptable && problem.Code == codeUnsupported:

@@ -56,7 +56,7 @@ func first(once, then http.HandlerFunc) http.HandlerFunc {
 func wantError(t *testing.T, err error, text string, down bool) {
 	t.Helper()
 	if lance.CodeOf(err) != lance.Unreadable || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), key) ||
-		lance.NextOf(err) == "" || lance.StoreDown(err) != down {
+		lance.NextOf(err).Next == "" || lance.StoreDown(err) != down {
 		t.Errorf("got %v, want %q with a next step, and down=%v", err, text, down)
 	}
 }

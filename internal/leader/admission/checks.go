@@ -140,15 +140,13 @@ func (s *Service) checkLocal(p *plan) error {
 	if uri.Scheme(p.target.Locator) != "file" {
 		return nil
 	}
-	refuse := func(why, next string) error {
-		return &refuse.Refusal{Code: refuse.CodeLocalDataset, Message: "a file: table is refused here: " + why, Step: remedy.Do(next)}
-	}
+	const refused = "a file: table is refused here: "
 	switch {
 	case !p.settings.LocalDatasetsAllowed:
-		return refuse("setting local_datasets.allowed is false",
-			"where master and worker share one disk, allow it with: lancemaster settings set local_datasets.allowed=true")
+		return refuse.New(refuse.CodeLocalDataset, refused+"setting local_datasets.allowed is false",
+			remedy.Run("where master and worker share one disk, allow it with", remedy.Lancemaster("settings", "set", "local_datasets.allowed=true")))
 	case s.members() != 1:
-		return refuse("the cluster has more than one member, and a path may mean another directory on each",
+		return refuse.With(refuse.CodeLocalDataset, refused+"the cluster has more than one member, and a path may mean another directory on each",
 			"put the table on an object store")
 	}
 	return nil

@@ -78,7 +78,7 @@ func (s *Service) define(p *plan, column string, c lance.Contract, rows int64) e
 		return &refuse.Refusal{
 			Code:    refuse.CodeColumn,
 			Message: fmt.Sprintf("column %q is nullable", column),
-			Step:    remedy.Do("start a worker, which takes them: lancemaster worker; or, if your backends do, allow them with: lancemaster settings set admission.nullable_columns=allow"),
+			Step:    remedy.Run("if your backends take them, set admission.nullable_columns=allow; otherwise start a worker, which does", remedy.Lancemaster("worker")),
 		}
 	}
 	if refusal := defineType(p, f.Column(column, rows)); refusal != nil {

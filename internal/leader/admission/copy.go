@@ -6,7 +6,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -62,6 +62,6 @@ func (s *Service) checkCopy(p *plan, locator string) error {
 	if refusal == nil {
 		return nil
 	}
-	return refuse.With(refusal.Code, fmt.Sprintf("the copy %s is in no catalog", locator),
-		"add one for it, and give that no rule: lancemaster catalog create backup "+safetext.Quoted(locator))
+	return refuse.New(refusal.Code, fmt.Sprintf("the copy %s is in no catalog", locator),
+		remedy.Run("add one for it, and give that no rule", remedy.Lancemaster("catalog", "create", "backup", locator)))
 }

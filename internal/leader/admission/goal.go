@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
@@ -21,8 +22,8 @@ func checkGoal(p *plan) error {
 		return refusal
 	}
 	if goal.Binding() && p.onlyOthers {
-		return invalid("start one with: lancemaster worker; or ask without them",
-			"only lancemaster workers can meet a recall target, a size bound or a filter, and none is registered")
+		return refuse.New(refuse.CodeInvalid, "only lancemaster workers can meet a recall target, a size bound or a filter, and none is registered",
+			remedy.Run("ask without them, or start one with", remedy.Lancemaster("worker")))
 	}
 	if p.level >= 2 {
 		goal.NoWorse = p.sub.Mutation == mutation.Replace && p.sub.Actor == job.ActorSystem
@@ -143,7 +144,8 @@ func defineType(p *plan, column indextype.Column) *refuse.Refusal {
 	}
 	kind, properties, refusal := indextype.Choose(asked, p.sub.Properties, column, p.settings, p.workers)
 	if refusal != nil && p.spec.Goal.Choose && indextype.LacksOnlyRows(p.sub.Properties, column, p.settings) {
-		refusal.Message, refusal.Next = "the table has no rows, and a vector index needs at least one", "write some first"
+		refusal.Message = "the table has no rows, and a vector index needs at least one"
+		refusal.Step = remedy.Do("write some first")
 	}
 	if refusal != nil {
 		return refusal

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -52,8 +53,8 @@ func (s *Service) takeUndone(p *plan) error {
 	var catalogs []*catalog.Catalog
 	s.state.Read(func(l *job.Live) { catalogs = l.Catalogs() })
 	if old == nil || !p.sub.Access.Tables.Has(old.Target.FullName(catalogs)) {
-		return refuse.With(refuse.CodeNotFound, fmt.Sprintf("job %d cannot be undone: there is no such job, or its record has expired", p.sub.Undo),
-			"see the jobs that are known with: lancemaster job list")
+		return refuse.New(refuse.CodeNotFound, fmt.Sprintf("job %d cannot be undone: there is no such job, or its record has expired", p.sub.Undo),
+			remedy.Run("see the jobs that are known with", remedy.Lancemaster("job", "list")))
 	}
 	var refusal *refuse.Refusal
 	if p.spec.Undoes, refusal = old.Undoable(); refusal != nil {

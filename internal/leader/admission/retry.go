@@ -13,6 +13,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
 
@@ -67,7 +68,7 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 	if rule != nil && rule.UpdatedAt > old.CreatedAt { // whoever asked did not know it
 		kind := strings.ToLower(old.Spec.Mutation.String())
 		if !rule.Allows(old.Spec.Mutation) {
-			return job.NotRetried(old, refuse.CodeWrongState, fmt.Sprintf("the rule for %s says never %s by now", rule.Tables, kind), "to do it anyway, submit a new job")
+			return job.NotRetried(old, refuse.CodeWrongState, fmt.Sprintf("the rule for %s says never %s by now", rule.Tables, kind), remedy.Do("to do it anyway, submit a new job"))
 		}
 		if old.Spec.Mutation == mutation.Cleanup {
 			p.spec.OlderThan = max(p.spec.OlderThan, rule.Keeps())
@@ -75,7 +76,8 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 	}
 	if old.Spec.Mutation == mutation.Cleanup && old.Spec.Origin.Rule != "" {
 		if rule == nil || !rule.Allows(mutation.Cleanup) {
-			return job.NotRetried(old, refuse.CodeWrongState, "no rule asks for a cleanup of this table any more", "to remove old versions anyway: lancemaster table cleanup TABLE")
+			return job.NotRetried(old, refuse.CodeWrongState, "no rule asks for a cleanup of this table any more",
+				remedy.Run("to remove old versions anyway", remedy.Lancemaster("table", "cleanup", old.Target.DisplayName())))
 		}
 		p.spec.OlderThan = max(p.spec.OlderThan, rule.Keeps())
 	}
@@ -86,7 +88,7 @@ func (s *Service) checkRetry(p *plan, d *lance.Dataset) error {
 }
 
 func checkIndexUnchanged(old *job.Record, d *lance.Dataset) error {
-	const look = "see the indexes with: lancemaster index list TABLE"
+	look := job.SeeIndexes(old.Target.DisplayName())
 	name, kind := old.Target.IndexName, old.Spec.Mutation
 	segments := slices.DeleteFunc(slices.Clone(d.Indexes), func(x lance.Index) bool { return indextype.NormalizeName(x.Name) != old.Target.IndexKey })
 	switch exists := len(segments) > 0; {
@@ -94,7 +96,7 @@ func checkIndexUnchanged(old *job.Record, d *lance.Dataset) error {
 		return job.NotRetried(old, refuse.CodeIndexExists, fmt.Sprintf("the table has index %q by now", name), look)
 	case slices.ContainsFunc(segments, func(x lance.Index) bool { return writtenSince(old, x) }), exists && d.Version < old.Snapshot.DatasetVersion:
 		return job.NotRetried(old, refuse.CodeIndexExists, fmt.Sprintf("index %q was built or updated after the job was submitted", name),
-			look+"; if it should still be "+map[mutation.Kind]string{mutation.Replace: "rebuilt", mutation.Drop: "dropped"}[kind]+", submit a new job")
+			look.Preceded("if it should still be "+map[mutation.Kind]string{mutation.Replace: "rebuilt", mutation.Drop: "dropped"}[kind]+", submit a new job; "))
 	case !exists && (kind == mutation.Drop || kind == mutation.Replace && (old.Spec.Origin.Rule != "" || len(old.Spec.Inherited()) > 0)):
 		return job.NotRetried(old, refuse.CodeIndexMissing, fmt.Sprintf("the table has no index %q any more", name), look)
 	}

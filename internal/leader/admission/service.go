@@ -160,7 +160,7 @@ func (s *Service) submit(ctx context.Context, r request, hash job.Hash) (job.Sub
 	}
 	noop, err := s.prepare(ctx, p)
 	if refusal, refused := refuse.As(err); refused {
-		refusal.Next = job.ForTable(refusal.Next, sub.Table, sub.Catalog)
+		refusal.Step = refusal.For(job.TableArgs(sub.Table, sub.Catalog)...)
 	}
 	if err != nil {
 		return job.SubmissionOutcome{}, err

@@ -96,8 +96,7 @@ func (s *Service) manifestSnapshot(p *plan, d *lance.Dataset) (noop string, err 
 		return fmt.Sprintf("the table has no index %q at version %d", p.target.IndexName, d.Version), nil
 	case p.sub.Mutation == mutation.Drop && !found:
 		r := missing(p, d)
-		r.Next += "; to have this be no error ask with --if-exists"
-		return "", r
+		return "", r.Then(r.Preceded("if that is no error to you, ask with --if-exists; "))
 	case p.sub.Mutation == mutation.Replace && !found && p.sub.Actor == job.ActorSystem: // it has no definition to inherit
 		return "", missing(p, d)
 	}
@@ -127,7 +126,7 @@ func existing(p *plan, index lance.Index, column lance.Column) (noop string, err
 	if p.sub.IfNotExists {
 		r.Message += " with another definition: " + differs
 	} else if differs == "" {
-		r.Next += "; to have an equal index be no error ask with --if-not-exists"
+		r.Step = remedy.Do(r.Next + "; to have an equal index be no error ask with --if-not-exists")
 	}
 	return "", r
 }
@@ -206,27 +205,31 @@ func DatasetRefusal(err error) error {
 	r := &refuse.Refusal{Message: err.Error()}
 	switch lance.CodeOf(err) {
 	case lance.DatasetMissing:
-		r.Code, r.Next = refuse.CodeDatasetMissing, "check the name; see those of a catalog with: lancemaster catalog tables CATALOG"
+		r.Code = refuse.CodeDatasetMissing
+		r.Step = remedy.Run("check the name; see those of a catalog with", remedy.Lancemaster("catalog", "tables", remedy.Catalog))
 		if lance.IsEmptyFolder(tableOf(err)) {
-			r.Next = lance.EmptyFolderAdvice(tableOf(err))
+			empty := lance.EmptyFolderAdvice(tableOf(err))
+			r.Step = empty.Preceded(empty.Detail + "; ")
 		}
 	case lance.ManifestDamaged:
-		r.Code, r.Next = refuse.CodeDatasetDamaged, "repair it with: "+job.RepairCommand(tableOf(err)).String()
+		r.Code = refuse.CodeDatasetDamaged
+		r.Step = remedy.Run("repair it with", job.RepairCommand(tableOf(err)))
 	case lance.NotLocal:
-		r.Code, r.Next = refuse.CodeDatasetUnreadable, "look at it with Lance itself, and give --dataset-version and --schema-contract"
+		r.Code = refuse.CodeDatasetUnreadable
+		r.Step = remedy.Do("look at it with Lance itself, and give --dataset-version and --schema-contract")
 	case lance.Unsupported, lance.Unreadable:
-		r.Code, r.Next = refuse.CodeDatasetUnreadable, "see what this master may read there, or give --dataset-version and --schema-contract"
+		r.Code = refuse.CodeDatasetUnreadable
+		r.Step = remedy.Do("see what this master may read there, or give --dataset-version and --schema-contract")
 	case lance.ColumnMissing, lance.ColumnAmbiguous, lance.ColumnUnsupported:
-		r.Code, r.Next = refuse.CodeColumn, "see the columns with: lancemaster table inspect TABLE; write a nested one like meta.source"
+		r.Code = refuse.CodeColumn
+		r.Step = remedy.Run("write a nested column like meta.source; see the columns with", remedy.Lancemaster("table", "inspect", remedy.Table))
 	case lance.IndexAmbiguous:
-		r.Code, r.Next = refuse.CodeIndexExists, "drop or rename one of the two with Lance itself first"
+		r.Code = refuse.CodeIndexExists
+		r.Step = remedy.Do("drop or rename one of the two with Lance itself first")
 	default:
 		return err // the caller's context ended
 	}
-	if next := lance.NextOf(err); next != "" {
-		r.Next = next
-	}
-	return r
+	return r.Then(lance.NextOf(err).Or(r.Step))
 }
 
 // tableOf returns the table of an error of package lance, as a command takes it.
@@ -234,5 +237,5 @@ func tableOf(err error) string {
 	if e, ok := errors.AsType[*lance.Error](err); ok && e.Dataset != "" {
 		return e.Dataset
 	}
-	return "TABLE"
+	return remedy.Table
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -107,9 +108,9 @@ func (p *plan) unreadable(err error) error {
 	if r, refused := refuse.As(err); refused && r.Code == refuse.CodeDatasetUnreadable {
 		switch {
 		case p.sub.Mutation.Upkeep():
-			r.Next = "let the master read it; " + p.sub.Mutation.String() + " needs that"
+			r.Step = remedy.Do("let the master read it; " + p.sub.Mutation.String() + " needs that")
 		case uri.Scheme(p.target.Locator) != "file":
-			r.Next = "let the master read it; or supply --dataset-version, and for CREATE and REPLACE --schema-contract"
+			r.Step = remedy.Do("let the master read it; or supply --dataset-version, and for CREATE and REPLACE --schema-contract")
 		}
 	}
 	return err

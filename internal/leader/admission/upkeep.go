@@ -65,14 +65,14 @@ func upkeepSnapshot(p *plan, d *lance.Dataset) (noop string, err error) {
 
 // missing refuses to change an index that the dataset does not have.
 func missing(p *plan, d *lance.Dataset) *refuse.Refusal {
-	next := "see the indexes with: lancemaster index list TABLE"
+	next := job.SeeIndexes(remedy.Table)
 	if names := indexesOn(d, p.target.IndexName); len(names) > 0 {
-		next = "that is a column; name its index: " + strings.Join(names, " or ")
+		next = remedy.Do("that is a column; name its index: " + strings.Join(names, " or "))
 	}
 	return &refuse.Refusal{
 		Code:    refuse.CodeIndexMissing,
 		Message: fmt.Sprintf("%s of %q is refused: the table has no such index at version %d", p.sub.Mutation, p.target.IndexName, d.Version),
-		Step:    remedy.Do(next),
+		Step:    next,
 	}
 }
 

@@ -70,7 +70,7 @@ func (e *Explainer) Explain(rec *job.Record) []Reason {
 		x.known()
 	}
 	if !rec.Open() && !rec.OwesLateRefresh() {
-		x.say(Closed, "", "it is finished and locks nothing")
+		x.say(Closed, nothing, "it is finished and locks nothing")
 	}
 	return x.reasons
 }
@@ -113,8 +113,11 @@ func (e *Explainer) look(rec *job.Record) *explanation {
 	return x
 }
 
-func (x *explanation) say(code Code, next, format string, args ...any) {
-	x.reasons = append(x.reasons, Reason{Code: code, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
+// nothing is the step of a reason that asks for none.
+var nothing remedy.Step
+
+func (x *explanation) say(code Code, next remedy.Step, format string, args ...any) {
+	x.reasons = append(x.reasons, Reason{Code: code, Message: fmt.Sprintf(format, args...), Step: next})
 }
 
 // detail adds the protocol's terms to the newest reason.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // outcome says how a job ended, on whose request, and on what evidence. For an UNKNOWN job unknown does that, and says
@@ -15,9 +16,9 @@ func (x *explanation) outcome() {
 	if x.rec.Result == nil {
 		return
 	}
-	next := ""
+	next := nothing
 	if x.rec.Failed() && x.rec.CheckRetry() == nil && x.rec.Result.Outcome != job.OutcomeRejected && x.rec.Report() == nil {
-		next = fmt.Sprintf("once the cause is fixed: lancemaster job retry %d", x.rec.ID)
+		next = remedy.Run("once the cause is fixed", x.rec.ID.Command("retry"))
 	}
 	x.say(Outcome, next, "%s", x.ended())
 	x.resultCodes()
@@ -26,24 +27,25 @@ func (x *explanation) outcome() {
 
 // integrity says what an ended job means for a damaged table, and what follows from an undo.
 func (x *explanation) integrity() {
-	rec, repair := x.rec, job.RepairCommand(x.rec.Target.DisplayName()).String()
+	rec := x.rec
+	repair := job.RepairCommand(rec.Target.DisplayName())
 	if report := rec.Report(); report != nil && report.Repaired {
 		where := "the table's folder "
 		if path.IsAbs(report.Record) {
 			where = ""
 		}
-		x.say(TableRepaired, fmt.Sprintf("to take it back: lancemaster undo %d", rec.ID), "what the repair has set aside is in %s", where+report.Record)
+		x.say(TableRepaired, remedy.Run("to take it back", remedy.Lancemaster("undo", fmt.Sprint(rec.ID))), "what the repair has set aside is in %s", where+report.Record)
 	}
 	switch undone := rec.Spec.Undoes; {
 	case rec.LeftDamage():
-		x.say(TableDamaged, fmt.Sprintf("see the files with: lancemaster job show %d; repair them with: %s", rec.ID, repair), "the table had damaged files when the job ended")
+		x.say(TableDamaged, remedy.Run("list the files and repair them with", repair), "the table had damaged files when the job ended")
 	case rec.Result.Outcome == job.OutcomeDamaged:
-		x.say(TableDamaged, "repair it with: "+repair+" --read-data", "a file of the table could not be read")
+		x.say(TableDamaged, remedy.Run("repair it with", repair.With("--read-data")), "a file of the table could not be read")
 	case undone.Job == 0, !rec.WentWell():
 	case undone.Mutation == mutation.Repair:
-		x.say(JobUndone, "to repair it again: "+repair, "the repair of job %d is undone, which brought the damage back; a rule does not redo it", undone.Job)
+		x.say(JobUndone, remedy.Run("to repair it again", repair), "the repair of job %d is undone, which brought the damage back; a rule does not redo it", undone.Job)
 	default:
-		x.say(JobUndone, "", "job %d on index %s is undone; a rule does not redo it", undone.Job, undone.Index)
+		x.say(JobUndone, nothing, "job %d on index %s is undone; a rule does not redo it", undone.Job, undone.Index)
 	}
 }
 
@@ -99,6 +101,6 @@ func (x *explanation) ender() string {
 // slotReleased says who released the job's slot without proof.
 func (x *explanation) slotReleased() {
 	if r := x.rec.SlotRelease; r != nil {
-		x.say(SlotReleased, "", "%s released its slot at %s (%s)", r.Actor, at(r.At), r.Note)
+		x.say(SlotReleased, nothing, "%s released its slot at %s (%s)", r.Actor, at(r.At), r.Note)
 	}
 }

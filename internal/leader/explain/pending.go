@@ -18,10 +18,10 @@ const maxBackends = 32
 func (x *explanation) pending() {
 	x.toBeSent()
 	if !x.settings.AdmissionEnabled {
-		x.say(GateClosed, "", "admission is closed (admission.enabled is false%s); that keeps new jobs out and does not hold up this one, which is admitted",
+		x.say(GateClosed, nothing, "admission is closed (admission.enabled is false%s); that keeps new jobs out and does not hold up this one, which is admitted",
 			x.since("admission.enabled"))
 	}
-	x.say(FenceHeld, fmt.Sprintf("to cancel it: lancemaster job cancel %d", x.rec.ID), "it locks %s meanwhile", x.rec.Target.Holds())
+	x.say(FenceHeld, remedy.Run("to cancel it", x.rec.ID.Command("cancel")), "it locks %s meanwhile", x.rec.Target.Holds())
 }
 
 // toBeSent says what keeps a job from being sent: all that does, not only what the dispatcher met first.
@@ -31,19 +31,19 @@ func (x *explanation) toBeSent() {
 	free := x.eligible()
 	switch hold := x.memory.Hold; {
 	case hold == dispatch.HoldSending:
-		x.say(Sending, "", "an attempt to send it is under way")
+		x.say(Sending, nothing, "an attempt to send it is under way")
 	case hold == dispatch.HoldPreparing:
-		x.say(Preparing, "", "%s", x.memory.Reason)
+		x.say(Preparing, nothing, "%s", x.memory.Reason)
 	case hold == dispatch.HoldRate:
-		x.say(RateLimited, "wait, or raise the setting dispatch.max_per_round",
+		x.say(RateLimited, remedy.Do("wait, or raise the setting dispatch.max_per_round"),
 			"%d jobs were sent within the last %s, which is as many as the setting dispatch.max_per_round allows",
 			x.settings.MaxPerRound, times.FormatDuration(x.settings.DispatchInterval))
 	case hold == dispatch.HoldBackend && free:
 		// The journal shows a free slot, but it is reserved for jobs that are about to be sent.
-		x.say(NoEligibleBackend, "", "%s", x.memory.Reason)
+		x.say(NoEligibleBackend, nothing, "%s", x.memory.Reason)
 	}
 	if len(x.reasons) == before {
-		x.say(Waiting, "", "nothing holds it up; it is sent in the next round, at most %s from now",
+		x.say(Waiting, nothing, "nothing holds it up; it is sent in the next round, at most %s from now",
 			times.FormatDuration(x.settings.DispatchInterval))
 	}
 }
@@ -51,9 +51,9 @@ func (x *explanation) toBeSent() {
 // holds are the reasons that lie with the job.
 func (x *explanation) holds() {
 	if x.settings.DispatchPaused {
-		next := "lancemaster settings set dispatch.paused=false"
+		next := remedy.Run("", remedy.Lancemaster("settings", "set", "dispatch.paused=false"))
 		if x.quarantined {
-			next = "the cluster was restored or recovered: reopen it first"
+			next = remedy.Do("the cluster was restored or recovered: reopen it first")
 		}
 		x.say(DispatchPaused, next,
 			"dispatch is paused (dispatch.paused is true%s)", x.since("dispatch.paused"))
@@ -63,18 +63,18 @@ func (x *explanation) holds() {
 		if !x.memory.NextTry.IsZero() {
 			when = fmt.Sprintf("in %s, at %s", span(x.memory.NextTry.Sub(x.now)), clock(x.memory.NextTry))
 		}
-		x.say(RetryLater, "fix what the error names; the job then starts by itself",
+		x.say(RetryLater, remedy.Do("fix what the error names; the job then starts by itself"),
 			"the last try failed: %s; it is tried again %s", x.memory.LastError, when)
 	}
 	if x.catalog == nil {
-		x.say(CatalogMissing, "lancemaster catalog create "+x.rec.Target.Catalog,
+		x.say(CatalogMissing, remedy.Run("", remedy.Lancemaster("catalog", "create", x.rec.Target.Catalog)),
 			"its catalog %q does not exist", x.rec.Target.Catalog)
 	}
 	rule := dispatch.LocalRule(x.rec.Target.Locator, x.settings, x.e.cfg.Members())
 	if rule != "" {
-		next := "serve it from a store that all masters and workers see, or have one master"
+		next := remedy.Do("serve it from a store that all masters and workers see, or have one master")
 		if !x.settings.LocalDatasetsAllowed {
-			next = "lancemaster settings set local_datasets.allowed=true"
+			next = remedy.Run("", remedy.Lancemaster("settings", "set", "local_datasets.allowed=true"))
 		}
 		x.say(LocalDataset, next, "%s", rule)
 	}
@@ -83,7 +83,7 @@ func (x *explanation) holds() {
 // eligible says of each backend why it takes no job, unless one does.
 func (x *explanation) eligible() bool {
 	if len(x.backends) == 0 {
-		x.say(NoEligibleBackend, "start a worker: lancemaster worker", "no worker is registered")
+		x.say(NoEligibleBackend, remedy.Run("start a worker", remedy.Lancemaster("worker")), "no worker is registered")
 		return false
 	}
 	unfit := make([]Reason, 0, len(x.backends))
@@ -99,12 +99,12 @@ func (x *explanation) eligible() bool {
 		return false // it waits its turn
 	}
 	if len(unfit) > 1 || unfit[0].Code != NoEligibleBackend { // else that one says it better
-		x.say(NoEligibleBackend, "see: lancemaster worker list", "none of the %d registered workers can take it now", len(x.backends))
+		x.say(NoEligibleBackend, remedy.Run("see", remedy.Lancemaster("worker", "list")), "none of the %d registered workers can take it now", len(x.backends))
 	}
 	more := len(unfit) - maxBackends
 	x.reasons = append(x.reasons, unfit[:min(len(unfit), maxBackends)]...)
 	if more > 0 {
-		x.say(NoEligibleBackend, "see: lancemaster worker list", "and %d more", more)
+		x.say(NoEligibleBackend, remedy.Run("see", remedy.Lancemaster("worker", "list")), "and %d more", more)
 	}
 	return false
 }
@@ -115,7 +115,7 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 	if b.State != job.BackendActive {
 		return Reason{
 			Code: BackendDraining, Message: fmt.Sprintf("%s is %s, since %s by %s", name, b.State, at(b.UpdatedAt), b.UpdatedBy),
-			Step: remedy.Do(fmt.Sprintf("lancemaster %s undrain %d", b.Noun(), b.ID)),
+			Step: remedy.Run("", remedy.Lancemaster(b.Noun(), "undrain", fmt.Sprint(b.ID))),
 		}, false
 	}
 	if silent := x.silent(b.ID); silent != "" {
@@ -123,11 +123,11 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 	}
 	status, _ := x.e.cfg.Liveness.Status(b.ID)
 	if why := dispatch.Unable(status.Worker, x.rec, x.settings, len(x.backends) == 1); why != "" {
-		next := "start a worker that can do it: lancemaster worker"
+		start := remedy.Lancemaster("worker")
 		if engine := x.rec.Spec.Engine; engine != "" {
-			next += " --engine " + engine
+			start = start.With("--engine", engine)
 		}
-		return Reason{Code: NoEligibleBackend, Message: name + " " + why, Step: remedy.Do(next)}, false
+		return Reason{Code: NoEligibleBackend, Message: name + " " + why, Step: remedy.Run("start a worker that can do it", start)}, false
 	}
 	limits, held := dispatch.LimitsOf(b, status.Worker, x.settings), x.holders[b.ID]
 	if limits.Short > 0 { // only the jobs of its own pool are in its way
@@ -138,7 +138,7 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 		if b.Worker {
 			return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s is busy with %s", name, by)}, false
 		}
-		return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s: %d of %d slots are held, by %s", name, len(held), limit, by), Step: remedy.Do(next)}, false
+		return Reason{Code: SlotsFull, Message: fmt.Sprintf("%s: %d of %d slots are held, by %s", name, len(held), limit, by), Step: next}, false
 	}
 	return Reason{}, true
 }
@@ -147,7 +147,7 @@ func (x *explanation) unfit(b *job.Backend) (Reason, bool) {
 const maxHolders = 8
 
 // holding names the jobs that hold a backend's slots, and says what frees them.
-func holding(held []*job.Record) (by, next string) {
+func holding(held []*job.Record) (by string, next remedy.Step) {
 	var names []string
 	for _, r := range held[:min(len(held), maxHolders)] {
 		how := r.State.String()
@@ -159,9 +159,9 @@ func holding(held []*job.Record) (by, next string) {
 	if more := len(held) - maxHolders; more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))
 	}
-	next = "wait for a report; if the backend does not run these jobs, restart it, or after their deadlines: lancemaster job release-slot JOB --note TEXT"
+	next = remedy.Run("wait for a report; if the backend does not run these jobs, restart it, or after their deadlines", remedy.Lancemaster("job", "release-slot", "JOB", "--note", "TEXT"))
 	if i := slices.IndexFunc(held, func(r *job.Record) bool { return r.State.Terminal() }); i >= 0 {
-		next = fmt.Sprintf("when you know that its process is gone: lancemaster job release-slot %d --note TEXT; a restart of the backend frees all slots", held[i].ID)
+		next = remedy.Run("restart the backend, which frees all slots, or, when you know that its process is gone", held[i].ID.Command("release-slot", "--note", "TEXT"))
 	}
 	return strings.Join(names, ", "), next
 }

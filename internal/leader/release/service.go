@@ -107,7 +107,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 	case rec == nil:
 		return nil, &refuse.Refusal{
 			Code: refuse.CodeNotFound, Message: fmt.Sprintf("there is no job %d", id),
-			Step: remedy.Do("list the jobs with: lancemaster job list; one that ended long ago may have been removed"),
+			Step: remedy.Run("a job that ended long ago may have been removed; list the jobs with", remedy.Lancemaster("job", "list")),
 		}
 	case rec.ForceRelease != nil:
 		return rec, nil
@@ -140,7 +140,7 @@ func (s *Service) ForceRelease(ctx context.Context, actor string, id job.ID, exp
 func (s *Service) check(rec *job.Record, expected *job.Revision, note string) error {
 	if refusal := job.Releasable(rec); refusal != nil && !rec.Orphaned() {
 		if rec.State == job.StateRunning && !rec.Dispatch.Settles {
-			refusal.Next = fmt.Sprintf("its backend may be at work; see what to do if it is not: lancemaster job explain %d", rec.ID)
+			refusal.Step = remedy.Run("its backend may be at work; see what to do if it is not", rec.ID.Command("explain"))
 		}
 		return refusal
 	}
@@ -262,7 +262,7 @@ func (s *Service) read(ctx context.Context, rec *job.Record) error {
 	switch {
 	case code == lance.ManifestDamaged:
 		refusal.Code = refuse.CodeDatasetDamaged
-		refusal.Next = "repair or restore the table, or move it away, and ask again"
+		refusal.Step = remedy.Do("repair or restore the table, or move it away, and ask again")
 	case errors.Is(err, ctx.Err()) && ctx.Err() != nil:
 		refusal.Message = fmt.Sprintf("job %d was not force released: its table could not be read in time", rec.ID)
 	}

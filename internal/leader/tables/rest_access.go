@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -32,7 +33,7 @@ func (r *Reader) withClient(ctx context.Context, c *catalog.Catalog, work func(*
 		}
 		value, err := r.resolver.Resolve(ctx, o.Ref)
 		if err != nil {
-			return &lance.Error{Code: lance.Unreadable, REST: true, Reason: fmt.Sprintf("the option %s of catalog %q cannot be resolved: %v", o.Key, c.Name, err), Next: giveSecret}
+			return &lance.Error{Code: lance.Unreadable, REST: true, Reason: fmt.Sprintf("the option %s of catalog %q cannot be resolved: %v", o.Key, c.Name, err), Step: remedy.Do(giveSecret)}
 		}
 		headers[name] = value
 	}
@@ -62,7 +63,8 @@ func checkRoot(c *catalog.Catalog) error {
 	}
 	return &lance.Error{
 		Code: lance.NotLocal, Reason: "the root " + c.Root + " is in no store that masters read, and no REST namespace was listed there",
-		Next: fmt.Sprintf("if it is a Lance REST namespace, this lists it or says why not: lancemaster catalog update %s --option %s", c.Name, safetext.Quoted(catalog.OptionREST+"="+c.Root)),
+		Step: remedy.Run("if it is a Lance REST namespace, this lists it or says why not",
+			remedy.Lancemaster("catalog", "update", c.Name, "--option", catalog.OptionREST+"="+c.Root)),
 	}
 }
 

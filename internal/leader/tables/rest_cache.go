@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/rest"
 )
@@ -114,7 +115,7 @@ func unfinished(ctx context.Context, c *catalog.Catalog) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
-	return &lance.Error{Code: lance.Unreadable, REST: true, Down: true, Reason: "the REST catalog at " + c.REST() + " is still being listed", Next: "ask again in a moment"}
+	return &lance.Error{Code: lance.Unreadable, REST: true, Down: true, Reason: "the REST catalog at " + c.REST() + " is still being listed", Step: remedy.Do("ask again in a moment")}
 }
 
 func withinTTL(l *restListing) bool { return time.Since(l.began) < listingTTL }

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -68,10 +69,10 @@ func (l *restListing) doubt(c *catalog.Catalog, table job.Target) error {
 	case len(l.unplaced) > 0:
 		t := l.unplaced[0]
 		err.Reason = fmt.Sprintf("%s may be %s, whose versions may be managed: %s", table.DisplayName(), t.name, t.unusable)
-		err.Next = "let the REST catalog give a usable location for " + t.name + " to this key, or deregister it there"
+		err.Step = remedy.Do("let the REST catalog give a usable location for " + t.name + " to this key, or deregister it there")
 	case !l.complete && catalog.StoreFor(c, c.Root) == table.Store:
 		err.Reason = fmt.Sprintf("the REST catalog %q may manage the versions of %s, and has not been listed yet: %v", c.Name, table.DisplayName(), l.err)
-		err.Next = cmp.Or(lance.NextOf(l.err), "ask again in a moment") + ", or remove the catalog"
+		err.Step = lance.NextOf(l.err).Or(remedy.Do("ask again in a moment")).Preceded("remove the catalog, or ")
 	default:
 		return nil
 	}

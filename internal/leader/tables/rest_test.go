@@ -303,7 +303,7 @@ func TestAStoredURLIsNotContacted(t *testing.T) {
 	_, listing := n.List(t.Context(), job.Target{Catalog: "old", Locator: root}, lance.Thorough())
 	_, trying := n.Try(t.Context(), n.state.Catalog("old"))
 	for _, err := range []error{listing, trying} {
-		if !strings.Contains(lance.NextOf(err), "catalog update old") || n.requests > 0 {
+		if !strings.Contains(lance.NextOf(err).Next, "catalog update old") || n.requests > 0 {
 			t.Errorf("after %d requests: %v", n.requests, err)
 		}
 	}

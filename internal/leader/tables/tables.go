@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/dispatch"
@@ -129,7 +130,7 @@ func (r *Reader) Try(ctx context.Context, catalog *catalog.Catalog) (remark stri
 	defer cancel()
 	options, err := dispatch.StorageOptions(within, r.resolver, catalog)
 	if err != nil {
-		return "", &lance.Error{Code: lance.Unreadable, Reason: err.Error(), Next: giveSecret}
+		return "", &lance.Error{Code: lance.Unreadable, Reason: err.Error(), Step: remedy.Do(giveSecret)}
 	}
 	if catalog.Root == "" {
 		return "", nil

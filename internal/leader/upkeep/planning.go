@@ -10,7 +10,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -121,7 +120,7 @@ func (v *visit) reconcileUnopened(damaged error) (*planner.Plan, error) {
 
 // withCure gives the error of a table that does not open its next step, with what is known of the damage.
 func withCure(damaged error, plan planner.Plan) error {
-	cured := &lance.Error{Code: lance.ManifestDamaged, Reason: damaged.Error(), Next: plan.Blocked.Next}
+	cured := &lance.Error{Code: lance.ManifestDamaged, Reason: damaged.Error(), Step: plan.Blocked.Step}
 	if known := plan.Blocked.Detail; known != "" {
 		cured.Reason += "; " + known
 	}
@@ -131,7 +130,7 @@ func withCure(damaged error, plan planner.Plan) error {
 // failure says why a table could not be read, and what to do.
 func failure(err error) reason.Reason {
 	why := report.ReasonOf(err)
-	return why.Then(remedy.Do(lance.NextOf(err)).Or(why.Step))
+	return why.Then(lance.NextOf(err).Or(why.Step))
 }
 
 // forget drops what was cached of the table's versions, whose numbers will be used again.

@@ -97,7 +97,7 @@ func (r *run) emptyFolders(folder string) (empty []report.Skipped) {
 	slices.Sort(missing)
 	for _, locator := range slices.Compact(missing) {
 		if len(empty) < mostWork && uri.Within(locator, folder) && lance.IsEmptyFolder(locator) {
-			empty = append(empty, report.Skip(catalog.TableName(catalogs, locator), locator, reason.TableSkipped.With(lance.EmptyFolderAdvice(locator))))
+			empty = append(empty, report.Skip(catalog.TableName(catalogs, locator), locator, lance.EmptyFolderAdvice(locator)))
 		}
 	}
 	return empty

@@ -142,7 +142,7 @@ func compare(t *testing.T, p pylance, draw func(*testing.T, *setup)) {
 			var reader lance.Reader
 			d, err := reader.Open(t.Context(), s.uri, s.options)
 			if err != nil {
-				if failure == "" || lance.NextOf(err) == "" || strings.Contains(err.Error(), "of-the-gate") {
+				if failure == "" || lance.NextOf(err).Next == "" || strings.Contains(err.Error(), "of-the-gate") {
 					t.Errorf("the master says %v, and pylance %q", err, failure)
 				}
 				return

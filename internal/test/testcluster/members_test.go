@@ -71,7 +71,7 @@ func TestTheLeaderIsRemovedByWayOfAFollower(t *testing.T) {
 		// It may have been cut off before it heard of its removal. Then the others tell it.
 		if !Until(time.Minute, func() bool {
 			ready, reason := leader.App().Ready()
-			return !ready && (strings.Contains(reason, "no member any more: stop it") ||
+			return !ready && (strings.Contains(reason, "no member any more; stop it") ||
 				strings.Contains(reason, " refuses this master (UNKNOWN_MEMBER): ") && strings.Contains(reason, "it was never added, or was removed"))
 		}) {
 			t.Error("the removed master does not say that it was removed")

@@ -50,7 +50,7 @@ func TestAnOldCopyOfADiskIsRefused(t *testing.T) {
 		startOn(old)
 		var why string
 		if !Until(time.Minute, func() bool { _, why = c.ready(t, m); return strings.Contains(why, "(OLD_DISK)") }) ||
-			!strings.Contains(why, "run `lancemaster cluster replace "+m.Name+"`") {
+			!strings.Contains(why, "run: lancemaster cluster replace "+m.Name) {
 			t.Fatalf("the master on an old copy says: %s", why)
 		}
 
