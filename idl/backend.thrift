@@ -123,6 +123,8 @@ struct TLanceIndexJobDispatch {
   20028: optional bool exact_distances
   /** The application's queries are known to name the index's metric, so none adopts it. */
   20029: optional bool metric_is_sent
+  /** A person has named the metric, in the request or in a rule. */
+  20030: optional bool metric_is_named
 }
 
 /**

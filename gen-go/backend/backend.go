@@ -94,6 +94,7 @@ var _ = shared.GoUnusedProtection__
 // index that misses min_recall there, and a CHECK measures them.
 //   - ExactDistances: With choose: only a type that returns exact distances, since queries have distance ranges.
 //   - MetricIsSent: The application's queries are known to name the index's metric, so none adopts it.
+//   - MetricIsNamed: A person has named the metric, in the request or in a rule.
 type TLanceIndexJobDispatch struct {
 	JobID                  int64                          `thrift:"job_id,1,required" db:"job_id" json:"job_id"`
 	DispatchRevision       int64                          `thrift:"dispatch_revision,2,required" db:"dispatch_revision" json:"dispatch_revision"`
@@ -144,6 +145,7 @@ type TLanceIndexJobDispatch struct {
 	Limits               []int64           `thrift:"limits,20027" db:"limits" json:"limits,omitempty"`
 	ExactDistances       *bool             `thrift:"exact_distances,20028" db:"exact_distances" json:"exact_distances,omitempty"`
 	MetricIsSent         *bool             `thrift:"metric_is_sent,20029" db:"metric_is_sent" json:"metric_is_sent,omitempty"`
+	MetricIsNamed        *bool             `thrift:"metric_is_named,20030" db:"metric_is_named" json:"metric_is_named,omitempty"`
 }
 
 func NewTLanceIndexJobDispatch() *TLanceIndexJobDispatch {
@@ -506,6 +508,15 @@ func (p *TLanceIndexJobDispatch) GetMetricIsSent() bool {
 	}
 	return *p.MetricIsSent
 }
+
+var TLanceIndexJobDispatch_MetricIsNamed_DEFAULT bool
+
+func (p *TLanceIndexJobDispatch) GetMetricIsNamed() bool {
+	if !p.IsSetMetricIsNamed() {
+		return TLanceIndexJobDispatch_MetricIsNamed_DEFAULT
+	}
+	return *p.MetricIsNamed
+}
 func (p *TLanceIndexJobDispatch) IsSetPropertiesJSON() bool {
 	return p.PropertiesJSON != nil
 }
@@ -648,6 +659,10 @@ func (p *TLanceIndexJobDispatch) IsSetExactDistances() bool {
 
 func (p *TLanceIndexJobDispatch) IsSetMetricIsSent() bool {
 	return p.MetricIsSent != nil
+}
+
+func (p *TLanceIndexJobDispatch) IsSetMetricIsNamed() bool {
+	return p.MetricIsNamed != nil
 }
 
 func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtocol) error {
@@ -1162,6 +1177,16 @@ func (p *TLanceIndexJobDispatch) Read(ctx context.Context, iprot thrift.TProtoco
 		case 20029:
 			if fieldTypeId == thrift.BOOL {
 				if err := p.ReadField20029(ctx, iprot); err != nil {
+					return err
+				}
+			} else {
+				if err := iprot.Skip(ctx, fieldTypeId); err != nil {
+					return err
+				}
+			}
+		case 20030:
+			if fieldTypeId == thrift.BOOL {
+				if err := p.ReadField20030(ctx, iprot); err != nil {
 					return err
 				}
 			} else {
@@ -1730,6 +1755,15 @@ func (p *TLanceIndexJobDispatch) ReadField20029(ctx context.Context, iprot thrif
 	return nil
 }
 
+func (p *TLanceIndexJobDispatch) ReadField20030(ctx context.Context, iprot thrift.TProtocol) error {
+	if v, err := iprot.ReadBool(ctx); err != nil {
+		return thrift.PrependError("error reading field 20030: ", err)
+	} else {
+		p.MetricIsNamed = &v
+	}
+	return nil
+}
+
 func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtocol) error {
 	if err := oprot.WriteStructBegin(ctx, "TLanceIndexJobDispatch"); err != nil {
 		return thrift.PrependError(fmt.Sprintf("%T write struct begin error: ", p), err)
@@ -1877,6 +1911,9 @@ func (p *TLanceIndexJobDispatch) Write(ctx context.Context, oprot thrift.TProtoc
 			return err
 		}
 		if err := p.writeField20029(ctx, oprot); err != nil {
+			return err
+		}
+		if err := p.writeField20030(ctx, oprot); err != nil {
 			return err
 		}
 	}
@@ -2631,6 +2668,21 @@ func (p *TLanceIndexJobDispatch) writeField20029(ctx context.Context, oprot thri
 	return err
 }
 
+func (p *TLanceIndexJobDispatch) writeField20030(ctx context.Context, oprot thrift.TProtocol) (err error) {
+	if p.IsSetMetricIsNamed() {
+		if err := oprot.WriteFieldBegin(ctx, "metric_is_named", thrift.BOOL, 20030); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field begin error 20030:metric_is_named: ", p), err)
+		}
+		if err := oprot.WriteBool(ctx, bool(*p.MetricIsNamed)); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T.metric_is_named (20030) field write error: ", p), err)
+		}
+		if err := oprot.WriteFieldEnd(ctx); err != nil {
+			return thrift.PrependError(fmt.Sprintf("%T write field end error 20030:metric_is_named: ", p), err)
+		}
+	}
+	return err
+}
+
 func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 	if p == other {
 		return true
@@ -2963,6 +3015,14 @@ func (p *TLanceIndexJobDispatch) Equals(other *TLanceIndexJobDispatch) bool {
 			return false
 		}
 		if (*p.MetricIsSent) != (*other.MetricIsSent) {
+			return false
+		}
+	}
+	if p.MetricIsNamed != other.MetricIsNamed {
+		if p.MetricIsNamed == nil || other.MetricIsNamed == nil {
+			return false
+		}
+		if (*p.MetricIsNamed) != (*other.MetricIsNamed) {
 			return false
 		}
 	}

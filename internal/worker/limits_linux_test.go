@@ -39,11 +39,12 @@ func TestWhatABuildNeedsIsSaid(t *testing.T) {
 	c.starved.Store(true)
 	c.events <- event{Event: "memory", Need: 900 << 20}
 	close(c.events)
-	(&task{dispatch: &backend.TLanceIndexJobDispatch{}, life: t.Context()}).follow(c)
-	for limit, want := range map[int64]string{512: "its limit of 512 MiB; it needs about 900 MiB: raise --job-memory", 1000: "its limit of 1000 MiB: raise --job-memory"} {
+	tk := &task{dispatch: &backend.TLanceIndexJobDispatch{}, life: t.Context()}
+	tk.follow(c)
+	for limit, want := range map[int64]string{512: "its limit of 512 MiB; it needs about 900 MiB; raise --job-memory", 1000: "its limit of 1000 MiB; raise --job-memory"} {
 		c.limit = limit << 20
-		if err := c.death(); !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
+		if got := tk.died(c.death()).Message; !strings.Contains(got, want) {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }

@@ -70,9 +70,6 @@ func measurementsJSON(measurements []job.Measurement, options map[string]string)
 	for i := range measurements {
 		m := &measurements[i]
 		m.Wrong = clean(m.Wrong, options)
-		for j, warning := range m.Warnings { // TEMP
-			m.Warnings[j] = clean(warning, options)
-		}
 		m.Remarks = m.Remarks.Bounded(job.MaxWarnings, cleaner(options))
 		*m = m.WithLines().ScaleAsWarning()
 	}

@@ -1,13 +1,17 @@
 package worker
 
 import (
+	"encoding/json"
 	"io"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/lancemaster/lancemaster/gen-go/backend"
 	"github.com/lancemaster/lancemaster/gen-go/shared"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/worker/workertest"
 )
 
@@ -51,6 +55,41 @@ func TestAJobThatDiesReportsWhatItHadCommitted(t *testing.T) {
 	r := tk.report(tk.died(io.EOF), shared.TLanceIndexTerminationProof_CHILD_REAPED)
 	if r.GetAmount() != 5 || r.GetWastedBytes() != 7 || r.Figures[job.FigureBytesWritten] != 9 || r.GetOutcome() != "failed" {
 		t.Errorf("reported %v", r)
+	}
+}
+
+func TestAReportHasTheEnginesFieldsAndLinesButNoSecret(t *testing.T) {
+	const message = `{"code": "DISK_FULL", "detail": "no room at swordfish", "action": "run", "command": ["rm", "swordfish"], "severity": "note"}`
+	var end event
+	line := `{"outcome": "refused", "parts": M, "notices": [M], "measurements": [{"notices": [M]}], "integrity": {"notices": [M]}}`
+	if err := json.Unmarshal([]byte(strings.ReplaceAll(line, "M", message)), &end); err != nil {
+		t.Fatal(err)
+	}
+	tk := &task{dispatch: &backend.TLanceIndexJobDispatch{StorageOptions: map[string]string{"aws_secret_access_key": "swordfish"}}}
+
+	r := tk.report(end, shared.TLanceIndexTerminationProof_CHILD_REAPED)
+
+	if all, _ := json.Marshal(r); strings.Contains(string(all), "swordfish") || r.GetDetail() != "no room at ***" || len(r.Command) != 2 {
+		t.Errorf("reported %s", all)
+	}
+	for text, want := range map[string]string{
+		r.GetNoticesJSON():      `"command":["rm","***"]`,
+		r.GetMeasurementsJSON(): `"warnings":["no room at ***; run: rm '***'"]`,
+		r.GetIntegrityJSON():    `"notes":["no room at ***; run: rm '***'"]`,
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%s lacks %s", text, want)
+		}
+	}
+}
+
+func TestAFullDiskThatKeepsAProcessFromStartingHasItsCode(t *testing.T) {
+	tk := &task{dispatch: &backend.TLanceIndexJobDispatch{}, life: t.Context()}
+
+	end := tk.died(&os.PathError{Op: "mkdir", Path: "/tmp/job", Err: syscall.ENOSPC})
+
+	if end.Reason != reason.DiskFull {
+		t.Errorf("got %+v", end)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestReasonsPage(t *testing.T) {
 
 func TestTheEngineAndTheAlertsUseKnownCodes(t *testing.T) {
 	for file, pattern := range map[string]string{
-		"../../worker/engine/outcome.py":              `= "([A-Z_]+)"`,
+		"../../worker/engine/message.py":              `(?m)^ +[A-Z_]+ = "([A-Z_]+)"`,
 		"../../../deploy/prometheus/rules/alerts.yml": `reason[=!]~?"([A-Z_|]+)"`,
 	} {
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(read(t, file), -1)

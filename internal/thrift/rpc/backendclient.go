@@ -276,6 +276,9 @@ func addGoal(d *backend.TLanceIndexJobDispatch, spec *job.Spec) {
 	if spec.MetricSource.IsSent(spec.Properties()[indextype.Metric]) {
 		d.MetricIsSent = new(true)
 	}
+	if spec.MetricSource == indextype.MetricOfRequest || spec.MetricSource == indextype.MetricOfRule {
+		d.MetricIsNamed = new(true)
+	}
 	if spec.Queries != "" {
 		d.Queries = &spec.Queries
 	}

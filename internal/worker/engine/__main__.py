@@ -8,6 +8,7 @@ from pathlib import Path
 from py_compile import PycInvalidationMode
 
 from engine import budget
+from engine.message import Message, Reason
 from engine.protocol import Pipes
 
 OLDEST = 13  # of pylance, even to check indexes; what is older was never tried
@@ -20,11 +21,10 @@ try:
     import lance
 
     if int(lance.__version__.split(".")[0]) < OLDEST:
-        print(  # an application may depend on this version
-            f"{sys.executable} has pylance {lance.__version__}, and a worker needs {OLDEST} or newer; leave it as it"
-            " is, make a separate environment with pylance==15.0.0, and name its Python with --python",
-            file=sys.stderr,
-        )
+        why = f"{sys.executable} has pylance {lance.__version__}, and a worker needs {OLDEST} or newer"
+        # An application may depend on this version.
+        cure = "leave it as it is, make a separate environment with pylance==15.0.0, and name its Python with --python"
+        print(Message(Reason.WORKER_OUTDATED, why, cure), file=sys.stderr)
         sys.exit(MISSING_PACKAGE)
 
     from engine import operations, selftest
@@ -37,7 +37,8 @@ try:
         cluster = Ray()
 except ImportError as error:
     package = "ray" if error.name == "ray" else "pylance==15.0.0"
-    print(f"{error}; run: {sys.executable} -m pip install {package}", file=sys.stderr)
+    install = (sys.executable, "-m", "pip", "install", package)
+    print(Message(Reason.WORKER_OUTDATED, str(error), "run", install), file=sys.stderr)
     sys.exit(MISSING_PACKAGE)
 
 worker = Pipes()

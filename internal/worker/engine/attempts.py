@@ -54,7 +54,7 @@ class Attempts:
 
     def check_history(self, ds: LanceDataset) -> None:
         if gap := self.gap(ds):
-            raise Failure(Outcome.STALE, f"{gap}; submit the job again")
+            raise Failure(Outcome.STALE, gap).then("submit the job again")
 
     def commits(self, ds: LanceDataset, after: int) -> dict[int, Transaction]:
         """Read what was committed after a version, up to the one that is open."""

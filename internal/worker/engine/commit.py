@@ -21,7 +21,8 @@ from engine.job import Job
 from engine.lancelib import conflicts, disk, manifest, recommit, remap, rowids, transactions
 from engine.lancelib.conflicts import Conflicts
 from engine.lancelib.manifest import Flags
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import autocleanup, compatibility, flags, liveness, memwal, owner, readers, store
 from engine.safety.liveness import Liveness
 

@@ -8,7 +8,8 @@ from engine.damage import diagnosis
 from engine.lancelib import disk, errors
 from engine.lancelib.errors import DENIED, THROTTLED, UNREACHABLE, UNWRITABLE, brief
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Outcome, Reason
+from engine.message import Message, Reason
+from engine.outcome import Failure, Outcome
 
 
 def classify(error: BaseException, table: Table, index: str | None) -> Failure:
@@ -34,8 +35,8 @@ def told(error: BaseException, table: Table) -> Failure | None:
         state = "throttling requests" if throttled else "unreachable"
         return Failure(Outcome.UNREACHABLE, f"the store of {table.uri} is {state}: {cause}", retry=True)
     if errors.says(error, errors.NO_VECTORS):
-        why = "the column has no vectors to train on: all are null or NaN; fill it first"
-        return Failure(Outcome.FAILED, why, reason=Reason.TOO_FEW_ROWS)
+        why = "the column has no vectors to train on: all are null or NaN"
+        return Failure(Outcome.FAILED, Message(Reason.TOO_FEW_ROWS, why, "fill it first"))
     if errors.says(error, errors.NAME_TAKEN, UNWRITABLE):
         return Failure(Outcome.FAILED, cause)
     return None

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from engine.lancelib.manifest import Flags
 from engine.lancelib.table import Table
+from engine.message import Message
 from engine.protocol import Measurement, Request, Supervisor
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ class Job:
         self.table = Table(request["dataset_uri"], request.get("storage_options"), supervisor.create_object)
         self.index, self.admitted = request["index_name"], request["admitted_dataset_version"]
         self.figures: dict[str, int] = {}
-        self.warnings: list[str] = []  # for the measurement of the index that is being built
+        self.warnings: list[Message] = []  # for the measurement of the index that is being built
         self.measurements: list[Measurement] = []
         self.landed = False  # a guarded commit of this attempt
         self.probed = False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import lance
 
@@ -20,8 +20,9 @@ from engine.lancelib import disk
 from engine.maintenance.cleanup import cleanup
 from engine.maintenance.compaction import compact
 from engine.maintenance.optimize import optimize
-from engine.outcome import Failure, LackOfMemory, Outcome, Reason, Refusal
-from engine.protocol import Request, Result, Supervisor
+from engine.message import Message, Reason, Severity
+from engine.outcome import Failure, LackOfMemory, Outcome, Refusal
+from engine.protocol import Request, Result, Supervisor, failure_result
 from engine.quality.check import check
 from engine.safety import compatibility, diskwatch, owner, readers
 from engine.settle import settle
@@ -64,9 +65,8 @@ def run(request: Request, supervisor: Supervisor, cluster: Cluster | None = None
     """Do what the request says, and say how it ended."""
     job, operation = Job(request, supervisor, cluster), OPERATIONS.get(request["mutation_type"])
     if not operation:
-        return failed(
-            job, Refusal(Reason.WORKER_OUTDATED, f"this worker runs no {request['mutation_type']} jobs; upgrade it")
-        )
+        why = f"this worker runs no {request['mutation_type']} jobs"
+        return failed(job, Refusal(Reason.WORKER_OUTDATED, why, "upgrade it"))
     try:
         with disk.reclaiming(request.get("reclaim", False)):
             result = perform(job, operation)
@@ -89,8 +89,8 @@ def perform(job: Job, operation: Operation) -> Result:
         return operation.run(job)
     if not compatibility.may_write():
         wanted = compatibility.pylance()
-        why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}; install that"
-        raise Failure(Outcome.FAILED, why, retry=True, reason=Reason.WORKER_OUTDATED)
+        why = f"this worker has pylance {lance.__version__}, and changes tables only with {wanted}"
+        raise Failure(Outcome.FAILED, Message(Reason.WORKER_OUTDATED, why, "install that"), retry=True)
     if operation.read_only and not job.request.get("settle"):  # another pylance could take a whole file for damaged
         return operation.run(job)
     with owner.adopted(job.table.uri, creates=operation.creates_files), job.table.durable():
@@ -110,14 +110,19 @@ def perform(job: Job, operation: Operation) -> Result:
 
 
 def failed(job: Job, failure: Failure) -> Result:
-    outcome, retry = failure.outcome, failure.retry
+    result = failure_result(failure)
     if job.request.get("settle"):  # the question stays open, and the master decides when to give up
-        outcome, retry = Outcome.UNPROVABLE if outcome == Outcome.STALE else outcome, True
+        result["retry"] = True
+        if failure.outcome == Outcome.STALE:
+            result["outcome"] = Outcome.UNPROVABLE
     elif job.landed:  # a drop goes on after its first commit
-        outcome = Outcome.UNKNOWN
-    elif job.request.get("merge_only") and outcome == Outcome.REFUSED:  # the table can do without
-        outcome, retry = Outcome.DONE if job.figures.get("bytes_written") else Outcome.NOTHING_TO_DO, False
-    result: Result = {"outcome": outcome, "message": str(failure), "retry": retry}
-    if failure.reason and outcome == failure.outcome:
-        result["reason"] = failure.reason
+        result["outcome"] = Outcome.UNKNOWN
+    elif job.request.get("merge_only") and failure.outcome == Outcome.REFUSED:  # the table can do without
+        outcome = Outcome.DONE if job.figures.get("bytes_written") else Outcome.NOTHING_TO_DO
+        left = Message(Reason.OF_OUTCOME, "the merge was not finished")
+        notices = [replace(failure.message, severity=Severity.NOTE)]
+        return {"outcome": outcome, "message": str(failure), "parts": left, "notices": notices, "retry": False}
+    if result["outcome"] != failure.outcome:  # the cause and the cure are those of the other outcome
+        result.pop("reason", None)
+        result["parts"] = Message(Reason.OF_OUTCOME, failure.message.detail)
     return result | {"starved": True} if isinstance(failure, LackOfMemory) else result

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from enum import Enum
+
+from engine.message import Command, Message, Reason
 
 KILO = 1000
 
@@ -27,56 +30,46 @@ class Outcome(str, Enum):
     UNPROVABLE = "unprovable"
 
 
-class Reason(str, Enum):
-    """Why a job failed, where its outcome does not tell. internal/job/reason explains each."""
-
-    AUTO_CLEANUP = "AUTO_CLEANUP"
-    DEFERRED_REMAP = "DEFERRED_REMAP"
-    DISK_FULL = "DISK_FULL"
-    FILE_OWNER = "FILE_OWNER"
-    FOREIGN_FILES = "FOREIGN_FILES"
-    INDEX_IRREPRODUCIBLE = "INDEX_IRREPRODUCIBLE"
-    INVALID = "INVALID"
-    MEM_WAL = "MEM_WAL"
-    NOT_UNDOABLE = "NOT_UNDOABLE"
-    OUT_OF_MEMORY = "OUT_OF_MEMORY"
-    PREVIEW_FAILED = "PREVIEW_FAILED"
-    READER_TOO_OLD = "READER_TOO_OLD"
-    REBUILD_NEEDED = "REBUILD_NEEDED"
-    STORE_UNSAFE = "STORE_UNSAFE"
-    TOO_FEW_ROWS = "TOO_FEW_ROWS"
-    WORKER_OUTDATED = "WORKER_OUTDATED"
-
-
 class Failure(Exception):
-    """Says how a job ends without success. With retry, another attempt may do better."""
+    """Says how a job ends without success. With retry, another attempt may do better.
 
-    def __init__(self, outcome: Outcome, message: str, retry: bool = False, reason: Reason | None = None) -> None:
-        super().__init__(message)
-        self.outcome, self.retry = outcome, retry
-        self.reason = reason
+    A plain text says what happened, where the outcome tells the reason.
+    """
 
-    def reworded(self, message: str) -> Failure:
-        """Return the same failure with another message."""
-        return Failure(self.outcome, message, self.retry, self.reason)
+    def __init__(self, outcome: Outcome, message: Message | str, retry: bool = False) -> None:
+        super().__init__()
+        self.outcome = outcome
+        self.message = Message(Reason.OF_OUTCOME, message) if isinstance(message, str) else message
+        self.retry = retry
+
+    def __str__(self) -> str:
+        return str(self.message)
+
+    def then(self, action: str, command: Command = ()) -> Failure:
+        """Return the same failure with a next step."""
+        return Failure(self.outcome, replace(self.message, action=action, command=command), self.retry)
+
+    def within(self, context: str) -> Failure:
+        """Return the same failure, as the cause of a larger one."""
+        return Failure(self.outcome, self.message.after(f"{context}: "), self.retry)
 
     def after(self, done: list[str]) -> Failure:
         """Return the same failure, with a message that begins with what the job did before."""
-        return self.reworded("; ".join([*done, str(self)]))
+        return Failure(self.outcome, self.message.after("; ".join([*done, ""])), self.retry)
 
 
 class Refusal(Failure):
     """Ends a job that would do harm, or cannot be done as asked."""
 
-    def __init__(self, reason: Reason, message: str) -> None:
-        super().__init__(Outcome.REFUSED, message, reason=reason)
+    def __init__(self, reason: Reason, detail: str, action: str = "", command: Command = ()) -> None:
+        super().__init__(Outcome.REFUSED, Message(reason, detail, action, command))
 
 
 class LackOfMemory(Failure):
     """Ends an attempt before it runs out of memory. A worker with more may take the job."""
 
-    def __init__(self, message: str) -> None:
-        super().__init__(Outcome.FAILED, message, retry=True, reason=Reason.OUT_OF_MEMORY)
+    def __init__(self, detail: str, action: str) -> None:
+        super().__init__(Outcome.FAILED, Message(Reason.OUT_OF_MEMORY, detail, action), retry=True)
 
 
 def size(count: float) -> str:

@@ -15,9 +15,11 @@ import queue
 import sys
 import threading
 import time
+from dataclasses import asdict
 from typing import TypedDict, cast
 
-from engine.outcome import Outcome, Reason
+from engine.message import Message, Reason, Severity
+from engine.outcome import Failure, Outcome
 from engine.report import Report
 
 PROGRESS_PAUSE = 0.2  # seconds between two reports on the same stage
@@ -64,6 +66,7 @@ class Request(TypedDict, total=False):
     limits: list[int]
     exact_distances: bool
     metric_is_sent: bool
+    metric_is_named: bool
     queries: str
     integrity_json: str
     undoes_json: str
@@ -129,7 +132,7 @@ class Measurement(TypedDict, total=False):
     options: list[QueryOptions]
     long_texts: bool
     wrong: str
-    warnings: list[str]
+    notices: list[Message]
 
 
 class Skipped(TypedDict):
@@ -144,7 +147,9 @@ class Result(TypedDict, total=False):
     outcome: Outcome
     reason: Reason
     skipped: list[Skipped]
-    message: str
+    message: str  # the whole line
+    parts: Message  # of the message, unless that only says what was done
+    notices: list[Message]
     retry: bool  # another attempt may do better
     starved: bool  # but only with more memory
     version: int  # that the job committed
@@ -157,6 +162,29 @@ class Result(TypedDict, total=False):
     pylance: str
     types: list[str]
     does: list[str]
+
+
+def failure_result(failure: Failure) -> Result:
+    message = failure.message
+    result: Result = {"outcome": failure.outcome, "message": str(message), "parts": message, "retry": failure.retry}
+    return result | {"reason": message.code} if message.code else result
+
+
+def done_result(done: list[str], notices: list[Message]) -> Result:
+    """Say what was done, and what else is worth knowing."""
+    summary = "; ".join(done)
+    return {
+        "outcome": Outcome.DONE,
+        "message": "; ".join([summary, *map(line_of, notices)]),
+        "parts": Message(Reason.OF_OUTCOME, summary),
+        "notices": notices,
+    }
+
+
+def line_of(notice: Message) -> str:
+    if notice.subject:
+        return f"skipped {notice.subject}: {notice}"  # masters below feature level 4 parse these words
+    return f"warning: {notice}" if notice.severity == Severity.WARNING else str(notice)
 
 
 class Download(TypedDict, total=False):
@@ -204,7 +232,7 @@ class Pipes(Supervisor):
         os._exit(1)
 
     def _tell(self, event: str, **more: object) -> None:
-        self._out.write(json.dumps({"event": event, **more}) + "\n")
+        self._out.write(json.dumps({"event": event, **more}, default=asdict) + "\n")
         self._out.flush()
 
     def request(self) -> Request:

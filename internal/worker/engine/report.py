@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from typing import TypedDict
 
+from engine.message import Message
+
 MOST = 32  # entries of a list
 
 
@@ -89,7 +91,7 @@ class Report(TypedDict, total=False):
     findings: list[Finding]
     more_findings: int
     plan: dict[str, object]
-    notes: list[str]
+    notices: list[Message]
     read_next: int
     repaired: bool
     record: str

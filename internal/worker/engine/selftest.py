@@ -112,4 +112,5 @@ def check_seal(uri: str) -> None:
     attempts, ds = Attempts(job), job.table.open()
     late = commit.prepare(job, ds, attempt(attempts, ds, build(job, ds)))
     if settle(job)["outcome"] != Outcome.SEALED or not isinstance(error_of(late), CommitConflictError):
-        raise Failure(Outcome.FAILED, f"pylance {lance.__version__} commits a job that was ended; install 15.0.0")
+        why = f"pylance {lance.__version__} commits a job that was ended"
+        raise Failure(Outcome.FAILED, why).then("install 15.0.0")

@@ -17,16 +17,16 @@ from engine.damage.versions import History, Roots, Version
 from engine.lancelib import errors
 from engine.lancelib.errors import brief
 from engine.lancelib.table import Table
+from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome
 
 SEARCH_TIME = 30  # seconds, for each of the two searches
-REPAIR = "see what can be done with: lancemaster repair"
 
 
 Found = tuple[File, Damage]
 
 
-def find(table: Table, index: str | None, error: BaseException) -> str | None:
+def find(table: Table, index: str | None, error: BaseException) -> Message | None:
     """Describe the damage behind an error, if there is any.
 
     The job has read the data and this index. An empty name stands for all indexes, and None for the manifest alone.
@@ -50,9 +50,10 @@ def find(table: Table, index: str | None, error: BaseException) -> str | None:
     return None
 
 
-def described(file: File, damage: Damage, index: str = "") -> str:
-    advice = f"rebuild {index} with --replace, or with: lancemaster repair" if index else REPAIR
-    return f"{file.root}/{file.path} is damaged: {damage.detail}; {advice}"
+def described(file: File, damage: Damage, index: str = "") -> Message:
+    action = f"rebuild {index} with --replace, or with" if index else "see what can be done with"
+    what = f"{file.root}/{file.path} is damaged: {damage.detail}"
+    return Message(Reason.TABLE_DAMAGED, what, action, lancemaster("repair", TABLE))
 
 
 def files_read(head: Version, index: str) -> dict[File, str]:
@@ -111,4 +112,5 @@ def check_indexes(table: Table, ds: LanceDataset, index: str = "", sound: Iterab
     if lost:
         names = ", ".join(sorted({segments[uuid] for uuid in lost}))
         where = f"{table.uri}/_indices/{min(lost)}"
-        raise Failure(Outcome.DAMAGED, f"the files of {names} are missing, as in {where}; rebuild with --replace")
+        why = f"the files of {names} are missing, as in {where}"
+        raise Failure(Outcome.DAMAGED, why).then("rebuild with --replace")

@@ -72,4 +72,4 @@ def refuse(version: Version, damages: dict[File, Damage], before: str) -> None:
         if file in needed:
             if not damage.proven:
                 raise unchecked(before + file.path, damage.detail)
-            raise Failure(Outcome.DAMAGED, before + described(file, damage))
+            raise Failure(Outcome.DAMAGED, described(file, damage).after(before))

@@ -17,6 +17,7 @@ from engine.damage.versions import Location, Roots, Version
 from engine.lancelib import pages
 from engine.lancelib.fields import ids, is_blob
 from engine.lancelib.files import open_store
+from engine.report import counted
 
 BATCH, MOST_ROWS = min(8 << 20, budget.current().batch), budget.current().rows(1)  # bytes and rows of a batch
 BUFFER = min(64 << 20, budget.current().read_ahead)  # bytes; Lance would read 2 GB ahead
@@ -72,7 +73,7 @@ class Reader:
         if self._blobs and not external:  # Lance would follow their URIs, and those files are not the table's
             sandbox.call(decode_rows, location, {"columns": self._blobs, "blob_handling": "all_binary"} | options)
         if whole and rows != expected:
-            raise CorruptError(f"it gives {rows:,} rows instead of {expected:,}")
+            raise CorruptError(f"it gives {counted(rows, 'row')} instead of {expected:,}")
 
     def check(self, fragments: list[FragmentMetadata]) -> Found:
         found: Found = {}

@@ -14,7 +14,9 @@ from engine.lancelib.errors import NO_DAMAGE, brief, proves_damage
 from engine.lancelib.files import Store
 from engine.lancelib.manifest import FOOTER, MAGIC, format_of
 from engine.lancelib.private import bitmap
-from engine.outcome import Failure, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Refusal
+from engine.report import counted
 
 WITH_FOOTER = (".lance", ".idx", ".manifest")
 SECOND_FORMAT = (0, 3)  # the first version in its footer
@@ -55,8 +57,9 @@ class CorruptError(Exception):
 def unchecked(name: str, why: str) -> Failure:
     return Refusal(
         Reason.WORKER_OUTDATED,
-        f"{name} could not be checked: {why}; if the application can read it, upgrade lancemaster and its pylance; "
-        "if not, repair with --from COPY, or move the file away and repair",
+        f"{name} could not be checked: {why}",
+        "upgrade lancemaster and its pylance if the application can read it, "
+        "or else repair with --from COPY, or move the file away and repair",
     )
 
 
@@ -128,7 +131,7 @@ def _small(file: File, content: bytes) -> Damage | None:
 
 def _deletions(file: File, offsets: Collection[int]) -> Damage | None:
     if file.rows and len(offsets) != file.rows:
-        return Damage("corrupt", f"it deletes {len(offsets):,} rows instead of {file.rows:,}")
+        return Damage("corrupt", f"it deletes {counted(len(offsets), 'row')} instead of {file.rows:,}")
     if file.of_rows and (last := max(offsets, default=0)) >= file.of_rows:
         return Damage("corrupt", f"it deletes row {last:,} of a fragment with {file.of_rows:,}")
     return None

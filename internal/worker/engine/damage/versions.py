@@ -20,7 +20,8 @@ from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
 from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Refusal
 from engine.safety import compatibility
 
 CACHE = 64 << 20  # bytes of metadata, and of indexes
@@ -314,6 +315,6 @@ def is_newer(writer: str) -> bool:
 def newer(path: str, what: str) -> Failure:
     return Refusal(
         Reason.WORKER_OUTDATED,
-        f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}; "
+        f"{path} could not be checked: it {what}, and this is pylance {lance.__version__}",
         "upgrade lancemaster and its pylance",
     )

@@ -18,7 +18,8 @@ from engine.lancelib import descriptions, disk, errors, pages, widths
 from engine.lancelib.errors import brief
 from engine.lancelib.kinds import KINDS
 from engine.lancelib.sizes import of_index
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Message, Reason
+from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import readers
 
 REFUSALS = (KeyError, NotImplementedError, TypeError, ValueError)  # of arguments or a column
@@ -85,7 +86,7 @@ def written(checkpoint: Checkpoint, recipe: Recipe, size: int) -> Index:
     if not large:
         return in_one_piece(job, ds, recipe)
     loss = "was not spread over Ray" if job.cluster else "would have started over after an interruption"
-    job.warnings.append(f"the build {loss}: {obstacle}")
+    job.warnings.append(Message(Reason.BUILD_LIMITED, f"the build {loss}: {obstacle}"))
     checkpoint.begin(recipe)  # at least the choice is kept
     return in_one_piece(job, ds, recipe, "build_whole")
 

@@ -19,9 +19,11 @@ from engine.indexes.trials import HEADROOM, Bar, Sample, Trial, unless_refused
 from engine.job import Job
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import SPLIT_FACTOR
-from engine.outcome import Failure, LackOfMemory, Outcome, Reason, Refusal, size
+from engine.message import Message, Reason
+from engine.outcome import Failure, LackOfMemory, Outcome, Refusal, size
 from engine.quality.space import GOOD_GRAPHS, Space
 from engine.quality.workload import Workload
+from engine.report import counted
 from engine.safety import readers
 
 SMALL = 10_000  # rows; so few are searched exactly in about the time that any query takes
@@ -85,10 +87,10 @@ class Chooser:
         if too_large and not self.offered and max(self.recalls.values(), default=0) < self.bar.target:
             raise self.lack_of_memory(next((c for c in too_large if c.type == "IVF_SQ"), too_large[0]))
         if not self.recalls:
-            objection = self.objection(exact)
-            reason = Reason.READER_TOO_OLD if objection else Reason.INVALID
-            why = objection or "name a --type"
-            raise Refusal(reason, f"no vector index can be built on {self.space.column!r}; {why}")
+            why = f"no vector index can be built on {self.space.column!r}"
+            if objection := self.objection(exact):
+                raise Failure(Outcome.REFUSED, objection).within(why)
+            raise Refusal(Reason.INVALID, why, "name a --type")
         if not self.offered:  # the table itself has the last word
             most = max(self.recalls.values())
             enough = most if most >= self.bar.target else most - HEADROOM
@@ -175,11 +177,12 @@ class Chooser:
         cure = f"raise --job-memory to {need}"
         if self.recalls:
             best = max(self.recalls, key=self.recalls.__getitem__)
-            why += f"; the best is {best.type} in {self.partitions(best)} partitions, with {self.recalls[best]:.2f}"
+            partitions = counted(self.partitions(best), "partition")
+            why += f"; the best is {best.type} in {partitions}, with {self.recalls[best]:.2f}"
             cure += f", or ask for --recall {max(0.01, math.floor(100 * (self.recalls[best] - HEADROOM)) / 100):g}"
         elif self.bar.binds_filters:
             cure += ", or leave out --filter"
-        return LackOfMemory(f"{why}; {cure}")
+        return LackOfMemory(why, cure)
 
     def identity(self, candidate: Candidate) -> tuple[str, float, int]:
         return candidate.type, candidate.bits, self.partitions(candidate)
@@ -195,8 +198,8 @@ class Chooser:
             raise Failure(
                 Outcome.REJECTED,
                 f"the smallest index of {self.rows:,} such vectors has about {size(min(map(self.size, usable)))}, "
-                f"and {size(self.job.request['max_index_bytes'])} are allowed; raise --max-size",
-            )
+                f"and {size(self.job.request['max_index_bytes'])} are allowed",
+            ).then("raise --max-size")
         spread = bool(self.job.cluster) and not parts.obstacle(self.job, self.space.ds, "IVF_FLAT", {})
 
         def rank(c: Candidate) -> tuple[bool, bool]:
@@ -225,7 +228,7 @@ class Chooser:
             return not self.objection(candidate)
         return self.readers.flawless(candidate.type, self.parameters(candidate))
 
-    def objection(self, candidate: Candidate) -> str:
+    def objection(self, candidate: Candidate) -> Message | None:
         return self.readers.objection(candidate.type, self.parameters(candidate))
 
     def parameters(self, candidate: Candidate) -> Parameters:

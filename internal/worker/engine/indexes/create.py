@@ -60,10 +60,8 @@ def rounds(job: Job) -> Result:
         if job.request["mutation_type"] == "CREATE" and attempts.segments(ds):
             raise Failure(Outcome.STALE, f"an index {job.index!r} exists already")
         if subject(job, ds) != subject(job, ds.checkout_version(job.admitted)):
-            raise Failure(
-                Outcome.STALE,
-                f"the column or the index {job.index!r} changed after the job was submitted; submit it again",
-            )
+            why = f"the column or the index {job.index!r} changed after the job was submitted"
+            raise Failure(Outcome.STALE, why).then("submit it again")
         commit.check(job, ds, Change())
         if not segment or not fits(attempts, ds, built):
             segment, built = Verifier(job, ds).build(), ds.version

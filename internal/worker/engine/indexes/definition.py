@@ -19,7 +19,8 @@ from engine.lancelib.descriptions import VECTOR_DETAILS, Parameters, flattened, 
 from engine.lancelib.errors import DENIED, UNREACHABLE
 from engine.lancelib.files import open_store
 from engine.lancelib.kinds import STREAMING
-from engine.outcome import Failure, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Refusal
 from engine.protocol import Request
 
 if TYPE_CHECKING:
@@ -93,7 +94,7 @@ class Definition:
 
 def irreproducible(index: str, why: str) -> Failure:
     return Refusal(
-        Reason.INDEX_IRREPRODUCIBLE, f"{index} is not replaced: {why}; rebuild it with Lance itself, or drop it first"
+        Reason.INDEX_IRREPRODUCIBLE, f"{index} is not replaced: {why}", "rebuild it with Lance itself, or drop it first"
     )
 
 
@@ -260,5 +261,6 @@ def verify(job: Job, segment: Index, index_type: str, wanted: Parameters) -> Non
             raise Refusal(
                 Reason.INDEX_IRREPRODUCIBLE,
                 f"{job.index} is not committed: it should have {key}={value}, and pylance built it with "
-                f"{built.get(key)}; build it with the application's Lance",
+                f"{built.get(key)}",
+                "build it with the application's Lance",
             )

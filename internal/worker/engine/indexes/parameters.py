@@ -14,7 +14,8 @@ from engine.job import Job
 from engine.lancelib import fieldpaths, tokenizers
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import ARGUMENTS, KINDS
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Reason, note
+from engine.outcome import Failure, Outcome, Refusal
 from engine.quality import columns
 from engine.safety import readers
 
@@ -47,7 +48,7 @@ def parameters(job: Job, name: str, ds: LanceDataset, rows: int, old: Definition
     if name == "INVERTED":
         found = with_tokenizer(job, ds, found)
     if name == "JSON" and "path" not in found:
-        raise Refusal(Reason.INVALID, "a JSON index needs the key whose values it holds; give it as --set path=KEY")
+        raise Refusal(Reason.INVALID, "a JSON index needs the key whose values it holds", "give it as --set path=KEY")
     if name == "RTREE" and not extension_of(column_of(job, ds).to_arrow()).startswith("geoarrow."):
         raise Failure(Outcome.UNSUPPORTED, f"column {job.request['column_name']!r} has no GeoArrow extension type")
     if kind.partition and "num_partitions" not in found:
@@ -86,5 +87,6 @@ def with_tokenizer(job: Job, ds: LanceDataset, found: Parameters) -> Parameters:
         texts = [value if isinstance(value, str) else " ".join(filter(None, value)) for value in values.to_pylist()]
     icu = not readers.Build(job, ds).objection("INVERTED", found | {"base_tokenizer": "icu"})
     found, why = tokenizers.choose(texts, found, icu)
-    job.warnings += filter(None, [why])
+    if why:
+        job.warnings.append(note(Reason.INDEX_UNSUITED, why))
     return found

@@ -12,6 +12,7 @@ from engine.indexes import definition
 from engine.indexes.build import Recipe
 from engine.job import Job
 from engine.lancelib import descriptions, errors, fieldpaths
+from engine.message import Message, Reason, note
 from engine.quality import scores, vectors
 from engine.quality.exam import Exam
 from engine.quality.space import Space
@@ -20,31 +21,48 @@ if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
 
 
-def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[str]:
-    """A query that names no metric adopts the index's, and without an index Lance's default for the column."""
+def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
     ds, metric = exam.ds, recipe.settings.get("metric", "l2").lower()
     column = fieldpaths.spelled(ds, job.request["column_name"])
     old = next((x for x in ds.describe_indices() if x.field_names[:1] == [column] and vectors.is_vector(x)), None)
     space = vectors.space_of(job.request, ds, old) if old else unindexed(Space(ds, column, "l2"))
-    if space.metric != metric and not job.request.get("metric_is_sent"):
-        default = unindexed(Space(ds, column, "l2")).metric
-        cure = f"if your application sends none, rebuild with --metric {default}"
-        yield (
-            f"queries that name no metric now get {metric} distances in place of {space.metric}, so their scores "
-            f"change, and perhaps their rows; {cure if space.metric == default else 'check thresholds on _distance'}"
-        )
-    elif space.metric == metric and old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
-        yield f"the old index gave {factor:.1f} times the exact distances; adjust thresholds on _distance"
+    if space.metric != metric:
+        yield from other_metric(job, space, metric, replaces=bool(old))
+    elif old and old.num_rows_indexed and (factor := old_scale(job, exam, space, old)):
+        what = f"the old index gave {factor:.1f} times the exact distances"
+        yield Message(Reason.SCORES_CHANGE, what, "adjust thresholds on _distance")
     if old and descriptions.type_of(old).endswith("FLAT") and not recipe.type.endswith("FLAT"):
-        yield (
-            "_distance was exact, and is now an estimate; for exact ones, query with .refine_factor(1), or rebuild "
-            "with --recall 1"
-        )
+        cure = "for exact ones, query with .refine_factor(1), or rebuild with --recall 1"
+        yield Message(Reason.SCORES_CHANGE, "_distance was exact, and is now an estimate", cure)
     if descriptions.optimize_ruins(recipe.type, metric):
-        yield f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"
+        what = f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"
+        yield Message(Reason.REBUILD_NEEDED, what)
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
     if scores.doubled(recipe.type, replace(space, metric=metric)) and not was_doubled:
-        yield "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
+        what = "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
+        yield note(Reason.SCORES_CHANGE, what, "if you search through pylance, halve _distance")
+
+
+def other_metric(job: Job, before: Space, metric: str, replaces: bool) -> Iterator[Message]:
+    """Say that the metric changes: a query that names none adopts the index's, or else Lance's default.
+
+    Who has named the metric of a column's first index expects just that.
+    """
+    named = job.request.get("metric_is_named")
+    if job.request.get("metric_is_sent") or (named and not replaces):
+        return
+    what = (
+        f"queries that name no metric now get {metric} distances in place of {before.metric}, so their scores "
+        "change, and perhaps their rows"
+    )
+    if named:
+        yield note(Reason.SCORES_CHANGE, what, "check thresholds on _distance")
+    elif before.metric == unindexed(replace(before, metric="l2")).metric:
+        yield Message(
+            Reason.SCORES_CHANGE, what, f"if your application sends none, rebuild with --metric {before.metric}"
+        )
+    else:
+        yield Message(Reason.SCORES_CHANGE, what, "check thresholds on _distance")
 
 
 def old_scale(job: Job, exam: Exam, space: Space, old: IndexDescription) -> float | None:

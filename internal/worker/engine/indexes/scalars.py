@@ -5,7 +5,6 @@ Both candidates answer equality and ranges. BLOOMFILTER harms fewer of the older
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 
 import pyarrow as pa
@@ -14,6 +13,7 @@ from lance import LanceDataset
 from engine.indexes.parameters import column_of
 from engine.job import Job
 from engine.lancelib import fieldpaths, tokenizers
+from engine.message import TABLE, Message, Reason, lancemaster
 from engine.quality import columns
 from engine.safety import readers
 
@@ -23,7 +23,7 @@ REPEATS = 10  # rows for each value, below which a column is about to outgrow it
 PROSE_WORDS = 8
 
 
-def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
+def choose(job: Job, ds: LanceDataset) -> tuple[str, list[Message]]:
     """Return the type of index, and a hint for the user if the column holds long texts."""
     field, name = column_of(job, ds).to_arrow(), job.request["column_name"]
     kind = field.type
@@ -32,8 +32,9 @@ def choose(job: Job, ds: LanceDataset) -> tuple[str, list[str]]:
     values = columns.sample(ds, fieldpaths.path(ds, name), SAMPLE)["value"]
     hints = []
     if tokenizers.is_text(field) and is_prose(values[:: len(values) // 100 + 1].to_pylist()):
-        command = f"lancemaster index create TABLE {shlex.quote(name)} --type fts --name {shlex.quote(name + '_fts')}"
-        hints.append(f"{name} holds long texts, and this index finds only whole values; to search for words: {command}")
+        what = f"{name} holds long texts, and this index finds only whole values"
+        command = lancemaster("index", "create", TABLE, name, "--type", "fts", "--name", f"{name}_fts")
+        hints.append(Message(Reason.LONG_TEXTS, what, "to search for words", command))
     # Times and measures are filtered by range, and get new values every day.
     ordered = pa.types.is_floating(kind) or pa.types.is_decimal(kind) or pa.types.is_temporal(kind)
     few = pa.types.is_boolean(kind) or (not ordered and has_few(values))

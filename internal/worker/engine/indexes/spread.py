@@ -27,10 +27,13 @@ from engine.indexes.assembly import OWN_IDS, Assembly
 from engine.indexes.parts import Part, Resources
 from engine.lancelib import disk
 from engine.lancelib.descriptions import Parameters
-from engine.outcome import Failure, Outcome, Reason, size
+from engine.message import Message, Reason
+from engine.outcome import Failure, Outcome, size
 
 GRACE = 3  # seconds in which Ray ends the tasks of a process that died
 PULSE = 1  # seconds between two signs of life
+NOT_SPREAD = "the build was not spread over Ray: "
+ADD_A_NODE = ("add one, or let the autoscaler start one, and see", ("ray", "status"))
 PATIENCE = 900  # seconds without a running task, in which an autoscaler has to start a node
 
 
@@ -80,15 +83,18 @@ class Ray:
 
     def build(self, assembly: Assembly) -> None:
         if assembly.type in parts.NOT_SPREAD:
-            assembly.job.warnings.append(f"the build was not spread over Ray: only a worker builds {assembly.type}")
+            why = Message(Reason.BUILD_LIMITED, f"only a worker builds {assembly.type}")
+            assembly.job.warnings.append(why.after(NOT_SPREAD))
             return
         self.connect()
         try:
             in_tasks(assembly, parts.plan(assembly.left, assembly.type, largest_node()))
-        except (UnfitError, StarvedError) as error:
-            if sum(assembly.left.values()) > parts.PART and isinstance(error, StarvedError):
-                raise Failure(Outcome.FAILED, str(error), retry=True) from None
-            assembly.job.warnings.append(f"the build was not spread over Ray: {error}")
+        except UnfitError as error:
+            assembly.job.warnings.append(Message(Reason.BUILD_LIMITED, f"{NOT_SPREAD}{error}"))
+        except StarvedError as error:
+            if sum(assembly.left.values()) > parts.PART:
+                raise Failure(Outcome.FAILED, str(error), retry=True).then(*ADD_A_NODE) from None
+            assembly.job.warnings.append(Message(Reason.BUILD_LIMITED, f"{NOT_SPREAD}{error}", *ADD_A_NODE))
 
 
 def largest_node() -> Resources | None:
@@ -126,8 +132,9 @@ def in_tasks(assembly: Assembly, plan: list[Part]) -> None:
     except ray.exceptions.RayTaskError as error:
         raise error.cause from None  # as if it had happened here
     except ray.exceptions.OutOfMemoryError:
-        text = "a Ray node ran out of memory for a part; use larger nodes, or write the table in smaller fragments"
-        raise Failure(Outcome.FAILED, text, retry=True, reason=Reason.OUT_OF_MEMORY) from None
+        cure = "use larger nodes, or write the table in smaller fragments"
+        why = Message(Reason.OUT_OF_MEMORY, "a Ray node ran out of memory for a part", cure)
+        raise Failure(Outcome.FAILED, why, retry=True) from None
     finally:
         for waiting in running:
             ray.cancel(waiting, force=True)
@@ -146,7 +153,7 @@ def collect(assembly: Assembly, sweeper: Any, running: dict[Any, Part]) -> None:
             needs = min((part.needs for part in running.values()), key=lambda needs: needs.memory)
             raise StarvedError(
                 f"Ray has run no task for {PATIENCE} s; it needs a node with {needs.cpus} CPU and "
-                f"{size(needs.memory)} free: add one, or let the autoscaler start one (see: ray status)"
+                f"{size(needs.memory)} free"
             )
         stage = "waiting for Ray nodes" if idle > 10 * PULSE else "build_parts"
         assembly.report(stage)

@@ -17,6 +17,7 @@ from engine.job import Job
 from engine.lancelib import fieldpaths, private
 from engine.lancelib.kinds import STREAMING
 from engine.lancelib.sizes import RQ_BITS
+from engine.message import Message, Reason
 from engine.quality import columns
 from engine.quality.space import Space
 
@@ -45,10 +46,9 @@ class Trainer:
             return wanted
         rate = min(wanted, max(LEAST_RATE, fitting // centroids))
         if rate < min(wanted, LOW_RATE):
-            self.job.warnings.append(
-                f"it was trained on only {rate} rows for each centroid, which can make searches slower or less exact; "
-                "to train on more, raise --job-memory and rebuild it"
-            )
+            what = f"it was trained on only {rate} rows for each centroid, which can make searches slower or less exact"
+            cure = "to train on more, raise --job-memory and rebuild it"
+            self.job.warnings.append(Message(Reason.BUILD_LIMITED, what, cure))
         return rate
 
     def centroids(self, partitions: int, rate: int = RATE, iterations: int = ITERATIONS) -> pa.Array:

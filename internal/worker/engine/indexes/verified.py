@@ -19,6 +19,7 @@ from engine.indexes.choice import Chooser
 from engine.indexes.recipe import Recipe
 from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, widths
+from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, share, size
 from engine.protocol import Measurement
 from engine.quality import limits, options, preview, scores, vectors
@@ -43,7 +44,7 @@ class Verifier:
 
     def build(self) -> Index:
         """Return a segment that has passed. The job has its measurement, or that of the last one that failed."""
-        objection = ""
+        objection = Message(Reason.INDEX_REJECTED, "")
         for recipe in itertools.islice(self.recipes(), BUILDS):
             with contextlib.ExitStack() as unless_passed:
                 segment = build(self.job, self.ds, recipe, self.checkpoint)
@@ -52,15 +53,19 @@ class Verifier:
                 with self.checkpoint.verifying(segment):
                     found = self.measure(recipe, segment)
                 self.job.measurements = [found]
-                if not (objection := self.objection(recipe, found)):
+                against = self.objection(recipe, found)
+                if not against:
                     unless_passed.pop_all()
                     return segment
+                objection = against
             if "wrong" in found and self.job.resumed:  # a part may have been damaged while it waited
                 self.checkpoint.clear()
                 raise Failure(Outcome.FAILED, f"the resumed build starts over, since {found['wrong']}", retry=True)
             if "wrong" in found or self.too_large(found):  # the next candidate is no cure
                 break
-        raise Failure(Outcome.REJECTED, f"{self.job.index} is not committed, and the table is as it was: {objection}")
+        raise Failure(Outcome.REJECTED, objection).within(
+            f"{self.job.index} is not committed, and the table is as it was"
+        )
 
     def recipes(self) -> Iterator[Recipe]:
         request = self.job.request
@@ -118,7 +123,7 @@ class Verifier:
             cosine = str(recipe.settings.get("metric")).lower() == "cosine"
             if "distance_scale" in found and cosine and scores.doubling_tolerated(self.job.request, recipe.type):
                 del found["distance_scale"]
-                warnings.append(found.pop("wrong"))
+                warnings.append(Message(Reason.SCORES_CHANGE, found.pop("wrong")))
             if vectors.is_vector(index):
                 warnings = [*rescoring.warnings(self.job, self.exam, recipe), *warnings]
             if "recall" in found and "wrong" not in found:
@@ -127,11 +132,11 @@ class Verifier:
                     found["options"] = self.exam.options(ds, index, min(1, aim + HEADROOM))
                     warnings = warnings if self.target else [low_recall(found), *warnings]
                 self.exam.cure_filters(ds, index, found, aim)
-            warnings += found.get("warnings", [])
+            warnings += found.get("notices", [])
         if self.long_texts:
             found["long_texts"] = True
         found["set"] = sorted(f"{name}={text(value)}" for name, value in recipe.settings.items())
-        found["warnings"] = list(dict.fromkeys(warnings))
+        found["notices"] = list(dict.fromkeys(warnings))
         found["verify_seconds"] = round(self.exam.seconds, 2)
         found["build_seconds"] = round(time.monotonic() - self.started - self.exam.seconds, 2)
         return found
@@ -153,38 +158,39 @@ class Verifier:
     def too_large(self, found: Measurement) -> bool:
         return found["bytes"] > (self.job.request.get("max_index_bytes") or math.inf)
 
-    def objection(self, recipe: Recipe, found: Measurement) -> str:
+    def objection(self, recipe: Recipe, found: Measurement) -> Message | None:
         """Say why an index must not be committed, and what to do about it."""
         if "wrong" in found:
-            return f"{found['wrong']}; check the table with Lance itself, or choose another --type"
+            return rejected(found["wrong"], "check the table with Lance itself, or choose another --type")
         if self.too_large(found):
             most = size(self.job.request["max_index_bytes"])
-            return f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed; raise --max-size"
-        return self.shortfall(recipe, found) if "recall" in found else ""
+            what = f"as {recipe.type} it has {size(found['bytes'])}, and {most} are allowed"
+            return rejected(what, "raise --max-size")
+        return self.shortfall(recipe, found) if "recall" in found else None
 
-    def shortfall(self, recipe: Recipe, found: Measurement) -> str:
+    def shortfall(self, recipe: Recipe, found: Measurement) -> Message | None:
         measured = f"as {recipe.type} it has a recall of {share(found['recall'], 3)} ± {found['recall_error']:.3f}"
         if found["recall"] < self.target:
-            return f"{measured}, and the target is {self.target:g}; {self.ways_out(found)}"
+            return rejected(f"{measured}, and the target is {self.target:g}", self.ways_out(found))
         if limits.lowest(found.get("limits", [])) < self.target:
             missed = limits.words(limits.worst(found["limits"]), 3)
-            return f"as {recipe.type} it has {missed}, and the target is {self.target:g}; {self.way_out()}"
+            return rejected(f"as {recipe.type} it has {missed}, and the target is {self.target:g}", self.way_out())
         if self.binding_recall(found) < self.target:
             return self.misses_under_filters(recipe, found)
         old = self.old(recipe.settings.get("metric", "l2"))
         error = max(LEAST_ERROR, math.hypot(found["recall_error"], old.get("recall_error", 0)))
         if found["recall"] < old.get("recall", 0) - error:
-            return f"{measured}, and the old index has {share(old['recall'], 3)}; --replace overrides that"
-        return ""
+            return rejected(f"{measured}, and the old index has {share(old['recall'], 3)}", "--replace overrides that")
+        return None
 
-    def misses_under_filters(self, recipe: Recipe, found: Measurement) -> str:
+    def misses_under_filters(self, recipe: Recipe, found: Measurement) -> Message:
         worst = vectors.worst_filter(found)
-        line = options.advice([found["filter_options"]], self.target)
-        return (
+        what = (
             f"as {recipe.type} it has a recall of {share(worst['recall'], 3)} under a filter that keeps "
-            f"{worst['filter']}, and the target is {self.target:g}; {self.way_out()}"
-            + (f", or leave out --filter: {line}" if line else "")
+            f"{worst['filter']}, and the target is {self.target:g}"
         )
+        line = options.advice([found["filter_options"]], self.target)
+        return rejected(what, f"{self.way_out()}, or leave out --filter: {line}" if line else self.way_out())
 
     def way_out(self) -> str:
         if not self.chooses:
@@ -195,7 +201,7 @@ class Verifier:
         way = self.way_out()
         line = options.advice(found["options"], self.target)
         if line and definition.replaced(self.job, self.ds):  # a lower target might only make it worse
-            return f"{way}; with that index, {line}"
+            return f"{way} (with that index, {line})"
         lower = max(0.01, math.floor(100 * (found["recall"] - 2 * found["recall_error"])) / 100)
         return f"{way}, or ask for --recall {lower:g}: {line}" if line else way
 
@@ -205,12 +211,14 @@ def label(recipe: Recipe) -> str:
     return json.dumps([recipe.type, recipe.settings], sort_keys=True)
 
 
-def low_recall(found: Measurement) -> str:
-    line = options.advice(found["options"], DEFAULT_TARGET)
-    return (
-        f"recall is only {share(found['recall'])}{f'; {line}' if line else ''}; "
-        f"for an index that needs no query options, rebuild it with --recall {DEFAULT_TARGET}"
-    )
+def rejected(detail: str, action: str) -> Message:
+    return Message(Reason.INDEX_REJECTED, detail, action)
+
+
+def low_recall(found: Measurement) -> Message:
+    facts = [f"recall is only {share(found['recall'])}", options.advice(found["options"], DEFAULT_TARGET)]
+    cure = f"for an index that needs no query options, rebuild it with --recall {DEFAULT_TARGET}"
+    return Message(Reason.RECALL_POOR, "; ".join(filter(None, facts)), cure)
 
 
 def text(value: object) -> str:

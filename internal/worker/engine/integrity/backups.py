@@ -19,7 +19,8 @@ from engine.lancelib import disk, transactions
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import LATEST, ManifestFile
 from engine.lancelib.table import Table
-from engine.outcome import Reason, Refusal
+from engine.message import Message, Reason, note
+from engine.outcome import Refusal
 from engine.report import counted
 
 OBJECT_VERSIONS = "an earlier object version"
@@ -35,7 +36,7 @@ class Backup:
 
 
 class Backups:
-    def __init__(self, job: Job, copy: str, notes: list[str]) -> None:
+    def __init__(self, job: Job, copy: str, notes: list[Message]) -> None:
         self._job = job
         self._notes = notes
         self._versioned = not disk.local(job.table.uri)
@@ -45,8 +46,8 @@ class Backups:
         if copy:
             table = Table(copy, job.table.options)
             if not table.bounded(lambda: table.files.under("_versions")):
-                why = f"{table.uri} is no table; give --from the folder that holds its _versions"
-                raise Refusal(Reason.INVALID, why)
+                why = f"{table.uri} is no table"
+                raise Refusal(Reason.INVALID, why, "give --from the folder that holds its _versions")
             self.copy = table.files
 
     @functools.cached_property
@@ -87,12 +88,15 @@ class Backups:
             try:
                 disk.require(self._downloads, file.size or 0)
             except disk.NoSpace as full:
-                self._notes.append(f"earlier object versions of {file.path} were not tried: {full}")
+                why = full.message.after(f"earlier object versions of {file.path} were not tried: ")
+                self._notes.append(note(why.code, why.detail, why.action))
                 return
             target.touch()
             answer = self._job.supervisor.object_version(f"{file.root}/{file.path}", skip, str(target))
             if answer.get("error"):
-                self._notes.append(f"earlier object versions could not be read: {answer['error']}")
+                self._notes.append(
+                    note(Reason.NOT_CHECKED, f"earlier object versions could not be read: {answer['error']}")
+                )
                 self._versioned = False
             if not answer.get("found"):
                 return

@@ -19,12 +19,15 @@ from engine.lancelib.descriptions import is_filter
 from engine.lancelib.files import DATA, LocalStore
 from engine.lancelib.manifest import HINT
 from engine.lancelib.transactions import is_clone
+from engine.message import Message, Reason, Severity, lines, note
 from engine.report import MOST, Loss, counted, some
 from engine.safety import compatibility
 from engine.safety.readers import foreign_indexes
 
 CURRENT, HISTORY, RECORDED = "current", "history", "recorded"
 KEEPS_REMOVED_ROWS = 3  # the Lance whose optimize leaves a removed fragment in a text index, so that searches fail
+
+OBSTACLES = 2  # that a report lists
 
 
 class Plan:
@@ -40,7 +43,7 @@ class Plan:
         self.loss = Loss()
         self.others: list[Way] = []
         self.leftovers: list[str] = []
-        self.obstacles: list[str] = []
+        self.obstacles: list[Message] = []
         self.replacements = replacements.find(survey)
         self.aside: list[str] = []  # paths, in the order in which they go
         self.ways: list[tuple[Version, Way]] = []
@@ -115,7 +118,9 @@ class Plan:
             found.append(Step("restore_file", text, risk=bool(doubt), automatic=not doubt, goal=doubt))
         if copy and self.survey.damages and all(origin != copy.uri for origin, _ in by_origin):
             why = "they are missing or damaged there too, or of another history of the table"
-            self.survey.notes.append(f"none of the damaged files can be taken from {copy.uri}: {why}")
+            self.survey.notes.append(
+                note(Reason.COPY_USELESS, f"none of the damaged files can be taken from {copy.uri}: {why}")
+            )
         return found
 
     def _is_taken_back(self, file: File) -> bool:
@@ -134,12 +139,13 @@ class Plan:
         manifests = sorted(self._unmended(history, "manifest"), key=lambda file: -survey.uses[file].version)
         branch = self._unmended(history, "branch")
         if manifests and survey.job.table.address != survey.job.table.uri:
-            self.obstacles.append("DynamoDB names the damaged manifests too; restore them with --from COPY")
+            self.obstacles.append(obstacle("DynamoDB names the damaged manifests too", "restore them with --from COPY"))
             return
         if history.branch in survey.closed and not branch:  # its file has a replacement
             return
         if branch and self._has_rows(history):
-            self.obstacles.append(f"nothing says where the branch {history.branch} began; restore it with --from COPY")
+            why = f"nothing says where the branch {history.branch} began"
+            self.obstacles.append(obstacle(why, "restore it with --from COPY"))
             return
         if not head and self._has_rows(history):
             self.obstacles.append(without_manifest(history))
@@ -170,10 +176,10 @@ class Plan:
         for file in self._unmended(history, "tag"):
             named = self.survey.uses[file].version
             cause = history.manifests.get(named) if named else file
-            text = f"set aside {file.path}; create the tag again if you need it"
+            text = f"set aside {file.path}, so the tag is gone until you create it again"
             if not named:
                 self.tags[file.path] = head.number
-                text += "; until then, our cleanups keep each version that it can have named"
+                text += "; meanwhile, our cleanups keep each version that it can have named"
             self.aside.append(file.path)
             crashed = cause is not None and crash.explains(self.survey, history, [cause])
             self.steps.append(Step("set_aside", text, automatic=crashed))
@@ -247,18 +253,19 @@ class Plan:
         if not rows.damage:
             return head
         if head.history.uncounted & rows.damage.keys():
-            self.obstacles.append("this early Lance noted no row counts, so the loss is unknown; use --from COPY")
+            why = "this early Lance noted no row counts, so the loss is unknown"
+            self.obstacles.append(obstacle(why, "use --from COPY"))
             return None
         if foreign := {file.root for files in rows.damage.values() for file in files} - {self.survey.roots.own.uri}:
-            self.survey.notes.append(f"some damaged files are in {min(foreign)}; restore them there to lose nothing")
+            where = f"some damaged files are in {min(foreign)}"
+            self.survey.notes.append(note(Reason.ROWS_RECOVERABLE, where, "restore them there to lose nothing"))
         ways = sorted(rows.ways(), key=lambda way: not all(text in self._accepted for text in way.losses))
         way = next((way for way in ways if not wanted or way.strategy in ("", wanted)), None)
         self.others += [other for other in ways if other is not way]
         if not way:
             why = "no older version is whole" if ways and wanted == "rollback" else "none of its data files is there"
-            self.obstacles.append(
-                f"version {head.number}{of(head.history)} stays damaged: {why}; restore the files with --from COPY"
-            )
+            why = f"version {head.number}{of(head.history)} stays damaged: {why}"
+            self.obstacles.append(obstacle(why, "restore the files with --from COPY"))
             return None
         harmless = not (way.loss.readable_rows_lost or way.settled_rows)
         automatic = not way.needs_consent and (not way.strategy or (harmless and rows.crashed))
@@ -275,7 +282,7 @@ class Plan:
         survey = self.survey
         damaged = [s for s in head.segments if set(survey.damaged(survey.files_in(s))) - self.replacements.keys()]
         if system := [s.name for s in damaged if s.is_system]:  # the others cannot be read without it
-            self.obstacles.append(f"only Lance can write {system[0]}; restore its files with --from COPY")
+            self.obstacles.append(obstacle(f"only Lance can write {system[0]}", "restore its files with --from COPY"))
             return
         for name in sorted({s.name for s in damaged}):
             index, what = rebuild.assess(survey.job, head, name), f"the index {name}{of(head.history)}"
@@ -286,7 +293,8 @@ class Plan:
                 continue
             # Without its index, a text search fails, and a vector search has another default metric.
             text = (
-                f"drop {what}, which cannot be rebuilt as it was ({index.obstacle}); create it again in the application"
+                f"drop {what}, which cannot be rebuilt as it was ({index.obstacle}), until the application creates "
+                "it again"
             )
             self.steps.append(Step("drop_index", text, risk=True, automatic=is_filter(index.type), goal=f"drop {what}"))
 
@@ -327,18 +335,23 @@ class Plan:
             ],
             "leftovers": self.leftovers[:MOST],
             "more_leftovers": max(len(self.leftovers) - MOST, 0),
-            "obstacle": "; ".join(self.obstacles[:2]),
+            "obstacle": lines(self.obstacles[:OBSTACLES]),
         }
         return {key: value for key, value in found.items() if value or key == "automatic"}
 
 
-def without_manifest(history: History) -> str:
+def obstacle(detail: str, action: str) -> Message:
+    return Message(Reason.TABLE_DAMAGED, detail, action, severity=Severity.FAILURE)
+
+
+def without_manifest(history: History) -> Message:
     """Say what is left to do. After a cleanup, a copy from before the last commit has none of the table's versions."""
     numbers = [str(number) for number in sorted(history.manifests, reverse=True)]
     needed = f"has version {' or '.join(numbers[:3])}" if numbers else "has all of the table's files"
     needed += " or another of its versions" if numbers[3:] else ""
-    return (
-        f"no manifest{of(history)} is whole, so nothing says which data files belong together; --from COPY needs a "
-        f"copy that {needed}; without one, move the table away and use an older copy in its place, which lacks the "
-        "later writes, or read the files in data/ with pylance's LanceFileReader, which shows deleted rows too"
+    return obstacle(
+        f"no manifest{of(history)} is whole, so nothing says which data files belong together",
+        f"--from COPY needs a copy that {needed}. Without one, move the table away and use an older copy in its place, "
+        "which lacks the later writes, or read the files in data/ with pylance's LanceFileReader, which shows deleted "
+        "rows too",
     )

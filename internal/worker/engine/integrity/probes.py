@@ -16,6 +16,7 @@ from engine.damage.versions import Location, Version
 from engine.lancelib import errors, fieldpaths
 from engine.lancelib.descriptions import type_of
 from engine.quality import columns, filters, predicates, text, vectors
+from engine.report import counted
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -96,4 +97,6 @@ def compare(ds: LanceDataset, index: IndexDescription, candidates: list[str]) ->
         # Lance may type a literal differently in a filter and in a projection, so a real scan has the last word.
         if rows != expected and rows != (expected := part.found(where, indexed=False)):
             shown = where[: filters.SHOWN]
-            raise CorruptError(f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,}")
+            raise CorruptError(
+                f"the filter {shown} finds {counted(rows.count, 'row')}, and a scan finds {expected.count:,}"
+            )

@@ -20,10 +20,11 @@ from engine.indexes.create import create
 from engine.integrity import tested
 from engine.integrity.record import Record
 from engine.job import Job
-from engine.lancelib import descriptions, disk
+from engine.lancelib import descriptions
 from engine.lancelib.descriptions import Parameters
 from engine.lancelib.kinds import KINDS
 from engine.lancelib.transactions import stub
+from engine.message import Reason
 from engine.outcome import Failure, Outcome
 from engine.protocol import Request, Supervisor
 from engine.safety import diskwatch, readers
@@ -112,9 +113,9 @@ def builder(job: Job, index: Damaged) -> Job:
 
 def obstacle_in(failure: Failure) -> str:
     """Return the cause of a failure that each build would end with, without its advice. Raise any other."""
-    if failure.retry or failure.outcome not in PERMANENT or isinstance(failure, disk.NoSpace):
+    if failure.retry or failure.outcome not in PERMANENT or failure.message.code == Reason.DISK_FULL:
         raise failure
-    return str(failure).partition("; ")[0]
+    return failure.message.detail
 
 
 def rebuild(job: Job, index: Damaged, record: Record) -> None:

@@ -23,9 +23,10 @@ from engine.job import ROUNDS, Job
 from engine.lancelib import durability
 from engine.lancelib.files import LocalStore, Store, sync
 from engine.lancelib.manifest import LATEST
+from engine.message import TABLE, Message, Reason, lancemaster
 from engine.outcome import Failure, Outcome
-from engine.protocol import Result
-from engine.report import Options, Report, counted, some
+from engine.protocol import Result, failure_result
+from engine.report import Options, Report, some
 from engine.safety import store
 
 STAGES = 4
@@ -42,7 +43,7 @@ def repair(job: Job) -> Result:
             return {"outcome": Outcome.NOTHING_TO_DO, "message": summary(plan), "integrity": found}
         if not record.content:
             if objection := objection_to(plan, options):
-                return {"outcome": objection.outcome, "message": str(objection), "integrity": found}
+                return failure_result(objection) | {"integrity": found}
             store.check(job)  # before the record is written
             record.add(
                 findings=found["findings"],
@@ -92,15 +93,22 @@ def locked(table: Store) -> Iterator[None]:
 
 def objection_to(plan: Plan, options: Options) -> Failure | None:
     if not plan.steps:
-        return Failure(Outcome.DAMAGED, "; ".join(plan.obstacles))
+        return obstructed(plan)
     if "accept" not in options and not plan.automatic:
         steps = "; ".join(step.text for step in plan.steps if not step.automatic)
-        return Failure(Outcome.DAMAGED, f"{summary(plan)}; confirm with lancemaster repair that it may {steps}")
+        why = f"{summary(plan)}; the repair needs consent to {steps}"
+        return Failure(Outcome.DAMAGED, why).then("confirm it with", lancemaster("repair", TABLE))
     if options.get("accept", plan.id) != plan.id and plan.risks:
         return Failure(
             Outcome.STALE, f"nothing was changed, since the plan is now another: {'; '.join(plan.risks.values())}"
         )
     return None
+
+
+def obstructed(plan: Plan) -> Failure:
+    """Name all obstacles, with the next step of the last."""
+    *others, last = plan.obstacles or [Message(Reason.TABLE_DAMAGED, "the plan has no step for the damage")]
+    return Failure(Outcome.DAMAGED, last).after([*map(str, others)])
 
 
 def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
@@ -110,10 +118,10 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
         if not plan.steps:
             break
         if new := [text for goal, text in plan.risks.items() if goal not in record.get("accepted")]:
-            message = f"the repair stopped, since it would now have to {'; '.join(new)}; run it again"
+            stopped = Failure(Outcome.STALE, f"the repair stopped, since it would now have to {'; '.join(new)}")
             changed = any(map(record.get, ("set_aside", "restored", "commits")))
             done = Report(repaired=changed, record=record.folder)
-            return {"outcome": Outcome.STALE, "message": message, "integrity": report(plan) | done}
+            return failure_result(stopped.then("run it again")) | {"integrity": report(plan) | done}
         job.supervisor.progress("repairing")
         try:
             next_stage(job, plan, record)
@@ -130,9 +138,8 @@ def finish(job: Job, plan: Plan, record: Record, found: Report) -> Result:
     update_latest(job, plan, record)
     done_so = f"repaired: {some(record.get('steps'), 4, '; ')}"
     if left := unrecorded(plan):
-        why = "; ".join(plan.obstacles)
-        message = f"{done_so}; {counted(len(left), 'damaged file')} remain: {why}"
-        return {"outcome": Outcome.DAMAGED, "message": message, "integrity": found}
+        remain = "1 damaged file remains" if len(left) == 1 else f"{len(left):,} damaged files remain"
+        return failure_result(obstructed(plan).within(remain).after([done_so])) | {"integrity": found}
     return {"outcome": Outcome.DONE, "message": done_so, "integrity": found}
 
 

@@ -107,7 +107,7 @@ class Replay:
             gets = f"that of version {self.base}" if best else "none"
             self.doubts.append(
                 "its schema metadata, such as LanceDB's embedding functions, may be lost or outdated: no file proves "
-                f"it, and it gets {gets}; check it before the application writes"
+                f"it, and it gets {gets}, so it needs a check before the application writes"
             )
         return best
 

@@ -282,11 +282,11 @@ class Rows:
             way.restores = base
             text += "; the indexes are as they were then, and applications must open the table again"
             if now - then:
-                text += f"; create {some(sorted(now - then))} again"
+                text += f"; {some(sorted(now - then))} must then be created again"
                 way.needs_consent = True
             configured = not same_metadata and "UpdateConfig" in self._kinds_since(base)
             if configured or (base.ds.config(), base.ds.metadata) != (head.ds.config(), head.ds.metadata):
-                text += "; set the table's config and metadata again, which have changed since"
+                text += "; the table's config and metadata have changed since, and must then be set again"
                 way.needs_consent = True
         way.steps.append((ROLLBACK, text))
         return way

@@ -24,8 +24,9 @@ from engine.lancelib import disk, manifest
 from engine.lancelib.fields import holds_blobs
 from engine.lancelib.files import LocalStore
 from engine.lancelib.staging import is_placeholder
+from engine.message import Message, Reason, note
 from engine.outcome import Failure, Outcome
-from engine.report import Options, reads_data
+from engine.report import Options, counted, reads_data
 from engine.safety.writers import open_elsewhere
 
 # Each manifest lists all fragments, so the history grows with the square of the commits. It is followed until so many
@@ -58,7 +59,7 @@ class Survey:
         self.uses: dict[File, Use] = {}
         self.damages: dict[File, Damage] = {}
         self.blobs: dict[tuple[History, int], list[File]] = {}  # by fragment of the newest version
-        self.notes: list[str] = []
+        self.notes: list[Message] = []
         self.backups = Backups(job, options.get("copy", ""), self.notes)
         self.relatives = Relatives(self.histories, self.refs, job.request.get("keep_versions", []))
         self.past = Past.of(self.roots.own)
@@ -79,7 +80,7 @@ class Survey:
             return self._without_manifests()
         for history in self.histories:
             if history.branch in self.closed:
-                self.notes.append(f"the versions{of(history)} can be checked once its own file is repaired")
+                self._leave_out(f"the versions{of(history)} can be checked once its own file is repaired")
                 continue
             self._check_manifests(history)
             self._follow_history(history)
@@ -91,7 +92,7 @@ class Survey:
             self._note_emptied(head)
             self._query_doubtful(head)
             if any(segment.name == "__lance_mem_wal" for segment in head.segments):
-                self.notes.append(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
+                self._leave_out(f"the files of the MemWAL{of(head.history)}, in _mem_wal, were not checked")
         self._read()
         self._settle(QUIET if any(file not in known for file in self.damages) else 0)
         return self
@@ -160,11 +161,14 @@ class Survey:
             if damage:
                 self.damages[new[done]] = damage
 
+    def _leave_out(self, what: str) -> None:
+        self.notes.append(note(Reason.NOT_CHECKED, what))
+
     def _check_base(self, root: str) -> None:
         folder = disk.local(root)
         if folder and not (folder.is_absolute() and folder.is_dir()):
-            why = f"the table has files in {root}, which is not there or a relative path; make it available here"
-            raise Failure(Outcome.UNREACHABLE, why)
+            why = f"the table has files in {root}, which is not there or a relative path"
+            raise Failure(Outcome.UNREACHABLE, why).then("make it available here")
 
     def _check_manifests(self, history: History) -> None:
         """Check the footer of each manifest, and find the newest version that opens."""
@@ -199,7 +203,8 @@ class Survey:
                 self.damages[history.manifests[head.number]] = Damage("corrupt", symptom, decoded=True)
                 manifests.rewritten[head.number] = cured
             else:
-                self.notes.append(f"{symptom}; upgrade the application, or drop the table's scalar indexes")
+                cure = "upgrade the application, or drop the table's scalar indexes"
+                self.notes.append(note(Reason.LOCKED_OUT, symptom, cure))
         if not history.staged:
             return
         for file, use in self.uses.items():
@@ -224,9 +229,9 @@ class Survey:
         if head := self.heads.get(history):
             self._note_uses(head, head.fragments)  # with the index files that only older versions list
         if skipped:
-            self.notes.append(
-                f"of the {len(skipped):,} versions up to {skipped[0]}{of(history)}, only the manifests' footers and "
-                "the files that later versions have were checked"
+            self._leave_out(
+                f"of the {counted(len(skipped), 'version')} up to {skipped[0]}{of(history)}, only the "
+                "manifests' footers and the files that later versions have were checked"
             )
 
     def _note_uses(self, version: Version, known: dict[int, FragmentMetadata]) -> None:
@@ -405,7 +410,7 @@ class Unit:
 
 
 def being_written(name: str) -> Failure:
-    return Failure(Outcome.CONFLICT, f"{name} is still being written; try again when that has ended", retry=True)
+    return Failure(Outcome.CONFLICT, f"{name} is still being written", retry=True).then("try again when that has ended")
 
 
 def of(history: History) -> str:

@@ -16,7 +16,9 @@ from engine.job import Job
 from engine.lancelib import errors
 from engine.lancelib.clone import previewed
 from engine.lancelib.transactions import derive
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import TABLE, Command, Reason, lancemaster
+from engine.outcome import Failure, Outcome, Refusal
+from engine.report import counted
 
 
 @dataclass(frozen=True)
@@ -39,7 +41,7 @@ def wrong_indexes(planned: Planned) -> dict[str, str]:
         with decoding(), previewed(head.history.table, head.ds, planned.operation, CACHE) as clone:
             rows = clone.count_rows()
             if rows != planned.rows:
-                raise CorruptError(f"the table would have {rows:,} rows instead of {planned.rows:,}")
+                raise CorruptError(f"the table would have {counted(rows, 'row')} instead of {planned.rows:,}")
             if not planned.readable:
                 return {}
             for fragment in clone.get_fragments():
@@ -56,6 +58,11 @@ def wrong_indexes(planned: Planned) -> dict[str, str]:
     return wrong
 
 
+def build(index: str) -> Command:
+    """Return the command that builds an index again."""
+    return lancemaster("index", "create", TABLE, "COLUMN", "--name", index, "--replace")
+
+
 def prepare(
     job: Job,
     planned: Planned,
@@ -67,9 +74,7 @@ def prepare(
     """Test and guard a commit, and return the function that makes it. A wrong index refuses it, or gets a rebuild."""
     for name, why in wrong_indexes(planned).items():
         if not rebuild:
-            raise Refusal(
-                Reason.PREVIEW_FAILED, f"{name} failed in a preview: {why}; build it with: lancemaster index create"
-            )
+            raise Refusal(Reason.PREVIEW_FAILED, f"{name} failed in a preview: {why}", "build it with", build(name))
         rebuild(name)
     head = planned.head
     job = job.on(head.history.table)

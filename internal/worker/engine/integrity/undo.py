@@ -26,7 +26,7 @@ def undo(job: Job) -> Result:
             if failure.outcome == Outcome.CONFLICT:
                 continue
             if failure.outcome == Outcome.REFUSED:
-                raise failure.reworded(f"job {number} cannot be undone: {failure}") from failure
+                raise failure.within(f"job {number} cannot be undone") from failure
             raise
         if done or job.request.get("attempt", 1) > 1:  # an earlier attempt may have died after its commit
             return {"outcome": Outcome.DONE, "message": f"undid job {number}{': ' if done else ''}{done}"}

@@ -16,7 +16,8 @@ from engine.job import Job
 from engine.lancelib import manifest, reuse, transactions
 from engine.lancelib.clone import cloned
 from engine.lancelib.transactions import derive, read, removed, stub
-from engine.outcome import Failure, Reason, Refusal
+from engine.message import TABLE, Command, Reason, lancemaster
+from engine.outcome import Failure, Refusal
 from engine.report import Undone
 from engine.safety import compatibility
 
@@ -24,8 +25,8 @@ from engine.safety import compatibility
 REWINDS = (LanceOperation.Overwrite, LanceOperation.Restore)
 
 
-def refused(why: str) -> Failure:
-    return Refusal(Reason.NOT_UNDOABLE, why)
+def refused(why: str, action: str = "", command: Command = ()) -> Failure:
+    return Refusal(Reason.NOT_UNDOABLE, why, action, command)
 
 
 def take_back(job: Job, history: History, undone: Undone) -> str:
@@ -63,7 +64,8 @@ def prepare(job: Job, history: History, undone: Undone) -> tuple[Callable[[], No
     new = [stub(uid, name) for uid in segments(head, name)]
     queried = [name] if old and undone["mutation"] != "REPAIR" else []
     if queried and gates.structure(head, head.fragments.values()):
-        raise refused(f"the table is damaged, so the old {name} cannot be tested; run lancemaster repair first")
+        why = f"the table is damaged, so the old {name} cannot be tested"
+        raise refused(why, "first run", lancemaster("repair", TABLE))
     # A flag is needless only if neither the old index nor the others have had it.
     flagged = head.manifest.flags - before.manifest.flags
     model = head if flagged - manifest.ROW_ADDRESS_INDEXES != flagged or not old else before
@@ -79,7 +81,7 @@ def check_updates(job: Job, name: str, later: list[Version]) -> None:
     for version in later:
         if version.ds.has_stable_row_ids and transactions.kind(version.transaction()) == "Update":
             why = f"rows with stable ids were updated in version {version.number}, without the old {name}"
-            raise refused(f"{why}; build it again with: lancemaster index create")
+            raise refused(why, "build it again with", tested.build(name))
 
 
 def around(history: History, number: int, transaction: str) -> tuple[Version, Version]:
@@ -114,39 +116,39 @@ def check_unchanged(name: str, after: Version, later: list[Version]) -> None:
         guarded = tx and any(index.name == name and index.uuid not in had for index in removed(tx))
         if bool(had) != bool(has) or guarded:
             what = "built again" if has else "dropped"
-            raise refused(f"{name} was {what} in version {version.number}; undo that first")
+            raise refused(f"{name} was {what} in version {version.number}", "undo that first")
     if definition(after.ds, name) != definition(later[-1].ds, name):
         raise refused(f"{name} has been replaced by another index since")
 
 
 def check_fits(name: str, before: Version, later: list[Version]) -> None:
     """Refuse an old index that would give wrong rows now. New and deleted rows do no harm."""
-    again = "; build it again with: lancemaster index create"
+    again = ("build it again with", tested.build(name))
     head = later[-1]
     if segments(before, reuse.NAME).keys() - segments(head, reuse.NAME).keys():
-        raise refused(f"a compaction has replaced the fragment reuse index, which the old {name} needs{again}")
+        raise refused(f"a compaction has replaced the fragment reuse index, which the old {name} needs", *again)
     covered = {i for segment in segments(before, name).values() for i in segment.fragments} & before.fragments.keys()
     if segments(before, reuse.NAME):  # the manifest has the fragments from before the deferred remap
         covered = set(before.fragments)
     for version in later:
         tx = version.transaction()
         if not tx or isinstance(tx.operation, REWINDS):
-            raise refused(f"the table was overwritten or restored in version {version.number}{again}")
+            raise refused(f"the table was overwritten or restored in version {version.number}", *again)
         groups = tx.operation.groups if isinstance(tx.operation, LanceOperation.Rewrite) else []
         if any(f.id in covered for group in groups for f in group.old_fragments):
-            raise refused(f"the compaction in version {version.number} has moved the rows of the old {name}{again}")
+            raise refused(f"the compaction in version {version.number} has moved the rows of the old {name}", *again)
     index = next((d for d in before.ds.describe_indices() if d.name == name), None)
     fields = set(index.fields if index else [])
     for column in index.field_names if index else []:
         then, now = before.ds.lance_schema.field(column), head.ds.lance_schema.field(column)
         if not then or not now or then.id() != now.id():
-            raise refused(f"the column {column} was dropped, renamed or changed since{again}")
+            raise refused(f"the column {column} was dropped, renamed or changed since", *again)
         fields |= {child.id() for child in then.children()}
     for number in covered & head.fragments.keys():
         old, new = before.fragments[number], head.fragments[number]
         files = [[file.path for file in f.files if fields.intersection(file.fields)] for f in (old, new)]
         if files[0] != files[1] or old.overlays != new.overlays or new.num_deletions < old.num_deletions:
-            raise refused(f"rows of fragment {number} have changed since the old {name} was built{again}")
+            raise refused(f"rows of fragment {number} have changed since the old {name} was built", *again)
 
 
 def check_files(before: Version, name: str) -> None:

@@ -22,6 +22,7 @@ from engine.lancelib.files import LocalStore, sync
 from engine.lancelib.history import OURS, SAME_ROWS
 from engine.lancelib.manifest import HINT, version_of
 from engine.lancelib.transactions import derive
+from engine.message import TABLE, lancemaster
 from engine.report import Undone, some
 from engine.safety import store
 
@@ -100,7 +101,7 @@ def versions_to_void(history: History, first: int, base: int, record: Record) ->
         branch, number = ref.target if ref.file.kind == "tag" else ref.parent
         if branch == history.branch and number >= first:
             raise refused(
-                f"the {ref.file.kind} {ref.name} needs version {number}, which it has made; delete that first"
+                f"the {ref.file.kind} {ref.name} needs version {number}, which it has made", "delete that first"
             )
     paths = []
     for number in sorted((n for n in history.manifests if n >= first), reverse=True):
@@ -198,7 +199,8 @@ def check_sizes(version: Version) -> None:
     for fragment in version.fragments.values():
         for file in version.data_files(fragment):
             if not file.size and not version.history.roots[file.root].size(file.path):
-                raise refused(f"{file.path} is empty or missing; restore it first with: lancemaster repair --from COPY")
+                restore = lancemaster("repair", TABLE, "--from", "COPY")
+                raise refused(f"{file.path} is empty or missing", "restore it first with", restore)
 
 
 def check_only_appended(after: Version, head: Version) -> None:
@@ -217,7 +219,8 @@ def check_only_appended(after: Version, head: Version) -> None:
         if not tx or (transactions.kind(tx) not in {"Append", *SAME_ROWS} and tx.uuid not in cancelled):
             raise refused(
                 f"version {version.number} has deleted, updated, overwritten or restored rows, so the old ones may be "
-                f"outdated; read those that you need from version {after.number - 1}"
+                "outdated",
+                f"read those that you need from version {after.number - 1}",
             )
 
 
@@ -238,7 +241,7 @@ def reverse(
         if head.fragments != after.fragments or head.ds.lance_schema != after.ds.lance_schema:
             raise refused("it restored a version, and the table was written since")
         if not indexed_alike(after, head, record):
-            raise refused("it restored a version, and an index was built since; undo or drop that first")
+            raise refused("it restored a version, and an index was built since", "undo or drop that first")
         check_only_appended(after, head)
         return LanceOperation.Restore(before.number)
     if head.ds.lance_schema != after.ds.lance_schema:

@@ -11,11 +11,12 @@ from typing import cast
 from engine.damage import sandbox
 from engine.damage.reading import check_file
 from engine.damage.structure import File
-from engine.integrity.plan import CURRENT, HISTORY, RECORDED, Plan
+from engine.integrity.plan import CURRENT, HISTORY, OBSTACLES, RECORDED, Plan
 from engine.integrity.record import FOLDER
 from engine.integrity.survey import Survey
 from engine.job import Job
 from engine.keys.find import add_key
+from engine.message import Message, Reason, lancemaster, note
 from engine.outcome import Outcome, size
 from engine.protocol import Result
 from engine.report import MOST, Finding, Options, Report, counted, some
@@ -44,7 +45,11 @@ def verify(job: Job) -> Result:
 
 def only_key(job: Job, options: Options) -> Result:
     ds = job.table.open()
-    found: Report = {"version": ds.version, "rows": ds.count_rows(), "notes": ["no damage was looked for"]}
+    found: Report = {
+        "version": ds.version,
+        "rows": ds.count_rows(),
+        "notices": [note(Reason.NOT_CHECKED, "no damage was looked for")],
+    }
     add_key(found, job, ds, options)
     columns = found.get("key", {}).get("columns")
     message = f"found the key {some(columns)}" if columns else "found no key"
@@ -56,7 +61,8 @@ def count_keys(found: Report, job: Job, options: Options) -> None:
     try:
         add_key(found, job, job.table.open().checkout_version(found["version"]), options)
     except BaseException:  # a panic in Lance is no Exception
-        found["notes"].insert(0, "duplicate keys were not counted: the table's rows could not be read")
+        why = "duplicate keys were not counted: the table's rows could not be read"
+        found["notices"].insert(0, note(Reason.NOT_CHECKED, why))
 
 
 def examine(job: Job, options: Options, accepted: Collection[str] = ()) -> Plan:
@@ -102,7 +108,7 @@ def report(plan: Plan) -> Report:
         "rows": head.rows if head else 0,
         "findings": [finding(plan, file) for file in files[:MOST]],
         "more_findings": max(len(files) - MOST, 0),
-        "notes": [*list(dict.fromkeys(notes))[:6], limits(survey)],
+        "notices": [*list(dict.fromkeys(notes))[:6], limits(survey), *plan.obstacles[:OBSTACLES]],
         "read_next": survey.read_next,
     }
     if plan.needed:
@@ -110,7 +116,7 @@ def report(plan: Plan) -> Report:
     return found
 
 
-def whole_again(survey: Survey) -> list[str]:
+def whole_again(survey: Survey) -> list[Message]:
     """Name the files whose rows a repair has dropped, and that somebody has restored since."""
     by_job = defaultdict(list)
     for file, use in survey.uses.items():
@@ -118,22 +124,25 @@ def whole_again(survey: Survey) -> list[str]:
         if dropped and file not in survey.damages and not check_file(survey.roots, file):
             by_job[survey.past.dropped[file.path]].append(file.path)
     return [
-        f"{some(paths, 2)}: whole again; the rows that job {job} has dropped come back with: lancemaster undo {job}"
+        note(
+            Reason.ROWS_RECOVERABLE,
+            f"{some(paths, 2)}: whole again",
+            f"the rows that job {job} has dropped come back with",
+            lancemaster("undo", str(job)),
+        )
         for job, paths in by_job.items()
     ]
 
 
-def lost_tags(survey: Survey) -> list[str]:
+def lost_tags(survey: Survey) -> list[Message]:
     lost = survey.past.lost_tags(survey.roots.own)
     if not lost:
         return []
-    return [
-        f"our cleanups keep the versions up to {max(lost.values())}, since {some(list(lost))} named one of them; "
-        f"create the tag again, or remove the repair's record from {FOLDER}"
-    ]
+    what = f"our cleanups keep the versions up to {max(lost.values())}, since {some(list(lost))} named one of them"
+    return [note(Reason.TABLE_DAMAGED, what, f"create the tag again, or remove the repair's record from {FOLDER}")]
 
 
-def broken_tags(plan: Plan) -> list[str]:
+def broken_tags(plan: Plan) -> list[Message]:
     """A repair makes a new version, so a tag of an older one keeps its damage."""
     survey, names = plan.survey, []
     files = [f for f in survey.damages if f.kind in ("data", "deletion", "index") and f not in plan.replacements]
@@ -143,16 +152,25 @@ def broken_tags(plan: Plan) -> list[str]:
         version = histories[branch].at(number) if ref.file.kind == "tag" and branch in histories else None
         if version and any(version.needs(file, survey.uses[file].fragment) for file in files):
             names.append(ref.name)
-    return [f"only --from COPY repairs the damaged versions of these tags: {some(names)}"] if names else []
+    if not names:
+        return []
+    return [
+        note(
+            Reason.TABLE_DAMAGED,
+            f"the versions of these tags stay damaged: {some(names)}",
+            "only --from COPY repairs them",
+        )
+    ]
 
 
-def limits(survey: Survey) -> str:
+def limits(survey: Survey) -> Message:
     unnoticed = "Lance has no checksums, so changed bytes that still decode, as in a vector or a blob, cannot be found"
     if not survey.bytes_read:
-        return "only the structure was checked; --read-data also decodes the rows and queries the indexes"
+        more = "--read-data also decodes the rows and queries the indexes"
+        return note(Reason.CHECK_LIMITS, "only the structure was checked", more)
     if survey.bytes_read < survey.bytes_in_all:
-        return f"{size(survey.bytes_read)} of {size(survey.bytes_in_all)} were decoded; {unnoticed}"
-    return unnoticed
+        unnoticed = f"{size(survey.bytes_read)} of {size(survey.bytes_in_all)} were decoded; {unnoticed}"
+    return note(Reason.CHECK_LIMITS, unnoticed)
 
 
 def finding(plan: Plan, file: File) -> Finding:

@@ -10,6 +10,7 @@ from lance import LanceDataset
 from engine.job import Job
 from engine.keys import duplicates, inference, upserts
 from engine.lancelib import fieldpaths
+from engine.message import Reason, note
 from engine.report import Key, Options, Report
 
 
@@ -26,7 +27,8 @@ def add_key(report: Report, job: Job, ds: LanceDataset, options: Options) -> Non
         key["duplicates"] = found.keys
         key["extra_rows"] = found.extra_rows
     else:
-        report["notes"].insert(0, "duplicate keys were not counted: so many rows need a job with more memory")
+        why = "duplicate keys were not counted: so many rows need a job with more memory"
+        report["notices"].insert(0, note(Reason.NOT_CHECKED, why))
 
 
 def given(ds: LanceDataset, columns: list[str]) -> Key | None:

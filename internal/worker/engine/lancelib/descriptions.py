@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from lance import LanceDataset
 
 from engine.lancelib.kinds import KINDS
+from engine.message import Message, Reason
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -57,9 +58,10 @@ def flattened(details: Parameters, prefix: str = "") -> Parameters:
     return flat
 
 
-def spoiled(ds: LanceDataset) -> dict[str, str]:
+def spoiled(ds: LanceDataset) -> dict[str, Message]:
     """Return the indexes that Lance's optimize ruins: it encodes their new rows so that they crowd out the others."""
-    why = "Lance's optimize ruins the recall of PQ with the metric dot; rebuild it with --recall 0.95, as another type"
+    what = "Lance's optimize ruins the recall of PQ with the metric dot"
+    why = Message(Reason.REBUILD_NEEDED, what, "rebuild it with --recall 0.95, as another type")
     indexes = ds.describe_indices()
     return {d.name: why for d in indexes if optimize_ruins(str(d.index_type), (d.details or {}).get("metric_type", ""))}
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
 
-from engine.outcome import Failure, Reason, Refusal, size
+from engine.message import Reason
+from engine.outcome import Failure, Refusal, size
 
 GB = 1000**3
 LAST_RESERVE = 500_000  # bytes, for a journal on the same disk
@@ -44,6 +45,9 @@ def reclaiming(asked: bool) -> Iterator[None]:
 class NoSpace(Refusal):
     """It is not retried, but says nothing about the table."""
 
+    def __init__(self, detail: str) -> None:
+        super().__init__(Reason.DISK_FULL, detail, "free some space or enlarge the disk")
+
 
 def require(uri: str, need: int) -> None:
     """Fail without a retry unless the table's file system has room for need bytes and the reserve."""
@@ -52,9 +56,8 @@ def require(uri: str, need: int) -> None:
     total, _, free = shutil.disk_usage(path)
     if total and free - need < reserve(total):  # some FUSE file systems report no size
         raise NoSpace(
-            Reason.DISK_FULL,
             f"not enough disk space at {path}: the job needs about {size(need)}, {size(free)} are free, and "
-            f"{size(reserve(total))} are reserved for the application; free some space or enlarge the disk",
+            f"{size(reserve(total))} are reserved for the application"
         )
 
 
@@ -72,4 +75,4 @@ def require_for_index(uri: str, kind: str, need: int, written: int = 0) -> None:
 def full(uri: str) -> Failure:
     """Describe a job that ran out of space. A retry would fill the disk again."""
     where = f"{local(uri) or uri}, or in the worker's temporary folder (TMPDIR or --folder)"
-    return NoSpace(Reason.DISK_FULL, f"not enough disk space or quota at {where}; free some space or enlarge the disk")
+    return NoSpace(f"not enough disk space or quota at {where}")

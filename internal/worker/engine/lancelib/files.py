@@ -192,7 +192,8 @@ class Store:
             file.flush()
             answer = self._upload(f"{self.uri}/{path}", file.name)
         if error := answer.get("error"):
-            raise Failure(Outcome.UNREACHABLE, f"{path} could not be written: {error}", retry=True)
+            why = f"{path} could not be written: {error}"
+            raise disk.NoSpace(why) if errors.is_full(why) else Failure(Outcome.UNREACHABLE, why, retry=True)
         if not answer.get("created") and self.content(path) != content:  # a put is repeated if its answer is lost
             raise FileExistsError(path)
 
@@ -283,8 +284,8 @@ class LocalStore(Store):
         for part in (Path(path), *Path(path).parents):
             link = self.folder / part
             if link.is_symlink() and not link.exists():
-                why = f"{link} links to {link.readlink()}, which is not there; mount it, or remove the link"
-                raise Failure(Outcome.UNREACHABLE, why)
+                why = f"{link} links to {link.readlink()}, which is not there"
+                raise Failure(Outcome.UNREACHABLE, why).then("mount it, or remove the link")
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         with (self.folder / path).open("rb") as file:

@@ -9,6 +9,8 @@ from typing import Any
 import lance
 import pyarrow as pa
 
+from engine.message import Message, Reason
+
 OPTIONS = set(inspect.signature(lance.tokenize).parameters) - {"query"}
 # Scripts without spaces between words: Thai, Lao, Tibetan, Burmese, Khmer, Japanese and Chinese.
 UNSPACED = re.compile(
@@ -67,17 +69,16 @@ def misses(tokenizer: Tokenizer, text: str) -> bool:
     return 2 * sum(not (tokens and tokens <= has) for tokens in wanted) > len(wanted)
 
 
-def misfit(tokenizer: Tokenizer, texts: list[str]) -> str | None:
+def misfit(tokenizer: Tokenizer, texts: list[str]) -> Message | None:
     """Describe how searches would miss these texts, if they would."""
     texts = [text for text in texts if text.strip()]
     name, of = tokenizer.name, f"of {len(texts)} sampled texts"
     if name != "raw" and (missed := sum(misses(tokenizer, text) for text in texts)) > NOTABLE * len(texts):
-        return (
-            f"a search for their words misses {missed} {of}, which the tokenizer {name} does not split into words; "
-            "rebuild it with --replace --set base_tokenizer=icu"
-        )
+        what = f"a search for their words misses {missed} {of}, which the tokenizer {name} does not split into words"
+        return Message(Reason.INDEX_UNSUITED, what, "rebuild it with --replace --set base_tokenizer=icu")
     if 2 * (empty := sum(not tokenizer(text) for text in texts)) > len(texts):
-        return f"{empty} {of} have no token, so no search finds them; check base_tokenizer and max_token_length"
+        what = f"{empty} {of} have no token, so no search finds them"
+        return Message(Reason.INDEX_UNSUITED, what, "check base_tokenizer and max_token_length")
     return None
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import re
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import cast
 
@@ -24,8 +25,10 @@ from engine.lancelib.table import Table
 from engine.maintenance import marker
 from engine.maintenance.report import report
 from engine.maintenance.witnesses import Witnesses
+from engine.message import Message, Reason, Severity, note
 from engine.outcome import Failure, Outcome, size
 from engine.protocol import Result
+from engine.report import counted
 from engine.safety import links, liveness, orphans
 from engine.safety.liveness import Liveness, unit
 
@@ -48,7 +51,7 @@ def cleanup(job: Job) -> Result:
     run.remove_leftovers(retention)  # first, since they would pass for those of a writer that a barrier waits for
     if live.going:
         run.remove_versions()
-    return report(job, ds, *run.summary(len(expired)))
+    return report(job, ds, run.done, run.notices(len(expired)))
 
 
 class Run:
@@ -59,7 +62,7 @@ class Run:
         self.live = live
         self.delete = commit.prepare_deletes(job, live)
         self.witnesses = Witnesses(job, live)
-        self.postponed = ""  # why the witnesses stay
+        self.postponed: Message | None = None  # why the witnesses stay
         self.removed: set[str] = set()  # paths
         self.freed = 0  # bytes
         self.versions = 0  # that are gone
@@ -71,7 +74,7 @@ class Run:
             self.replace_witnesses()
             self.remove_all_but(set())
         if self.versions:
-            self.done.insert(0, f"freed {size(self.freed - before)} in {self.versions:,} versions")
+            self.done.insert(0, f"freed {size(self.freed - before)} in {counted(self.versions, 'version')}")
 
     def replace_witnesses(self) -> None:
         """On a full disk, make room for the barrier: with all else that goes, and at last with the witnesses."""
@@ -88,7 +91,8 @@ class Run:
         else:
             self.postponed = self.witnesses.replace()
         if self.postponed and full:  # the witnesses cannot stay without their files
-            raise Failure(Outcome.CONFLICT, f"the cleanup is not finished: {self.postponed}", retry=True)
+            why = replace(self.postponed, code=Reason.OF_OUTCOME)
+            raise Failure(Outcome.CONFLICT, why, retry=True).within("the cleanup is not finished")
         self.witnesses.keep()
 
     def remove_all_but(self, witnesses: set[int]) -> None:
@@ -134,19 +138,25 @@ class Run:
         self.freed += freed
         self.job.count(bytes_freed=freed)
         if denied:
-            why = f"{len(denied):,} files could not be deleted; allow the worker to delete in {self.job.table.uri}"
-            raise Failure(Outcome.DENIED, why).after(self.done)
+            why = f"{counted(len(denied), 'file')} could not be deleted"
+            raise (
+                Failure(Outcome.DENIED, why)
+                .then(f"allow the worker to delete in {self.job.table.uri}")
+                .after(self.done)
+            )
         return freed
 
-    def summary(self, expired: int) -> tuple[list[str], str]:
-        """Return what was done, and what to say if that is nothing."""
+    def notices(self, expired: int) -> list[Message]:
+        """Say why versions stay."""
         left = expired - self.versions
         if not left:
-            return self.done, "nothing is old enough"
-        spared = f"spared {left:,} old versions for open handles, tags, branches, clones or jobs"
+            return [] if self.done else [note(Reason.NOT_WORTHWHILE, "nothing is old enough")]
+        spared = f"spared {counted(left, 'old version')} for open handles, tags, branches, clones or jobs"
+        notices = [note(Reason.NOT_WORTHWHILE, spared)]
         if self.postponed:
-            spared += f"; some of them go with a later cleanup, since {self.postponed}"
-        return [*self.done, spared] if self.done else [], spared
+            later = self.postponed.after("some of them go with a later cleanup, since ")
+            notices.append(replace(later, severity=Severity.NOTE))
+        return notices
 
 
 def expired_versions(ds: LanceDataset, moment: datetime) -> set[int]:
@@ -169,10 +179,8 @@ def check_deletes(job: Job) -> None:
     """Fail before any file goes, if others of the same version would have to stay."""
     for name in FOLDERS:
         if denies_deletes(job.table, name):
-            folder = f"{job.table.uri}/{name}"
-            raise Failure(
-                Outcome.DENIED, f"no version was removed, as deletes are denied; allow the worker to delete in {folder}"
-            )
+            cure = f"allow the worker to delete in {job.table.uri}/{name}"
+            raise Failure(Outcome.DENIED, "no version was removed, as deletes are denied").then(cure)
 
 
 def denies_deletes(table: Table, folder: str) -> bool:

@@ -31,12 +31,14 @@ from engine.maintenance import copying, deferred, tiers, waste
 from engine.maintenance.blobs import Blobs, folder_of
 from engine.maintenance.purge import Purge
 from engine.maintenance.report import report
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Message, Reason, note
+from engine.outcome import Failure, Outcome
 from engine.protocol import Result
+from engine.report import counted
 from engine.safety import links, readers
 from engine.safety.writers import Writers
 
-IDLE = "nothing to compact: no neighbouring fragments of similar size are in the same index segments"
+IDLE = note(Reason.NOT_COMPACTABLE, "no neighbouring fragments of similar size are in the same index segments")
 CHECKPOINT = 900  # seconds of work after which it is committed, since a job that is stopped loses the rest
 
 
@@ -77,26 +79,27 @@ def compact(job: Job) -> Result:
     if run.postponed and not run.removed:
         raise Failure(Outcome.CONFLICT, run.postponed).after(caught_up)
     if run.busy and not run.removed:
-        raise Failure(
-            Outcome.CONFLICT, f"others were changing {len(run.busy):,} fragments; try again when the table is less busy"
-        ).after(caught_up)
-    done = run.summary()
+        why = f"others were changing {counted(len(run.busy), 'fragment')}"
+        raise Failure(Outcome.CONFLICT, why).then("try again when the table is less busy").after(caught_up)
+    notices = run.notices()
     waiting = sum(tiers.sparse(f) and f.id not in chosen | held for f in fragments)
-    if done and waiting and not job.request.get("merge_only"):
-        done.append(f"the next compaction rewrites {waiting:,} with many deleted rows")
+    if run.removed and waiting and not job.request.get("merge_only"):
+        notices.append(
+            note(Reason.OTHER_WORK_FIRST, f"the next compaction rewrites {waiting:,} with many deleted rows")
+        )
     if run.removed:
-        done += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
-    stay = why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
+        notices += readers.warnings(job.request, ds, {d.name for d in ds.describe_indices()} - unsafe.keys())
+    notices += why_some_stay(fragments, sorted(name for name, ids in stale.items() if ids & wanted), sorted(unsafe))
     if run.bloating:
-        stay.append(f"{run.bloating:,} fragments stay, since they would take more space once rewritten")
-    idle = f"nothing to compact: {'; '.join(stay)}" if stay else IDLE
-    done = caught_up + done
-    return report(job, run.ds, done + stay if done else [], idle, run.written)
+        notices.append(note(Reason.NOT_WORTHWHILE, f"{stay(run.bloating)}, since a rewrite would take more space"))
+    done = caught_up + run.summary()
+    result = report(job, run.ds, done, notices if done or notices else [IDLE], run.written)
+    return result if done else result | {"message": f"nothing to compact: {result['message']}"}
 
 
-def would_rewrite(unsafe: dict[str, str]) -> Failure:
+def would_rewrite(unsafe: dict[str, Message]) -> Failure:
     name = next(iter(unsafe))
-    return Refusal(Reason.READER_TOO_OLD, f"a compaction would rewrite {name}: {unsafe[name]}")
+    return Failure(Outcome.REFUSED, unsafe[name]).within(f"a compaction would rewrite {name}")
 
 
 def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: set[int]) -> list[set[int]]:
@@ -110,20 +113,25 @@ def choose(job: Job, ds: LanceDataset, fragments: list[tiers.Fragment], held: se
     return [{f.id for f in group} for group in groups]
 
 
-def why_some_stay(fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]) -> list[str]:
+def why_some_stay(fragments: list[tiers.Fragment], stale: list[str], unsafe: list[str]) -> list[Message]:
     reasons = []
     if placed := sum(f.placed for f in fragments):
-        reasons.append(
-            f"{placed:,} fragments stay in the table's other bases, since Lance would move their rows to its root"
-        )
+        why = f"{stay(placed)} in the table's other bases, since Lance would move the rows to its root"
+        reasons.append(note(Reason.NOT_COMPACTABLE, why))
     if stale:
-        reasons.append(
+        why = (
             f"fragments with deleted rows stay until the next optimize or rebuild of {', '.join(stale)}, since with "
             "stable row ids, searches of a Lance before 15 would lose hits"
         )
+        reasons.append(note(Reason.OTHER_WORK_FIRST, why))
     if unsafe:
-        reasons.append(f"the fragments in {', '.join(unsafe)} stay, since a rewritten index would harm the application")
+        why = f"the fragments in {', '.join(unsafe)} stay, since a rewritten index would harm the application"
+        reasons.append(note(Reason.READER_TOO_OLD, why))
     return reasons
+
+
+def stay(fragments: int) -> str:
+    return "1 fragment stays" if fragments == 1 else f"{fragments:,} fragments stay"
 
 
 class Run:
@@ -141,13 +149,11 @@ class Run:
         self.bloating = 0  # fragments that a reclaim has given up
 
     def summary(self) -> list[str]:
-        rewritten = "1 fragment" if self.removed == 1 else f"{self.removed:,} fragments"
-        done = [f"rewrote {rewritten} into {self.added:,}"] if self.removed else []
-        if self.busy:
-            done.append(f"left out {len(self.busy):,} that others were changing")
-        if self.postponed:
-            done.append(self.postponed)
-        return done
+        return [f"rewrote {counted(self.removed, 'fragment')} into {self.added:,}"] if self.removed else []
+
+    def notices(self) -> list[Message]:
+        left_out = f"left out {len(self.busy):,} that others were changing" if self.busy else ""
+        return [note(Reason.TABLE_BUSY, why) for why in (left_out, self.postponed) if why]
 
     def take(self, ids: set[int]) -> None:
         self.groups = [rest for group in self.groups if (rest := group - ids)]

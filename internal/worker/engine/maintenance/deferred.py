@@ -22,7 +22,8 @@ from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.lancelib.kinds import KINDS
 from engine.maintenance import segments
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import compatibility, readers
 from engine.safety.features import Features
 from engine.safety.writers import Writers
@@ -43,8 +44,8 @@ def finish(job: Job, ds: LanceDataset) -> list[str]:
     if record.index_version or ds.has_stable_row_ids:
         raise Refusal(
             Reason.DEFERRED_REMAP,
-            f"{CAUSE}, in a form that pylance cannot finish; keep compacting it with the program that did so, "
-            "and give its rule --never compact",
+            f"{CAUSE}, in a form that pylance cannot finish",
+            "keep compacting it with the program that did so, and give its rule --never compact",
         )
     diagnosis.check_indexes(job.table, ds)
     work = CatchUp(job, record)
@@ -182,9 +183,11 @@ def described(ds: LanceDataset, name: str) -> IndexDescription:
 def refusal(index: str, why: str) -> Failure:
     return Refusal(
         Reason.DEFERRED_REMAP,
-        f"{CAUSE}, so {index} has to be rebuilt first, but {why}; drop that index, compact, and create it again",
+        f"{CAUSE}, so {index} has to be rebuilt first, but {why}",
+        "drop that index, compact, and create it again",
     )
 
 
 def overtaken() -> Failure:
-    return Failure(Outcome.CONFLICT, f"{CAUSE}, and others changed its indexes while they were caught up; try again")
+    why = f"{CAUSE}, and others changed its indexes while they were caught up"
+    return Failure(Outcome.CONFLICT, why).then("try again")

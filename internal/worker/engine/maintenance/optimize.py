@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from lance import LanceDataset
 
 from engine.damage import diagnosis
@@ -11,8 +13,9 @@ from engine.lancelib import errors
 from engine.lancelib.descriptions import spoiled
 from engine.lancelib.errors import is_conflict
 from engine.maintenance.segments import Index
-from engine.outcome import Failure, Outcome, Reason, Refusal
-from engine.protocol import Result, Skipped
+from engine.outcome import Failure, Outcome
+from engine.protocol import Result, Skipped, done_result, line_of
+from engine.report import counted
 from engine.safety import readers
 
 SYSTEM = "__lance"  # begins the names of Lance's own indexes
@@ -24,9 +27,9 @@ def optimize(job: Job) -> Result:
     there = {d.name for d in ds.describe_indices() if not d.name.startswith(SYSTEM)}
     if job.index and job.index not in there:
         raise Failure(Outcome.STALE, f"the table has no index {job.index!r}")
-    names, unsafe = [job.index] if job.index else sorted(there), unsafe_indexes(job, ds)
-    skipped = [unsafe[name] for name in names if name in unsafe]
-    notes = [f"skipped {s['index']}: {s['detail']}" for s in skipped]  # masters below feature level 4 parse these words
+    names = [job.index] if job.index else sorted(there)
+    unsafe = spoiled(ds) | readers.unreadable(job.request, ds)
+    skipped = [replace(unsafe[name], subject=name) for name in names if name in unsafe]
     names = [name for name in names if name not in unsafe]
     done: list[str] = []
     failures: list[Failure] = []
@@ -41,7 +44,7 @@ def optimize(job: Job) -> Result:
             failure = classify(error, job.table, name)
             if failure.outcome == Outcome.UNREACHABLE:
                 raise failure.after(done) from error
-            failures.append(failure.reworded(f"cannot optimize {name}: {failure}"))
+            failures.append(failure.within(f"cannot optimize {name}"))
             if name != names[-1]:
                 ds = job.table.open()
     if done:
@@ -50,22 +53,14 @@ def optimize(job: Job) -> Result:
         *others, last = sorted(failures, key=lambda failure: failure.retry)  # retry if that helps any index
         raise last.after([*done, *map(str, others)])
     if skipped and not done:
-        raise Refusal(skipped[0]["code"], "; ".join(notes))
+        first, *more = skipped
+        raise Failure(Outcome.REFUSED, first).within(f"skipped {first.subject}").after([*map(line_of, more)])
     if not done:
         return {"outcome": Outcome.NOTHING_TO_DO, "message": "no index has unindexed rows"}
-    message = "; ".join(done + readers.warnings(job.request, ds, names) + notes)
-    result: Result = {"outcome": Outcome.DONE, "message": message}
-    return result | {"skipped": skipped} if skipped else result
-
-
-def unsafe_indexes(job: Job, ds: LanceDataset) -> dict[str, Skipped]:
-    """Return the indexes that an optimize would ruin, or make unreadable for the application."""
-    unsafe = {}
-    for name, why in spoiled(ds).items():
-        unsafe[name] = Skipped(index=name, code=Reason.REBUILD_NEEDED, detail=why)
-    for name, why in readers.unreadable(job.request, ds).items():
-        unsafe[name] = Skipped(index=name, code=Reason.READER_TOO_OLD, detail=why)
-    return unsafe
+    result = done_result(done, readers.warnings(job.request, ds, names) + skipped)
+    if skipped:
+        result["skipped"] = [Skipped(index=why.subject, code=why.code, detail=str(why)) for why in skipped]
+    return result
 
 
 def update(job: Job, ds: LanceDataset, name: str) -> tuple[LanceDataset, list[str]]:
@@ -96,7 +91,7 @@ def optimized(index: Index) -> list[str]:
     index.update()
     after = {s.uuid for s in index.description.segments}
     if index.indexed:
-        return [f"indexed {index.indexed:,} rows in {index.name}"]
+        return [f"indexed {counted(index.indexed, 'row')} in {index.name}"]
     if after != before:
-        return [f"rewrote {index.name}, which had {len(before)} segments and has {len(after)}"]
+        return [f"rewrote {index.name}, which had {counted(len(before), 'segment')} and has {len(after)}"]
     return []

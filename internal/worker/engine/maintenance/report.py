@@ -8,14 +8,17 @@ from lance import LanceDataset
 
 from engine.damage import diagnosis
 from engine.job import Job
+from engine.message import Message, lines
 from engine.outcome import Failure, Outcome
-from engine.protocol import Result
+from engine.protocol import Result, done_result
 
 
-def report(job: Job, ds: LanceDataset, done: list[str], idle: str, written: Iterable[str] = ()) -> Result:
-    """Say what was done, or else the idle text. Fail if a segment that the job has not just written lacks its files."""
+def report(job: Job, ds: LanceDataset, done: list[str], notices: list[Message], written: Iterable[str] = ()) -> Result:
+    """Say what was done, or why nothing was. Fail if a segment that the job has not just written lacks its files."""
     try:
         diagnosis.check_indexes(job.table, ds, sound=written)
     except Failure as failure:
         raise failure.after(done) from None
-    return {"outcome": Outcome.DONE if done else Outcome.NOTHING_TO_DO, "message": "; ".join(done) or idle}
+    if done:
+        return done_result(done, notices)
+    return {"outcome": Outcome.NOTHING_TO_DO, "message": lines(notices), "notices": notices}

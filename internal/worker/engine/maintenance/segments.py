@@ -19,7 +19,8 @@ from engine.lancelib.descriptions import parameters_of, stored_type, type_of
 from engine.lancelib.kinds import KINDS, SPLIT_FACTOR
 from engine.lancelib.sizes import of_index
 from engine.maintenance import tiers
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 from engine.safety import readers
 from engine.safety.features import Features
 
@@ -153,7 +154,8 @@ class Index:
             elif len(self.segments) > tiers.MAX_SEGMENTS or not self.segmented():
                 raise Refusal(
                     Reason.REBUILD_NEEDED,
-                    f"the segments of {self.name} were trained apart and cannot merge; rebuild with --replace",
+                    f"the segments of {self.name} were trained apart and cannot merge",
+                    "rebuild with --replace",
                 ) from error
 
     def optimize(self, count: int | None) -> None:

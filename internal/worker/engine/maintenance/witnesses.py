@@ -18,6 +18,7 @@ from engine.lancelib.history import LOOK_BACK
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.transactions import Operation
 from engine.maintenance import marker
+from engine.message import Message, Reason
 from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import compatibility
 from engine.safety.liveness import Liveness
@@ -144,24 +145,24 @@ class Witnesses:
             later.add(one.conflicts or Conflicts())
         return found
 
-    def replace(self) -> str:
+    def replace(self) -> Message | None:
         """Commit a barrier, or say why that has to wait.
 
         It also stands for the versions that expire later, so that an idle table needs no second one.
         """
         if not self.versions:
-            return ""
+            return None
         combined = Conflicts()
         for one in self.commits:
             combined.add(one.conflicts or Conflicts(everything=True))
         writers = Writers(self.job.table)
         writers.own = self.live.files.keys() - {file.path for file in self.live.dead()[1]}
         if file := writers.at_work(self.job.table.open()):
-            return f"somebody is preparing a commit with {file}"
+            return Message(Reason.TABLE_BUSY, f"somebody is preparing a commit with {file}")
         try:
             if not any(commit.barrier(self.job, self.job.table.open(), combined) for _ in range(ROUNDS)):
-                return f"others won the commit {ROUNDS} times"
+                return Message(Reason.TABLE_BUSY, f"others won the commit {ROUNDS} times")
         except Refusal as refusal:
-            return str(refusal)
+            return refusal.message
         self.versions = []
-        return ""
+        return None

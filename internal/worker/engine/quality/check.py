@@ -9,8 +9,9 @@ from lance import LanceDataset
 from engine.job import Job
 from engine.lancelib import descriptions
 from engine.lancelib.table import new_session
+from engine.message import Reason, note
 from engine.outcome import Failure, Outcome
-from engine.protocol import Measurement, Result
+from engine.protocol import Measurement, Result, done_result
 from engine.quality import vectors
 from engine.quality.exam import Exam
 
@@ -40,8 +41,10 @@ def check(job: Job) -> Result:
             exam.cure_filters(ds, index, found, target)
         job.measurements.append(found | {"verify_seconds": round(exam.seconds - before, 2)})
     job.count(bytes_read=ds.io_stats_snapshot().read_bytes)
-    left = f"; {len(indexes) - MOST} more must be checked by name" if len(indexes) > MOST else ""
-    return {"outcome": Outcome.DONE, "message": f"checked {', '.join(map(summary, job.measurements))}{left}"}
+    notices = []
+    if len(indexes) > MOST:
+        notices.append(note(Reason.NOT_CHECKED, f"{len(indexes) - MOST} more were not checked", "check them by name"))
+    return done_result([f"checked {', '.join(map(summary, job.measurements))}"], notices)
 
 
 def options_pay(job: Job, found: Measurement, target: float) -> bool:

@@ -11,6 +11,7 @@ import pyarrow as pa
 from lance import LanceDataset
 from lance.fragment import LanceFragment
 
+from engine.message import Message, Reason
 from engine.protocol import Measurement
 
 if TYPE_CHECKING:
@@ -81,4 +82,4 @@ def timed(run: Callable[[], T]) -> tuple[T, float]:
 
 
 def untested(why: str) -> Measurement:
-    return {"queries": 0, "warnings": [f"the index was not tested: {why}"]}
+    return {"queries": 0, "notices": [Message(Reason.NOT_CHECKED, f"the index was not tested: {why}")]}

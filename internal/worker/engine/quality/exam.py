@@ -13,6 +13,7 @@ from lance import LanceDataset
 from engine import budget, figures
 from engine.job import Job
 from engine.lancelib import descriptions, fieldpaths, pages
+from engine.message import Message, Reason
 from engine.outcome import share
 from engine.protocol import Measurement, QueryOptions
 from engine.quality import columns, filters, options, vectors
@@ -85,21 +86,27 @@ class Exam:
             workload = self.workload(space, few=vectors.is_exact(space, index))
             found |= vectors.measure(self.job.request, space, index, workload)
             self._fetches = found.get("fetches_rows", False)
-            warnings = found.setdefault("warnings", [])
-            tested = {result.get("column", "").lower() for result in found.get("filters", [])}
-            for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
-                if fieldpaths.spelled(ds, name).lower() not in tested:
-                    warnings.append(f"no filter on {name} could be tested, so only other filters were")
-            if not budget.current().caches(found.get("cold_bytes", 0)):
-                warnings.append("the query times are too long, since the job had no room to cache the index")
-            if space.segments:
-                warnings.append("the column has several vector indexes, and a search uses only one; drop the others")
-            if "HNSW" in found["type"] and space.reader < GOOD_GRAPHS:
-                warnings.append(
-                    "the table is used with a Lance before 11 (lancedb 0.38), which gets a lower recall from HNSW than "
-                    "was measured here; upgrade it, or rebuild the index with --recall"
-                )
+            found.setdefault("notices", []).extend(self._caveats(space, found))
             return found
+
+    def _caveats(self, space: Space, found: Measurement) -> Iterator[Message]:
+        """Say where the application's queries may fare otherwise than those of the measurement."""
+        tested = {result.get("column", "").lower() for result in found.get("filters", [])}
+        for name in self.job.request.get("filter_columns", []) if "filters" in found else []:
+            if fieldpaths.spelled(space.ds, name).lower() not in tested:
+                yield Message(Reason.NOT_CHECKED, f"no filter on {name} could be tested, so only other filters were")
+        if not budget.current().caches(found.get("cold_bytes", 0)):
+            what = "the query times are too long, since the job had no room to cache the index"
+            yield Message(Reason.NOT_CHECKED, what)
+        if space.segments:
+            what = "the column has several vector indexes, and a search uses only one"
+            yield Message(Reason.INDEX_UNSUITED, what, "drop the others")
+        if "HNSW" in found["type"] and space.reader < GOOD_GRAPHS:
+            what = (
+                "the table is used with a Lance before 11 (lancedb 0.38), which gets a lower recall from HNSW than "
+                "was measured here"
+            )
+            yield Message(Reason.READER_TOO_OLD, what, "upgrade it, or rebuild the index with --recall")
 
     def options(self, ds: LanceDataset, index: IndexDescription, enough: float, least: int = 1) -> list[QueryOptions]:
         """Try at least so many query options on a vector index, and more until their recall is enough."""
@@ -132,7 +139,7 @@ class Exam:
         faults = [f"recall is {share(worst['recall'])} under a filter that keeps {worst['filter']}"] if low else []
         if infinite:
             faults.append("hits have an infinite _distance where fewer rows pass a filter than the limit")
-        cures = [options.advice(tried, 0)]
-        if not self.job.request.get("filter_columns"):
-            cures.append("with --filter COLUMN, the worker chooses an index that needs no query options")
-        found.setdefault("warnings", []).append("; ".join([", and ".join(faults), *cures]))
+        what = f"{', and '.join(faults)}; {options.advice(tried, 0)}"
+        cure = "with --filter COLUMN, the worker chooses an index that needs no query options"
+        warning = Message(Reason.INDEX_UNSUITED, what, "" if self.job.request.get("filter_columns") else cure)
+        found.setdefault("notices", []).append(warning)

@@ -21,6 +21,7 @@ from engine.protocol import Measurement
 from engine.quality import columns, predicates, text, timing
 from engine.quality.columns import untested
 from engine.quality.query import K
+from engine.report import counted
 
 if TYPE_CHECKING:
     from lance.lance.indices import IndexDescription
@@ -153,7 +154,8 @@ def compare(part: Part, filters: list[str]) -> Measurement:
         # Lance may type a literal differently in a filter and in a projection, so a real scan has the last word.
         if rows != expected and rows != (expected := part.found(where, indexed=False)):
             other = "other " if rows.count == expected.count else ""
-            wrong = f"the filter {shown} finds {rows.count:,} rows, and a scan finds {expected.count:,} {other}rows"
+            scanned = counted(expected.count, f"{other}row")
+            wrong = f"the filter {shown} finds {counted(rows.count, 'row')}, and a scan finds {scanned}"
             return {"queries": len(used), "wrong": wrong}
     if not used and not CAN_IGNORE and sum(d.fields == part.index.fields for d in part.ds.describe_indices()) > 1:
         return untested("filters use another index of the column")

@@ -69,7 +69,8 @@ def random_filters(ds: LanceDataset, most: float) -> list[Prefilter]:
 
 def spelled(ds: LanceDataset, name: str) -> str:
     if ds.lance_schema.field_case_insensitive(name) is None:
-        raise Failure(Outcome.STALE, f"the table has no column {name!r} to filter on; give another --filter")
+        why = f"the table has no column {name!r} to filter on"
+        raise Failure(Outcome.STALE, why).then("give another --filter")
     return fieldpaths.spelled(ds, name)
 
 

@@ -19,6 +19,7 @@ from lance.query import DocumentGranularity, FullTextOperator, MatchQuery, MinHa
 from engine.lancelib import errors, fieldpaths, tokenizers
 from engine.lancelib.errors import brief
 from engine.lancelib.tokenizers import Tokenizer
+from engine.message import Message, Reason
 from engine.protocol import Measurement
 from engine.quality import columns, predicates, timing
 from engine.quality.columns import untested
@@ -51,7 +52,7 @@ def words(ds: LanceDataset, index: IndexDescription) -> Measurement:
     rows, key = in_documents(ds, index) if settings.get("lance_tokenizer") == "json" else (sampled(ds, index), "")
     found = compare(Sample(ds, index, rows, tokenizer, key))
     if warning := tokenizers.misfit(tokenizer, [text for texts in rows.values() for text in texts]):
-        found.setdefault("warnings", []).append(warning)
+        found.setdefault("notices", []).append(warning)
     return found
 
 
@@ -158,9 +159,12 @@ def compare(sample: Sample) -> Measurement:
                 return {"queries": len(queries), "wrong": differences[-1]}
     except BaseException as error:  # a panic in Lance is no Exception
         return failed(what, error)
-    warnings = [f"{first}; another Lance may have split it differently" for first in differences[:1]]
+    warnings = [
+        Message(Reason.INDEX_UNSUITED, f"{first}; another Lance may have split it differently")
+        for first in differences[:1]
+    ]
     return timing.add_times(
-        {"queries": len(queries), "warnings": warnings},
+        {"queries": len(queries), "notices": warnings},
         lambda: timing.warm(partial(sample.search, word) for word in queries[:TIMED]),
         lambda: search_time(sample.ds, sample.index, queries[0]),
     )

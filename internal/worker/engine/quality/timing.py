@@ -11,6 +11,7 @@ from lance.fragment import LanceFragment
 from engine import budget
 from engine.lancelib import errors
 from engine.lancelib.errors import brief
+from engine.message import Message, Reason
 from engine.protocol import Measurement
 from engine.quality import columns
 
@@ -31,8 +32,8 @@ def add_times(found: Measurement, query: Callable[[], float], scan: Callable[[],
     except BaseException as error:  # a panic in Lance is no Exception
         if errors.may_pass(error):
             raise
-        warning = f"queries were not timed, since their rows cannot be read: {brief(error)}"
-        return found | {"warnings": [*found.get("warnings", []), warning]}
+        what = f"queries were not timed, since their rows cannot be read: {brief(error)}"
+        return found | {"notices": [*found.get("notices", []), Message(Reason.NOT_CHECKED, what)]}
 
 
 def warm(scans: Iterable[Scan]) -> float:

@@ -14,7 +14,8 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 
 from engine.lancelib import fieldpaths
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Outcome, Refusal
 from engine.quality import batches, columns, shortlist
 from engine.quality.query import ROUNDING, Answer, Hits, K, Query, Vector
 from engine.quality.space import Options, Space
@@ -68,7 +69,7 @@ def given(space: Space, encoded: str) -> list[Query]:
         raise Failure(Outcome.STALE, f"the queries do not have the {space.dimension} dimensions of {space.column!r}")
     vectors: list[Vector] = [[list(row)] if space.multivector else list(row) for row in layout.iter_unpack(data)]
     if not (usable := [Query(vector) for vector in vectors if searchable(space, vector)]):
-        raise Refusal(Reason.INVALID, "all queries are zero vectors, which have no cosine; give other ones")
+        raise Refusal(Reason.INVALID, "all queries are zero vectors, which have no cosine", "give other ones")
     return usable
 
 

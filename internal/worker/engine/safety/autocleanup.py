@@ -14,7 +14,8 @@ from lance import LanceDataset, LanceOperation
 
 from engine.job import Job
 from engine.lancelib import errors, history, manifest
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 from engine.safety import links, liveness, orphans
 from engine.safety.liveness import Liveness
 
@@ -92,7 +93,8 @@ def check_files(job: Job, ds: LanceDataset, commits: int, operation: LanceOperat
             raise Refusal(
                 Reason.AUTO_CLEANUP,
                 f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which deletes "
-                f"{file.path}, although a branch, a write or another program may need it; {SWITCH_OFF}",
+                f"{file.path}, although a branch, a write or another program may need it",
+                SWITCH_OFF,
             )
 
 
@@ -118,8 +120,8 @@ def check(job: Job, ds: LanceDataset, commits: int, operation: LanceOperation.Ba
         raise Refusal(
             Reason.AUTO_CLEANUP,
             f"the next commit would set off the table's own cleanup (lance.auto_cleanup), which removes {count:,} "
-            "versions that its rule or an open handle still needs; give it a rule with a shorter --keep-versions and "
-            f"--fresh-handles, or {SWITCH_OFF}",
+            "versions that its rule or an open handle still needs",
+            f"give it a rule with a shorter --keep-versions and --fresh-handles, or {SWITCH_OFF}",
         )
 
 

@@ -16,7 +16,8 @@ from engine.lancelib import manifest, reuse
 from engine.lancelib.clone import previewed
 from engine.lancelib.manifest import Flags
 from engine.lancelib.transactions import no_change, stub
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 from engine.safety import compatibility, readers
 
 ROWS = 256  # that stay of a fragment
@@ -31,7 +32,7 @@ def check(job: Job, added: Callable[[], Flags]) -> None:
     if found := lockout(job, added()):
         who, harm, flag = found
         why = f"the table is used with {who}, which could no longer {harm} it: the commit would add {flag}"
-        raise Refusal(Reason.READER_TOO_OLD, f"{why}; upgrade the application")
+        raise Refusal(Reason.READER_TOO_OLD, why, "upgrade the application")
 
 
 def lockout(job: Job, flags: Flags) -> tuple[str, str, str] | None:

@@ -11,7 +11,8 @@ from lance import LanceDataset
 from engine.job import Job
 from engine.lancelib import disk
 from engine.lancelib.files import Entry, birth_time
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 from engine.safety import writers
 from engine.safety.liveness import Liveness
 
@@ -33,7 +34,8 @@ def check(job: Job, live: Liveness, going: Iterable[Entry]) -> None:
             raise Refusal(
                 Reason.FOREIGN_FILES,
                 f"nothing was removed: {link} is a link to {link.resolve()}, which another table may use too, since "
-                f"{sign}; give this table a copy of that folder, or mount it in place of the link if it is not shared",
+                f"{sign}",
+                "give this table a copy of that folder, or mount it in place of the link if it is not shared",
             )
 
 

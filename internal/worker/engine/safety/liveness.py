@@ -22,7 +22,8 @@ from engine.lancelib import manifest
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
 from engine.lancelib.table import Table
-from engine.outcome import Failure, Outcome, Reason, Refusal
+from engine.message import TABLE, Reason, lancemaster
+from engine.outcome import Failure, Outcome, Refusal
 from engine.safety import compatibility
 
 # The files that manifests can name, and the temporary files that become such.
@@ -200,7 +201,7 @@ def stored_units(table: Table, path: str) -> set[str]:
         units = set(map(unit, stored.own_paths())).union(*map(fragment_units, stored.fragments()))
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         why = f"nothing was removed: {table.uri}/{path} is damaged, so it is not known which files it needs"
-        raise Failure(Outcome.DAMAGED, f"{why}; see what can be done with: lancemaster repair") from error
+        raise Failure(Outcome.DAMAGED, why).then("see what can be done with", lancemaster("repair", TABLE)) from error
     check_manifest(path, stored)
     return units
 
@@ -214,13 +215,13 @@ def fragment_units(fragment: bytes) -> tuple[str, ...]:
 def check_manifest(path: str, stored: ManifestFile) -> None:
     check_flags(stored.flags)
     if manifest.FRAGMENT_TREE in stored.fields:
-        raise Refusal(Reason.WORKER_OUTDATED, f"{path} lists its fragments in other files; upgrade lancemaster")
+        raise Refusal(Reason.WORKER_OUTDATED, f"{path} lists its fragments in other files", "upgrade lancemaster")
 
 
 def check_flags(flags: manifest.Flags) -> None:
     if compatibility.unknown_flags({}, flags) != manifest.Flags():
         raise Refusal(
             Reason.WORKER_OUTDATED,
-            f"the table has features that pylance {lance.__version__} lacks, so it is not known which files it needs; "
+            f"the table has features that pylance {lance.__version__} lacks, so it is not known which files it needs",
             "upgrade lancemaster and its pylance",
         )

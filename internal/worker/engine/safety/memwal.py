@@ -10,7 +10,8 @@ from engine.job import Job
 from engine.lancelib import errors
 from engine.lancelib.clone import previewed
 from engine.lancelib.errors import brief
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 
 NAME = "__lance_mem_wal"  # of the index that records which of its rows are merged into the table
 
@@ -31,13 +32,13 @@ def check(
         after = segments(clone)
         if after.get(NAME) != before.get(NAME):
             why = "the table's MemWAL has changed since that version, and its writers would lose their position"
-            raise Refusal(Reason.MEM_WAL, f"{why}; use --from COPY or --strategy drop-fragments")
+            raise Refusal(Reason.MEM_WAL, why, "use --from COPY or --strategy drop-fragments")
         # A MemWAL that maintains all indexes names none, and skips those that it cannot maintain.
         for name in details.get("maintained_indexes", []):
             if name in before and name not in after:  # these writers make no commits, so their version is unknown
                 raise Refusal(
                     Reason.MEM_WAL,
-                    f"the table's MemWAL maintains {name}, and without it a writer on Lance 12 or older cannot start; "
+                    f"the table's MemWAL maintains {name}, and without it a writer on Lance 12 or older cannot start",
                     "if all writers are newer, drop it with Lance itself",
                 )
             if after.get(name) != before.get(name):
@@ -56,6 +57,6 @@ def start_writer(clone: LanceDataset, index: str) -> None:
             raise
         raise Refusal(
             Reason.MEM_WAL,
-            f"the table's MemWAL maintains {index}, and the new index would lock out the writers; "
-            f"keep its type and column, or give the new index another name ({brief(error)})",
+            f"the table's MemWAL maintains {index}, and the new index would lock out the writers ({brief(error)})",
+            "keep its type and column, or give the new index another name",
         ) from error

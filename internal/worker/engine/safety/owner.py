@@ -19,7 +19,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from engine.lancelib.disk import local
-from engine.outcome import Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Refusal
 
 PR_SET_PDEATHSIG = 1
 ACL_USER, ACL_GROUP, RWX = 2, 8, 7
@@ -54,8 +55,8 @@ def check_creates(uri: str) -> None:
     if model.st_uid not in (0, os.geteuid()) and not shared(table, model):
         raise Refusal(
             Reason.FILE_OWNER,
-            f"the table belongs to user {model.st_uid}, who could not use files of this worker (user "
-            f"{os.geteuid()}); run the worker as that user, or share the table through a group of both: "
+            f"the table belongs to user {model.st_uid}, who could not use files of this worker (user {os.geteuid()})",
+            "run the worker as that user, or share the table through a group of both: "
             "chgrp -R, then chmod g+rwxs on its folders",
         )
 
@@ -68,8 +69,9 @@ def check_links(table: Path) -> None:
             if stat.S_ISLNK(link.st_mode) and link.st_uid not in (0, path.stat().st_uid):
                 raise Refusal(
                     Reason.FILE_OWNER,
-                    f"root does not follow the link {path} of user {link.st_uid} to the files of another user; "
-                    "if it is meant so, give it to root: chown -h root",
+                    f"root does not follow the link {path} of user {link.st_uid} to the files of another user",
+                    "if it is meant so, give it to root",
+                    ("chown", "-h", "root", str(path)),
                 )
 
 

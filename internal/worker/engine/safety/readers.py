@@ -12,7 +12,8 @@ from engine.job import Job
 from engine.lancelib import manifest
 from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
-from engine.outcome import Reason, Refusal
+from engine.message import TABLE, Message, Reason, lancemaster
+from engine.outcome import Failure, Outcome, Refusal
 from engine.protocol import Request
 from engine.safety import compatibility
 from engine.safety.compatibility import Finding
@@ -21,6 +22,8 @@ from engine.safety.features import Features, described
 JOBS = {"OPTIMIZE": "optimize", "COMPACT": "compact", "CLEANUP": "cleanup"}  # by mutation
 COMPACT_UNINDEXED = "compact_unindexed"  # a compaction that leaves out the fragments of an index
 WORK = {"build": "building", "optimize": "optimizing", "compact": "compacting", "cleanup": "cleaning up"}
+
+UPGRADE = "upgrade the application"
 
 
 class Build:
@@ -34,32 +37,39 @@ class Build:
         if job.request.get("exact_distances"):  # they were seen, whatever is known of the application
             self.features.distance_ranges = True
 
-    def objection(self, index_type: str, parameters: Parameters) -> str:
+    def objection(self, index_type: str, parameters: Parameters) -> Message | None:
         why = objection(self.request, "build", index_type, self.features, parameters)
-        return why or (self.unmaintainable(index_type, parameters) if self.chooses else "")
+        return why or (self.unmaintainable(index_type, parameters) if self.chooses else None)
 
-    def unmaintainable(self, index_type: str, parameters: Parameters) -> str:
+    def unmaintainable(self, index_type: str, parameters: Parameters) -> Message | None:
         """Say why a rule would refuse to optimize or to compact such an index."""
         for job in ("optimize", "compact"):
             for finding in applying(self.request, job, index_type, self.features, parameters):
                 what = f"{WORK[job]} {index_type}{described(finding.features)}"
-                return f"{used_with(self.request)}, and {what} needs {need(finding)}; upgrade the application"
-        return ""
+                why = f"{used_with(self.request)}, and {what} needs {need(finding)}"
+                return Message(Reason.READER_TOO_OLD, why, UPGRADE)
+        return None
 
-    def tolerated(self, index_type: str, parameters: Parameters) -> list[str]:
+    def tolerated(self, index_type: str, parameters: Parameters) -> list[Message]:
         return tolerated(self.request, "build", index_type, self.features, parameters)
 
     def flawless(self, index_type: str, parameters: Parameters) -> bool:
         """Say whether a type has no known fault, not even one that a person may accept."""
         return not self.objection(index_type, parameters) and not self.tolerated(index_type, parameters)
 
-    def risks(self, index_type: str, parameters: Parameters) -> list[str]:
+    def risks(self, index_type: str, parameters: Parameters) -> list[Message]:
         """Return the findings that do not apply today, but would after some writes of the application."""
         found = []
         for finding in compatibility.findings(self.request, "build", index_type):
             missing = [feature for feature in finding.features if not self.features.has(feature, **parameters)]
             if missing and all(map(self.features.may_get, missing)) and not finding.tolerated(self.request):
-                found.append(f"{described(missing).strip()}, this index would need {need(finding)}")
+                what = f"{described(missing).strip()}, this index would need {need(finding)}"
+                cure = (
+                    "upgrade the application before it writes such data"
+                    if finding.fixed_in()
+                    else "avoid such writes, or choose another --type"
+                )
+                found.append(Message(Reason.READER_TOO_OLD, what, cure))
         return found
 
 
@@ -68,10 +78,10 @@ def check_build(job: Job, ds: LanceDataset, index_type: str, parameters: Paramet
     if job.damaged and is_filter(index_type):
         # The application had this index, with the faults of its own Lance. An optimize would write the same files.
         if why := objection(job.request, "optimize", index_type, build.features, parameters):
-            raise Refusal(Reason.READER_TOO_OLD, why)
+            raise Failure(Outcome.REFUSED, why)
         return
     if why := build.objection(index_type, parameters):
-        raise Refusal(Reason.READER_TOO_OLD, why)
+        raise Failure(Outcome.REFUSED, why)
     job.warnings += build.tolerated(index_type, parameters) + build.risks(index_type, parameters)
 
 
@@ -82,7 +92,7 @@ def check_maintenance(job: Job, ds: LanceDataset) -> None:
     if name == "cleanup":
         reasons += unreadable(job.request, ds).values()
     for why in filter(None, reasons):
-        raise Refusal(Reason.READER_TOO_OLD, why)
+        raise Failure(Outcome.REFUSED, why)
 
 
 def check_segments(job: Job, ds: LanceDataset) -> None:
@@ -91,8 +101,8 @@ def check_segments(job: Job, ds: LanceDataset) -> None:
     if hidden := sorted({name for uid, name in manifest.segments(job.table, ds).items() if uid not in seen}):
         raise Refusal(
             Reason.WORKER_OUTDATED,
-            f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have "
-            "written; upgrade lancemaster and its pylance, or drop that index with the library that made it",
+            f"pylance {lance.__version__} cannot read all of {', '.join(hidden)}, which a newer Lance may have written",
+            "upgrade lancemaster and its pylance, or drop that index with the library that made it",
         )
 
 
@@ -103,8 +113,8 @@ def check_foreign_indexes(job: Job, harm: str) -> None:
     for folder in foreign_indexes(job.table):
         raise Refusal(
             Reason.FOREIGN_FILES,
-            f"{folder} is not an index of Lance, and {harm}; if it is one of Tantivy, "
-            "create it with use_tantivy=False and remove that folder",
+            f"{folder} is not an index of Lance, and {harm}",
+            "if it is one of Tantivy, create it with use_tantivy=False and remove that folder",
         )
 
 
@@ -113,7 +123,7 @@ def foreign_indexes(table: Table) -> list[str]:
     return [f"_indices/{name}" for name in sorted(names) if not re.fullmatch(r"[0-9a-f-]{36}|\..*", name)]
 
 
-def unreadable(request: Request, ds: LanceDataset) -> dict[str, str]:
+def unreadable(request: Request, ds: LanceDataset) -> dict[str, Message]:
     """Return the indexes with which the job would harm the application, each with the reason."""
     job = JOBS[request["mutation_type"]]
     reasons = {}
@@ -139,12 +149,12 @@ def spared_fragments(request: Request, ds: LanceDataset) -> set[int]:
     return spared
 
 
-def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list[str]:
+def warnings(request: Request, ds: LanceDataset, names: Collection[str]) -> list[Message]:
     """Return the tolerated faults of an optimize or a compaction that rewrites these indexes."""
     job = JOBS[request["mutation_type"]]
     indexes = [d for d in ds.describe_indices() if d.name in names]
     found = [why for d in indexes for why in tolerated(request, job, stored_type(ds, d), Features.of(ds, d), {})]
-    return [f"warning: {why}" for why in dict.fromkeys(found)]
+    return list(dict.fromkeys(found))
 
 
 def handle_segments(request: Request, index_type: str) -> bool:
@@ -152,32 +162,38 @@ def handle_segments(request: Request, index_type: str) -> bool:
     return not any("segments" in found.features for found in compatibility.findings(request, "optimize", index_type))
 
 
-def objection(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> str:
+def objection(
+    request: Request, job: str, index_type: str, features: Features, parameters: Parameters
+) -> Message | None:
     """Say why a job must not be done, if a finding or the master is against it."""
     used = used_with(request)
     if needed := request.get("unreadable_index_types", {}).get(index_type):
-        return f"{used}, and the {index_type} index that this writes needs {needed} or newer; upgrade the application"
+        why = f"{used}, and the {index_type} index that this writes needs {needed} or newer"
+        return Message(Reason.READER_TOO_OLD, why, UPGRADE)
     for finding in applying(request, job, index_type, features, parameters):
-        if not finding.tolerated(request):
-            what = f"{WORK[job]} {index_type or 'it'}{described(finding.features)}"
-            cure = "upgrade the application" if finding.fixed_in() else "use another type of index"
-            if job != "build" and index_type and finding.fixed_in():
-                cure += ", or rebuild the index as a safe type: lancemaster index create TABLE COLUMN --replace"
-                cure += " --recall 0.95" if index_type.startswith("IVF") else " --type TYPE"
-            return f"{used}, and {what} needs {need(finding)}; {cure}"
-    return ""
+        if finding.tolerated(request):
+            continue
+        why = f"{used}, and {WORK[job]} {index_type or 'it'}{described(finding.features)} needs {need(finding)}"
+        if not finding.fixed_in():
+            return Message(Reason.READER_TOO_OLD, why, "use another type of index")
+        if job == "build" or not index_type:
+            return Message(Reason.READER_TOO_OLD, why, UPGRADE)
+        choice = ("--recall", "0.95") if index_type.startswith("IVF") else ("--type", "TYPE")
+        command = lancemaster("index", "create", TABLE, "COLUMN", "--replace", *choice)
+        return Message(Reason.READER_TOO_OLD, why, f"{UPGRADE}, or rebuild the index as a safe type", command)
+    return None
 
 
-def tolerated(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> list[str]:
+def tolerated(request: Request, job: str, index_type: str, features: Features, parameters: Parameters) -> list[Message]:
     """Return a warning for each finding despite which the job is done."""
     call = "create_index" if job == "build" else "optimize()"
-    found: dict[str, str] = {}  # a narrower finding may repeat a wider one
+    found: dict[str, Message] = {}  # a narrower finding may repeat a wider one
     for finding in applying(request, job, index_type, features, parameters):
         if finding.tolerated(request):
             what = f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}"
             faults = ", ".join(finding.symptoms)
             warning = f"{what}, but the application's own {call} has the same faults: {faults}"
-            found.setdefault(need(finding) + faults, warning)
+            found.setdefault(need(finding) + faults, Message(Reason.READER_TOO_OLD, warning))
     return list(found.values())
 
 

@@ -20,7 +20,8 @@ from engine.lancelib import errors
 from engine.lancelib.errors import brief
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.table import DYNAMODB
-from engine.outcome import Failure, Reason, Refusal
+from engine.message import Reason
+from engine.outcome import Failure, Refusal
 
 FOLDER = "_lancemaster_probe"  # inside the table, since credentials may reach no further
 ABANDONED = 3600  # seconds after which a scratch table is that of a killed job
@@ -59,7 +60,7 @@ def probe(uri: str, options: dict[str, str] | None) -> None:
 
 def refusal(why: str, detail: str = "") -> Failure:
     advice = "use a store that supports it, or commit through DynamoDB with the catalog option ddbTableName"
-    return Refusal(Reason.STORE_UNSAFE, f"the table was left alone: its store {why}; {advice}{detail}")
+    return Refusal(Reason.STORE_UNSAFE, f"the table was left alone: its store {why}{detail}", advice)
 
 
 def overwrites(uri: str, options: dict[str, str]) -> bool:

@@ -13,6 +13,7 @@ import pytest
 
 from engine.damage import sandbox
 from engine.integrity import survey
+from engine.message import Message, Severity
 from engine.quality import options, timing, truth, vectors
 from engine.quality.vectors import FEW
 from engine.tests import training
@@ -74,6 +75,15 @@ def quick_surveys(request, monkeypatch) -> None:
     monkeypatch.setattr(survey, "QUIET", 0)
     if not request.node.get_closest_marker("sandboxed"):
         monkeypatch.setattr(sandbox, "used", contextlib.nullcontext)
+
+
+def warnings_of(measurement) -> list[str]:
+    return [str(notice) for notice in measurement.get("notices", [])]
+
+
+def notes_of(report) -> list[str]:
+    """Return the lines of a report that has been through JSON."""
+    return [str(Message(**notice)) for notice in report["notices"] if notice["severity"] == Severity.NOTE]
 
 
 def rows(count: int, start: int = 0) -> pa.Table:

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import uuid
+from dataclasses import asdict
 from pathlib import Path
 
 import lance
@@ -91,7 +92,7 @@ def job(uri: str, mutation: str, **more) -> dict:
 
 
 def run(asked: dict) -> dict:
-    return json.loads(json.dumps(operations.run(asked, Supervisor()))) | {"request": asked}
+    return json.loads(json.dumps(operations.run(asked, Supervisor()), default=asdict)) | {"request": asked}
 
 
 def verify(uri: str, **options) -> dict:

@@ -11,6 +11,7 @@ import lance
 import pytest
 
 from engine.outcome import Outcome
+from engine.tests.conftest import notes_of
 from engine.tests.damages import (
     accepted,
     actions,
@@ -47,7 +48,7 @@ def unasked(uri: str, copy: str) -> str:
 
 def test_a_note_says_if_nothing_comes_from_the_copy(uri):
     def is_noted() -> bool:  # the master knows it by these words
-        notes = verify(uri, copy=copy)["notes"]
+        notes = notes_of(verify(uri, copy=copy))
         return any(note.startswith("none of the damaged files can be taken from ") for note in notes)
 
     copy = copied(uri)
@@ -63,7 +64,7 @@ def test_a_table_without_a_whole_manifest_names_the_version_that_a_copy_must_hav
     append(uri, 1000).cleanup_old_versions(timedelta(0))
     current = str(shutil.copytree(uri, f"{uri}-current"))
     harm(manifests(uri)[0], "empty")
-    assert "a copy that has version 2; without one" in verify(uri, copy=older)["plan"]["obstacle"]
+    assert "a copy that has version 2. Without one" in verify(uri, copy=older)["plan"]["obstacle"]
     repair(uri, copy=current)
     assert content(uri) == content(current)
 

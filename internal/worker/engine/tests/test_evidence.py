@@ -15,6 +15,7 @@ from engine.integrity import crash, probes, swap, undo_index
 from engine.lancelib import manifest, protobuf
 from engine.lancelib.manifest import ManifestFile
 from engine.outcome import Outcome
+from engine.tests.conftest import notes_of
 from engine.tests.damages import (
     accepted,
     append,
@@ -95,7 +96,7 @@ def test_a_half_done_copy_is_no_crash_and_its_end_is_noticed(uri, tmp_path):
     assert unasked(copy) == Outcome.DAMAGED
     ended = repair(copy)
     shutil.copy(data_file(uri), file)
-    assert "whole again" in verify(copy)["notes"][0]
+    assert "whole again" in notes_of(verify(copy))[0]
     assert (undo(ended)["outcome"], content(copy)) == (Outcome.DONE, content(uri))
 
 

@@ -17,7 +17,7 @@ from engine.indexes import scalars
 from engine.job import Job
 from engine.protocol import Supervisor
 from engine.quality import columns, filters
-from engine.tests.conftest import PYLANCE
+from engine.tests.conftest import PYLANCE, warnings_of
 from engine.tests.test_engine import request, run
 
 N = 300
@@ -141,7 +141,7 @@ def test_lost_rows_are_wrong_and_a_few_other_words_are_not(tmp_path, stored, wro
     indexed(tmp_path / "other", pa.array(PROSE[:-20] + [stored] * 20), "INVERTED")
     plant(tmp_path)
     found = measure(tmp_path / "table")
-    assert ("wrong" in found, bool(found.get("warnings"))) == (wrong, not wrong), found
+    assert ("wrong" in found, bool(warnings_of(found))) == (wrong, not wrong), found
 
 
 def test_missing_data_is_not_the_fault_of_the_index(tmp_path):
@@ -157,7 +157,7 @@ def test_a_column_without_values_raises_no_alarm(tmp_path, kind, values):
     indexed(tmp_path, pa.array(values, pa.string()), kind)
     found = measure(tmp_path)
     assert "wrong" not in found
-    assert found["queries"] or (found["warnings"] and not any(values))
+    assert found["queries"] or (warnings_of(found) and not any(values))
 
 
 @pytest.mark.skipif(not filters.CAN_IGNORE, reason="this pylance chooses among the indexes itself")
@@ -186,7 +186,7 @@ def test_a_part_is_more_than_the_last_small_append(sizes):
 @pytest.mark.parametrize(("tokenizer", "warns"), [("simple", True), ("ngram", True), ("icu", False)])
 def test_words_that_find_nothing_are_reported(tmp_path, tokenizer, warns):
     indexed(tmp_path, COLUMNS["chinese"], "INVERTED", base_tokenizer=tokenizer)
-    assert ("base_tokenizer=icu" in str(measure(tmp_path).get("warnings"))) == warns
+    assert ("base_tokenizer=icu" in str(warnings_of(measure(tmp_path)))) == warns
 
 
 @pytest.mark.parametrize(

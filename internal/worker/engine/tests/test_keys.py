@@ -14,6 +14,7 @@ import pytest
 
 from engine import budget
 from engine.keys import duplicates, hashes, upserts
+from engine.tests.conftest import notes_of
 from engine.tests.damages import data_file, verify
 
 
@@ -38,7 +39,7 @@ def upsert(uri: str, source: pa.Table, on="name", deleting: str = "") -> None:
 def key_of(uri: str, **options) -> dict | None:
     report = verify(uri, count_keys=True, **options)
     assert "secret" not in json.dumps(report)
-    assert len(report["notes"]) == 1, report["notes"]
+    assert len(notes_of(report)) == 1, notes_of(report)
     return report.get("key")
 
 

@@ -11,6 +11,7 @@ from engine.indexes import candidates, choice
 from engine.outcome import Outcome
 from engine.quality import prefilters, truth
 from engine.quality.space import Space
+from engine.tests.conftest import warnings_of
 from engine.tests.test_copies import held_out_recall
 from engine.tests.test_engine import request, run
 from engine.tests.test_recall import checked, chosen, column, contents, embeddings, measured, named
@@ -63,7 +64,7 @@ def test_what_filters_cost_is_reported_with_its_cure(uri):
     assert found["filtered_recall"] <= real + found["filtered_recall_error"] < 0.95 <= found["recall"]
     assert np.isinf(distances_of_a_tenant(uri)).any()
     assert any(result.get("infinite_distances") for result in found["filters"])
-    (warning,) = found["warnings"]
+    (warning,) = warnings_of(found)
     assert ("infinite _distance" in warning, f".nprobes({PARTITIONS})" in warning) == (True, True)
     cure = {name: value for name, value in found["filter_options"].items() if name in ("nprobes", "refine_factor")}
     assert in_another_category(uri, **cure) >= 0.95
@@ -86,7 +87,7 @@ def test_the_choice_holds_under_filters_where_that_is_cheap_or_asked_for(uri, mo
         monkeypatch.setattr(candidates, "SPEED", dict.fromkeys(candidates.SPEED, 1000))
     found = measured(chosen(uri, filter_columns=columns))
     assert (in_another_category(uri) >= 0.94, np.isfinite(distances_of_a_tenant(uri)).all()) == (holds, holds)
-    assert (found["filtered_recall"] >= 0.95, not found["warnings"]) == (holds, holds)
+    assert (found["filtered_recall"] >= 0.95, not warnings_of(found)) == (holds, holds)
 
 
 def test_a_named_filter_is_binding(uri):
@@ -138,7 +139,7 @@ def test_filters_on_any_column(tmp_path, values, sizes):
 def test_a_filter_that_cannot_be_tested_is_named(tmp_path, name):
     rows = pa.table({"items": [[{"a": i}] for i in NUMBERS], "vector": column(VECTORS[:600])})
     found = measured(chosen(lance.write_dataset(rows, tmp_path / "t").uri, filter_columns=[name]))
-    assert f"no filter on {name} could be tested" in found["warnings"][0]
+    assert f"no filter on {name} could be tested" in warnings_of(found)[0]
     assert not any("column" in result for result in found["filters"])
 
 

@@ -15,7 +15,7 @@ from engine.maintenance import tiers
 from engine.outcome import Outcome
 from engine.safety import applications, compatibility
 from engine.safety.features import Features
-from engine.tests.conftest import ROWS, rows
+from engine.tests.conftest import ROWS, rows, warnings_of
 from engine.tests.test_engine import request, run
 
 ROW_ADDRESSES = "writer feature flag 2^18"
@@ -71,7 +71,7 @@ def test_a_person_gets_a_warning_where_the_applications_own_call_does_no_better(
     refusal(uri, "CREATE", "4.0.0")
     refusal(uri, "CREATE", "0.39.0", by_name=True)
     refusal(uri, "CREATE", "4.0.0", by_name=True, choose=True)  # no rule would optimize it
-    assert "own create_index" in done(uri, "CREATE", "4.0.0", by_name=True)["measurements"][0]["warnings"][0]
+    assert "own create_index" in warnings_of(done(uri, "CREATE", "4.0.0", by_name=True)["measurements"][0])[0]
     lance.write_dataset(rows(50, ROWS), uri, mode="append")
     for mutation in ("OPTIMIZE", "COMPACT"):
         refusal(uri, mutation, "4.0.0", index_name="")
@@ -95,7 +95,7 @@ def test_only_a_recognized_application_is_known_to_send_no_distance_ranges(tmp_p
 def test_a_fault_of_the_newest_release_holds_for_every_table(uri, findings):
     findings.append(finding("build", "BTREE", "nulls", up_to="lance-15.0"))
     assert "not released yet" in refusal(uri, "CREATE", None)
-    warnings = done(uri, "CREATE", None, column="meta.source")["measurements"][0]["warnings"]
+    warnings = warnings_of(done(uri, "CREATE", None, column="meta.source")["measurements"][0])
     assert any("with NULLs in the column, this index would need" in warning for warning in warnings)
 
 
@@ -105,7 +105,7 @@ def test_a_partial_upsert_keeps_working_while_the_first_column_is_null(tmp_path)
     lance.write_dataset(pa.table({"vector": empty, "id": range(ROWS)}), first)
     lance.write_dataset(pa.table({"id": range(ROWS), "vector": empty}), last)
     assert "NULLs in a column before it" in refusal(first, "CREATE", "9.0.0")
-    assert "NULLs in a column before it" in done(last, "CREATE", "9.0.0")["measurements"][0]["warnings"][0]
+    assert "NULLs in a column before it" in warnings_of(done(last, "CREATE", "9.0.0")["measurements"][0])[0]
     assert "NULLs in a column before it" in refusal(last, "REPLACE", "9.0.0", choose=True)
     done(first, "CREATE", "12.0.0")
 

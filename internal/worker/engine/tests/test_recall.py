@@ -19,7 +19,7 @@ from engine.lancelib import clone
 from engine.outcome import Outcome
 from engine.quality import shortlist, truth, workload
 from engine.quality.space import Space
-from engine.tests.conftest import PYLANCE
+from engine.tests.conftest import PYLANCE, warnings_of
 from engine.tests.test_engine import request, run
 
 DIMENSION, ROWS, K = 32, 3000, 10
@@ -140,7 +140,7 @@ def test_a_graph_is_measured_as_the_application_searches_it(tmp_path, monkeypatc
     now = measured(named(uri, "IVF_HNSW_FLAT", properties={"m": 8}))
     narrow, old = (measured(checked(uri, oldest_reader=reader)) for reader in ("12.0.0", "3.0.0"))
     assert narrow["recall"] < now["recall"] - 0.1 or PYLANCE < 15
-    assert (narrow["warnings"], "lower recall from HNSW" in old["warnings"][0]) == ([], True)
+    assert (warnings_of(narrow), "lower recall from HNSW" in warnings_of(old)[0]) == ([], True)
     monkeypatch.setattr(candidates, "CODES", ())
     monkeypatch.setattr(choice, "PRICE", 0)
     for module in (candidates, choice):
@@ -172,7 +172,7 @@ def test_a_named_index_is_built_as_asked_with_a_warning(uri):
     assert (found["type"], "num_bits=1" in found["set"]) == ("IVF_RQ", True)
     assert found["recall"] == pytest.approx(true_recall(uri), abs=2 * found["recall_error"])
     factor = found["options"][-1]["refine_factor"]
-    assert f".refine_factor({factor})" in found["warnings"][0]
+    assert f".refine_factor({factor})" in warnings_of(found)[0]
     assert true_recall(uri, refine_factor=factor) >= 0.95
     assert measured(named(uri, "IVF_RQ", "REPLACE", min_recall=0.95), Outcome.REJECTED)["recall"] < 0.95
 
@@ -347,7 +347,7 @@ def test_what_cannot_be_tested_is_not_called_wrong(tmp_path):
     ds.create_scalar_index("text", "INVERTED", name="a", base_tokenizer="raw")
     assert measured(named(uri, "INVERTED", column="text"))["queries"] > 0
     found = checked(uri)["measurements"]
-    assert [(m["queries"], "wrong" in m, len(m["warnings"])) for m in found] == [(0, False, 1)] * 3
+    assert [(m["queries"], "wrong" in m, len(warnings_of(m))) for m in found] == [(0, False, 1)] * 3
 
 
 def test_a_check_measures_each_index_and_writes_nothing(uri):
@@ -387,6 +387,6 @@ def test_damage_in_another_column_is_not_blamed_on_an_index(tmp_path, damage):
     ds.add_columns({"extra": "id + 1"})
     damage(tmp_path / "data" / ds.get_fragments()[0].data_files()[1].path)
     found = checked(ds.uri)["measurements"]
-    assert [("wrong" in m, "query_ms" in m, "not timed" in m["warnings"][0]) for m in found] == [
+    assert [("wrong" in m, "query_ms" in m, "not timed" in warnings_of(m)[0]) for m in found] == [
         (False, False, True)
     ] * 3

@@ -17,7 +17,7 @@ from engine.indexes.verified import Verifier
 from engine.lancelib.files import LocalStore
 from engine.outcome import Outcome
 from engine.protocol import Supervisor
-from engine.tests.conftest import rows
+from engine.tests.conftest import rows, warnings_of
 from engine.tests.test_engine import coverage, request
 
 ROWS, FRAGMENTS = 1200, 4
@@ -258,4 +258,4 @@ def test_a_type_that_cannot_be_split_says_so(uri):
     watcher = Watcher()
     end = operations.run(request(uri, column="vector", kind="IVF_HNSW_SQ"), watcher)
     assert "build_whole" in watcher.first
-    assert any("IVF_HNSW_SQ cannot be built in parts" in text for text in end["measurements"][0]["warnings"])
+    assert any("IVF_HNSW_SQ cannot be built in parts" in text for text in warnings_of(end["measurements"][0]))

@@ -10,6 +10,7 @@ import pytest
 from engine.indexes import choice
 from engine.quality import sampling, truth
 from engine.quality.truth import Recall
+from engine.tests.conftest import warnings_of
 from engine.tests.test_recall import checked, chosen, embeddings, measured, named, table
 
 
@@ -63,4 +64,4 @@ def test_a_choice_says_when_distances_become_estimates(tmp_path, monkeypatch):
     assert measured(chosen(uri))["type"] == "IVF_FLAT"
     monkeypatch.setattr(choice, "SMALL", 1000)
     found = measured(chosen(uri, "REPLACE"))
-    assert (found["type"], "is now an estimate" in found["warnings"][0]) == ("IVF_RQ", True)
+    assert (found["type"], "is now an estimate" in warnings_of(found)[0]) == ("IVF_RQ", True)

@@ -8,8 +8,10 @@ import lance
 import numpy as np
 import pytest
 
+from engine.message import Reason, Severity
 from engine.outcome import Outcome
 from engine.quality.space import Space
+from engine.tests.conftest import warnings_of
 from engine.tests.test_recall import checked, contents, embeddings, measured, named, table
 
 ROWS = embeddings(4000)
@@ -64,22 +66,22 @@ def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
     seen, exact = errors(uri, "cosine")
     assert seen.sum() == pytest.approx(exact.sum(), rel=0.1), "pylance is fixed, and the correction can go"
     assert found["distance_relative_error"] < 0.2
-    assert any("through pylance gets twice" in warning for warning in found["warnings"])
+    assert any("through pylance gets twice" in warning for warning in warnings_of(found))
     old = measured(checked(uri, oldest_reader="8.0.0"))
     assert (old["distance_scale"], "times the exact" in old["wrong"]) == (pytest.approx(2, abs=0.1), True)
     rebuilt = measured(named(uri, "IVF_FLAT", "REPLACE", oldest_reader="8.0.0"))
-    assert (rebuilt["distance_error"], "adjust thresholds" in rebuilt["warnings"][0]) == (0, True)
+    assert (rebuilt["distance_error"], "adjust thresholds" in warnings_of(rebuilt)[0]) == (0, True)
 
 
 def test_a_person_may_ask_for_the_doubled_distances_of_the_applications_own_index(uri):
     assert named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0")["outcome"] == Outcome.REFUSED
     found = measured(named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0", by_name=True))
-    assert ("wrong" in found, any("2.0 times the exact" in warning for warning in found["warnings"])) == (False, True)
+    assert ("wrong" in found, any("2.0 times the exact" in warning for warning in warnings_of(found))) == (False, True)
 
 
 def test_a_build_of_pq_with_dot_warns_of_optimize(uri):
     found = measured(named(uri, "IVF_PQ", properties={"metric": "dot", "num_sub_vectors": 8}))
-    assert any("any optimize() ruins" in warning for warning in found["warnings"])
+    assert any("any optimize() ruins" in warning for warning in warnings_of(found))
 
 
 def test_unindexed_rows_make_distances_exact(uri):
@@ -92,9 +94,17 @@ def test_unindexed_rows_make_distances_exact(uri):
 def test_a_build_warns_where_queries_without_a_metric_get_another(uri):
     def warned(mutation, metric):
         found = measured(named(uri, "IVF_FLAT", mutation, metric and {"metric": metric}))
-        return [warning.partition(", so")[0].rpartition("now get ")[2] for warning in found["warnings"]]
+        return [warning.partition(", so")[0].rpartition("now get ")[2] for warning in warnings_of(found)]
 
     assert warned("CREATE", "cosine") == ["cosine distances in place of l2"]
     assert errors(uri, "cosine")[0].max() < 1e-5
     assert warned("REPLACE", None) == []
     assert warned("REPLACE", "l2") == ["l2 distances in place of cosine"]
+
+
+def test_a_metric_that_a_person_has_named_earns_a_note_only_if_it_replaces_another(uri):
+    first = measured(named(uri, "IVF_FLAT", properties=COSINE, metric_is_named=True))
+    second = measured(named(uri, "IVF_FLAT", "REPLACE", {"metric": "l2"}, metric_is_named=True))
+
+    assert first["notices"] == []
+    assert [(n.code, n.severity) for n in second["notices"]] == [(Reason.SCORES_CHANGE, Severity.NOTE)]

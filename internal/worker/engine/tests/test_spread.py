@@ -27,6 +27,7 @@ from engine.indexes import definition, parts, spread  # noqa: E402
 from engine.job import Job  # noqa: E402
 from engine.outcome import Outcome  # noqa: E402
 from engine.protocol import Supervisor  # noqa: E402
+from engine.tests.conftest import warnings_of  # noqa: E402
 from engine.tests.test_engine import coverage, request  # noqa: E402
 
 ROWS = parts.ROWS
@@ -296,7 +297,7 @@ def test_tasks_with_another_umask_write_nothing(large):
     versions = Path(large, "_versions")
     versions.chmod(versions.stat().st_mode ^ 0o005)  # the job takes its umask from here
     _, found = build(request(large, column="id", kind="BTREE"), spread.Ray())
-    assert "another user, group or umask" in found["warnings"][0]
+    assert "another user, group or umask" in warnings_of(found)[0]
 
 
 def test_the_wait_for_a_node_ends(large, monkeypatch):
@@ -309,4 +310,4 @@ def test_the_wait_for_a_node_ends(large, monkeypatch):
     assert (end["outcome"], end["retry"], folders(large)) == (Outcome.FAILED, True, 1)  # the checkpoint
     assert "needs a node with 1 CPU and 2.33 GB" in end["message"]
     _, found = build(request(large, column="id", kind="BTREE"), spread.Ray())
-    assert "not spread" in found["warnings"][0]
+    assert "not spread" in warnings_of(found)[0]

@@ -10,6 +10,7 @@ import lance
 import pytest
 
 from engine.outcome import Outcome
+from engine.tests.conftest import notes_of
 from engine.tests.damages import (
     actions,
     append,
@@ -226,7 +227,7 @@ def test_a_copy_that_comes_after_a_loss_points_to_the_undo(uri, tmp_path):
     copy = str(shutil.copytree(uri, tmp_path / "copy"))
     harm(data_file(uri, 0), "missing")
     ended = repair(uri)
-    assert verify(uri)["notes"][0].endswith("these tags: first")
+    assert notes_of(verify(uri))[0].startswith("the versions of these tags stay damaged: first;")
     assert "job 7 has dropped come back only when you then undo" in repair(uri, copy=copy)["message"]
     assert (undo(ended)["outcome"], content(uri)) == (Outcome.DONE, content(copy))
 

@@ -17,6 +17,7 @@ import pytest
 from engine.integrity import survey
 from engine.outcome import Outcome
 from engine.tests import conftest
+from engine.tests.conftest import notes_of
 from engine.tests.damages import (
     WAYS,
     append,
@@ -97,7 +98,7 @@ def test_a_long_history_is_followed_in_part_and_says_so(uri, monkeypatch):
     harm(manifests(uri)[-1], "empty")
     report = verify(uri)
     assert len(found(report)) == 1
-    assert "of the 1 version" in report["notes"][0]
+    assert "of the 1 version" in notes_of(report)[0]
 
 
 @pytest.mark.parametrize("options", [{}, {"enable_stable_row_ids": True}, {"data_storage_version": "legacy"}])
