@@ -83,17 +83,20 @@ $(BIN)/python/pylance: internal/worker/install.go deploy/demo/python.sh
 pytest: pylance
 	@'$(LANCEMASTER_PYTHON)' -c 'import numpy, pytest, xdist' 2>/dev/null || $(PIP_INSTALL) numpy pytest==9.2.0 pytest-xdist==3.9.0
 
+DEMO_CLIENT := $(BIN)/twins/lancedb-$(LANCEDB_PYTHON)
+
 .PHONY: demo
-demo: ## Build three indexes on 200,000 rows and compare query times
-	@$(MAKE) --no-print-directory -j2 build pylance
-	@bash deploy/demo/demo.sh
+demo: ## Speed up a small LanceDB application with learn and run
+	@$(MAKE) --no-print-directory --silent -j3 build pylance '$(DEMO_CLIENT)/done'
+	@LANCEDB_ENV='$(DEMO_CLIENT)' bash deploy/demo/demo.sh
 
 .PHONY: demo-cluster
 demo-cluster: build ## Start three masters and the stub, end a job NOT_COMMITTED, and kill the leader (curl)
 	@bash deploy/demo/cluster.sh
 
 .PHONY: demo-outcomes
-demo-outcomes: build ## Show each outcome of a job, with a simulated backend
+demo-outcomes: build pylance ## Show a rejected build and a check, then each outcome of a job with a simulated backend
+	@bash deploy/demo/quality.sh
 	@bash deploy/demo/outcomes.sh
 
 .PHONY: generate
@@ -283,6 +286,7 @@ compatibility-sample: ## Check that two releases still give the findings of that
 	git diff --exit-code -- '*/compatibility.json' '*/plans.json'
 
 $(BIN)/twins/lancedb-%/done:
+	@echo 'Installing lancedb $* into $(@D:$(CURDIR)/%=%) (once)'
 	python3 -m venv --clear '$(@D)'
 	'$(@D)/bin/pip' install --quiet --disable-pip-version-check --no-compile lancedb==$* numpy $(if $(filter 0.21.%,$*),pandas) $(if $(filter 0.15.%,$*),pandas "pyarrow<19")
 	touch '$@'
@@ -339,6 +343,10 @@ docs-test: build pylance $(BIN)/tools/versitygw ## The examples in the README an
 	$(GO) build -o '$(BIN)/docs' ./internal/test/docs
 	'$(BIN)/docs' -tmp "$${TMPDIR:-}" $(if $(REWRITE),-rewrite) $(PAGES)
 readme: docs-test
+
+.PHONY: demo-test
+demo-test: build pylance $(DEMO_CLIENT)/done ## The length and the content of `make demo`
+	@bash internal/test/deploy/demo.sh
 
 .PHONY: lancedb
 lancedb: build pylance $(BIN)/tools/versitygw $(BIN)/lancedb/$(LANCEDB_PYTHON)-$(LANCEDB_NODE) ## LanceDB's Python and TypeScript clients (npm)

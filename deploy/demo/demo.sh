@@ -1,53 +1,39 @@
 #!/usr/bin/env bash
-# Three indexes on 200,000 rows, what they change, and their recall: what `make demo` shows.
+# A slow application, learn, run, and the same calls afterwards: what `make demo` shows.
 #
-# It runs `lancemaster up` on free ports, with all data in a temporary folder. LANCEMASTER_PYTHON is a Python with pylance.
+# All data is in a temporary folder. LANCEDB_ENV is a virtual environment with LanceDB, for the application, and
+# LANCEMASTER_PYTHON is a Python with pylance, for the worker.
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=deploy/demo/lib.sh
 source deploy/demo/lib.sh
-readonly python=${LANCEMASTER_PYTHON:?run make demo}
-export LANCE_LOG=error
+readonly demo=$PWD/deploy/demo
+PATH=${LANCEDB_ENV:?run make demo}/bin:$PATH
+unset LANCEMASTER_ADDR # the commands would ask that master
+cp "$demo/app.py" "$work"
+cd "$work"
 
-# up ARGUMENT... starts `lancemaster up` for the demo's folder.
-up() {
-  start up "$master" up "$work/tables" --listen 127.0.0.1:0 --log-level error "$@"
-  printed up 's/^ *export LANCEMASTER_ADDR=//p'
-  export LANCEMASTER_ADDR=$REPLY
-}
-
-# wrapped runs a command and breaks its long lines.
+# wrapped breaks the long lines of a command, which does that itself only on a terminal.
 wrapped() {
-  "$@" 2>&1 | while IFS= read -r line; do fold -s -w 79 <<<"$line"; done
+  "$@" 2>&1 | fold -s -w 100
 }
 
-say "A table without an index"
-"$python" deploy/demo/items.py write "$work/tables/items.lance"
-"$python" deploy/demo/items.py query "$work/tables/items.lance"
+heading "1. A LanceDB application (deploy/demo/app.py) is slow on a table of 100,000 rows"
+python3 "$demo/items.py"
+echo '$ python3 app.py'
+python3 app.py before.json
 
-say "A master and a worker build three indexes"
-echo '$ lancemaster up tables &'
-up --python "$python"
-wrapped run index create local/items vec --wait
-wrapped run index create local/items id --wait
-wrapped run index create local/items text --type fts --wait
+say "2. learn watches its queries"
+wrapped run learn tables --yes -- python3 app.py
 
-say "The same queries with them"
-"$python" deploy/demo/items.py query "$work/tables/items.lance"
+say "3. run builds the indexes that they need"
+wrapped run run tables
 
-say "An index that misses its recall target does not go live"
-wrapped ends 3 index create local/items vec --replace --type ivf_rq --set num_bits=1 --recall 0.95 --wait
+say "4. The same calls, from the unchanged application"
+python3 app.py after.json >/dev/null
+python3 "$demo/compare.py" before.json after.json
 
-say "The first one is still there, and can be measured at any time"
-wrapped run index check local/items vec_idx
-run job list
-
-say "What was gained"
-wrapped run status -o wide
-stop up
-
-say "A stub in place of the worker refuses every job, and the table stays as it was"
-echo '$ lancemaster up tables --stub &'
-up --stub
-wrapped ends 3 index create local/items id --name second --wait
+say "5. A stub in place of the worker (lancemaster up tables --stub) refuses every job"
+up tables --stub
+wrapped ends 3 index create local/items id --wait

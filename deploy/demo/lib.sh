@@ -18,9 +18,6 @@ finish() {
     stop "$name" || code=1
   done
   rm -rf "$work"
-  if ((code == 0)); then
-    printf '\nEverything is stopped and cleaned up.\n'
-  fi
   exit "$code"
 }
 trap finish EXIT
@@ -78,9 +75,22 @@ printed() {
   done
 }
 
-# say prints what is about to be shown.
+# up ARGUMENT... starts `lancemaster up` on a free port, which the later commands call.
+up() {
+  start up "$master" up "$@" --listen 127.0.0.1:0 --log-level error
+  printed up 's/^ *export LANCEMASTER_ADDR=//p'
+  export LANCEMASTER_ADDR=$REPLY
+}
+
+# heading prints what is about to be shown.
+heading() {
+  if [[ -t 1 ]]; then printf '\033[1m%s\033[0m\n' "$*"; else printf '%s\n' "$*"; fi
+}
+
+# say prints a heading after an empty line.
 say() {
-  if [[ -t 1 ]]; then printf '\n\033[1m%s\033[0m\n' "$*"; else printf '\n%s\n' "$*"; fi
+  echo
+  heading "$@"
 }
 
 # run prints a command as a person would type it, then runs it.

@@ -68,6 +68,22 @@ func TestTheEngineAndTheAlertsUseKnownCodes(t *testing.T) {
 	}
 }
 
+func TestTheTroubleshootingUsesKnownCodes(t *testing.T) {
+	_, section, _ := strings.Cut(read(t, "../../../docs/maintenance.md"), "\n## Why a table is behind\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	found := regexp.MustCompile("`([A-Z_]+)`").FindAllStringSubmatch(section, -1)
+
+	if len(found) == 0 {
+		t.Error("it names no code")
+	}
+	for _, m := range found {
+		if !Code(m[1]).Known() {
+			t.Errorf("it names the unknown code %s", m[1])
+		}
+	}
+}
+
 func TestANextStepQuotesItsTable(t *testing.T) {
 	const table = "lake/MY TABLE"
 	if got := TableDamaged.With("").For(table).For(table).Next; got != "lancemaster repair 'lake/MY TABLE'" {
