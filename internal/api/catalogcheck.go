@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/lance"
 )
@@ -27,18 +31,16 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	}
 	out, catalog := CatalogCheck{Warnings: []members.Warning{}}, &found.Catalog
 	update := remedy.Lancemaster("catalog", "update", catalog.Name)
-	warn := func(next remedy.Step, format string, args ...any) {
-		out.Warnings = append(out.Warnings, members.Warning{
-			Code: WarnCatalog, Message: "catalog " + catalog.Name + fmt.Sprintf(format, args...),
-			Step: next.ForCatalog(catalog.Name),
-		})
+	warn := func(c alert.Condition, next remedy.Step, format string, args ...any) {
+		w := members.NewWarning(c, WarnCatalog, next.ForCatalog(catalog.Name), "catalog %s%s", catalog.Name, fmt.Sprintf(format, args...))
+		out.Warnings = append(out.Warnings, w)
 	}
 	for _, o := range catalog.UnknownOptions() {
 		remove := update.With("--option", o.Key+"=")
 		if o.Nearest == "" {
-			warn(remedy.Run("remove it with", remove), ": Lance ignores the unknown storage option %q", o.Key)
+			warn(alert.Minor, remedy.Run("remove it with", remove), ": Lance ignores the unknown storage option %q", o.Key)
 		} else {
-			warn(remedy.Run("", remove.With("--option", o.Nearest+"=VALUE")), ": Lance ignores the unknown storage option %q; the nearest name is %s", o.Key, o.Nearest)
+			warn(alert.Minor, remedy.Run("", remove.With("--option", o.Nearest+"=VALUE")), ": Lance ignores the unknown storage option %q; the nearest name is %s", o.Key, o.Nearest)
 		}
 	}
 	if s.cfg.TryCatalog == nil {
@@ -50,12 +52,27 @@ func (s *Server) checkCatalog(ctx context.Context, in *catalogName) (CatalogChec
 	case failed:
 		failure.Dataset = ""
 		check := remedy.Run("check its root and options", remedy.Lancemaster("catalog", "show", catalog.Name))
-		warn(failure.Or(check), " cannot be read: %s", safetext.SanitizeMessage(failure.Error()))
+		warn(s.conditionOf(catalog.Name, failure), failure.Or(check), " cannot be read: %s", safetext.SanitizeMessage(failure.Error()))
 	case err != nil:
 		return out, err
 	case remark != "":
-		warn(remedy.Run("", update.With("--option", "KEY=VALUE")), ": %s", remark)
+		warn(alert.Minor, remedy.Run("", update.With("--option", "KEY=VALUE")), ": %s", remark)
 	}
 	out.Listed = err == nil && catalog.Root != ""
 	return out, nil
+}
+
+// conditionOf judges a catalog whose root cannot be listed, before the next listing of its rules' folders fails, too. If only
+// the access is denied, a rule for a folder below the root may still have it.
+func (s *Server) conditionOf(catalog string, failure error) alert.Condition {
+	var rules []*rule.Rule
+	s.cfg.State.Read(func(l *job.Live) { rules = l.Rules() })
+	down := lance.StoreDown(failure) || lance.TimedOut(failure)
+	for _, r := range rules {
+		below, inCatalog := strings.CutPrefix(r.Tables, catalog+"/")
+		if inCatalog && (down || strings.HasPrefix(below, "*")) {
+			return alert.CatalogUnreadable
+		}
+	}
+	return alert.Minor
 }

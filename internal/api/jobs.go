@@ -82,7 +82,38 @@ func (s *Server) view(rec *job.Record) Job {
 	if rec.Spec.Mutation == mutation.Check && rec.Result != nil {
 		j.Targets = s.targets(rec)
 	}
+	if rec.Result != nil && (!rec.WentWell() || rec.Report() != nil) {
+		s.addTableState(&j)
+	}
 	return j
+}
+
+// addTableState says whether the job's table is damaged now. The step after damage follows that, not what the job has met.
+func (s *Server) addTableState(j *Job) {
+	stored, _ := s.cfg.State.TableRecord(j.Target.TableKey()) // the job is shown without it
+	status := stored.PlannerStatus().Clone()
+	known := planner.KnownDamage(status, j.Target.DisplayName())
+	verifiedSince := status.Integrity.Last.At > j.Result.At
+	metDamage := j.Why.Code == reason.TableDamaged
+	switch {
+	case known.Code != "" || status.Integrity.Symptom != "":
+		j.TableNow = TableDamaged
+		if metDamage && verifiedSince {
+			j.Why.Step = known.Step.Or(j.Why.Step)
+		}
+	case verifiedSince:
+		j.TableNow = TableWhole
+		if metDamage {
+			j.Why.Step = remedy.Run("the table is whole again, so retry the job with", remedy.Lancemaster("job", "retry", fmt.Sprint(j.ID)))
+		}
+	case metDamage:
+		j.TableNow = TableDamaged
+	}
+}
+
+// MayRetry reports whether a retry can succeed, as far as the journal tells.
+func (j Job) MayRetry() bool {
+	return j.CheckRetry() == nil && (j.TableNow != TableDamaged || j.Spec.Mutation.OnDamage())
 }
 
 func (s *Server) targets(rec *job.Record) map[string]float64 {

@@ -47,8 +47,16 @@ type FailedJob struct {
 	Times int `json:"times" doc:"how many have failed in a row"`
 }
 
-// Fine reports whether nothing needs a person.
-func (s Status) Fine() bool { return len(s.Warnings)+len(s.Attention)+len(s.Gaps)+len(s.Failed) == 0 }
+// Fine reports whether it is known that nothing needs a person.
+func (s Status) Fine() bool {
+	return !s.Summary.Incomplete && len(s.Warnings)+len(s.Attention)+len(s.Degraded)+len(s.Gaps)+len(s.Failed) == 0
+}
+
+// Critical reports whether something is, by the rule of doctor and of the alerts.
+func (s Status) Critical() bool {
+	return slices.ContainsFunc(s.Warnings, func(w members.Warning) bool { return w.Urgent }) ||
+		slices.ContainsFunc(s.Troubles, func(t report.Trouble) bool { return t.Alert().Critical() })
+}
 
 // WithoutWorkers takes out what follows only from the lack of a worker, for a journal that is read between two runs.
 func (s Status) WithoutWorkers() Status {
@@ -74,13 +82,12 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (Status, error) {
 	}
 	s.cfg.Upkeep.Audit(ctx, "")
 	tables := s.cfg.Upkeep.List(report.Query{Limit: statusRows, Scope: scope(ctx)})
-	out := Status{Warnings: append([]members.Warning{}, s.warningsFor(ctx, cluster.Warnings)...), Summary: tables.Summary, Gaps: tables.Warnings, Notices: tables.Notices, Running: []Job{}}
+	out := Status{Summary: tables.Summary, Troubles: tables.Summary.Troubles, Gaps: tables.Warnings, Notices: tables.Notices, Running: []Job{}}
+	out.Warnings = s.warningsFor(ctx, cluster.Warnings, slices.DeleteFunc(slices.Clone(out.Troubles), report.Trouble.Listed))
 	out.Attention = slices.DeleteFunc(tables.Tables, func(t report.TableHealth) bool { return t.Condition != report.Attention && t.Condition != report.Late })
 	if len(out.Attention) > 0 && out.Summary.Halted == "" { // they only count these tables
 		out.Warnings = slices.DeleteFunc(out.Warnings, func(w members.Warning) bool { return w.Code == WarnUpkeep })
 	}
-	out.Troubles = out.Summary.Troubles
-	out.Warnings = append(out.Warnings, troubleWarnings(slices.DeleteFunc(slices.Clone(out.Troubles), report.Trouble.Listed))...)
 	if out.Summary.Conditions[report.Degraded] > 0 {
 		out.Degraded = s.cfg.Upkeep.List(report.Query{Condition: report.Degraded, Limit: statusRows, Scope: scope(ctx)}).Tables
 	}

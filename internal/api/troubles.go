@@ -21,7 +21,7 @@ func troubleWarnings(troubles []report.Trouble) (list []members.Warning) {
 		if t.Table == "" {
 			message = t.Subject() + " cannot be listed: " + t.Text()
 		}
-		list = append(list, members.Warning{Code: members.WarningCode(t.Code), Message: message, Step: t.Step})
+		list = append(list, members.NewWarning(t.Alert(), members.WarningCode(t.Code), t.Step, "%s", message))
 	}
 	return list
 }

@@ -26,7 +26,18 @@ type Job struct {
 	Targets map[string]float64 `json:"targets,omitzero" doc:"of a CHECK: the recall targets that the measured indexes have now"`
 	Damaged bool               `json:"damaged,omitzero" doc:"a VERIFY has found damage, or a REPAIR has left some; result.integrity has the report"`
 	Why     reason.Reason      `json:"why,omitzero" doc:"why it has not done its work, or waits for another attempt"`
+
+	TableNow TableState `json:"table_now,omitzero" enum:"damaged,whole" doc:"of a job that failed or has a report on damage; missing: neither is known"`
 }
+
+// TableState is what is known of damage to a job's table.
+type TableState string
+
+// The states of a table.
+const (
+	TableDamaged TableState = "damaged"
+	TableWhole   TableState = "whole" // a later verification or repair has proven it
+)
 
 // Jobs is one page of jobs, the newest first.
 type Jobs struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
@@ -40,35 +41,38 @@ const longPending = 15 * time.Minute
 // longFailing is how long the webhook may fail before it is worth a warning.
 const longFailing = 2 * time.Minute
 
-// warningsFor is warnings, which may be about any table. A caller who is limited to some gets none.
-func (s *Server) warningsFor(ctx context.Context, ofMasters []members.Warning) []members.Warning {
-	if scope(ctx) != "" {
-		return []members.Warning{}
+// warningsFor returns all warnings, the urgent ones first. A caller who is limited to some tables gets only their troubles.
+func (s *Server) warningsFor(ctx context.Context, ofMasters []members.Warning, troubles []report.Trouble) []members.Warning {
+	out := []members.Warning{}
+	if scope(ctx) == "" {
+		out = append(out, s.warnings(ofMasters)...)
 	}
-	return s.warnings(ofMasters)
+	out = append(out, troubleWarnings(troubles)...)
+	members.UrgentFirst(out)
+	return out
 }
 
-// warnings adds what the state and this leader's heartbeats show to what the masters say of themselves; urgent ones first.
+// warnings adds what the state and this leader's heartbeats show to what the masters say of themselves.
 func (s *Server) warnings(out []members.Warning) []members.Warning {
 	var cluster job.Cluster
 	var settings settings.Settings
 	var jobs []*job.Record
 	s.cfg.State.Read(func(l *job.Live) { cluster, settings, jobs = l.Cluster(), l.Settings(), l.Jobs() })
-	warn := func(urgent bool, code members.WarningCode, next, format string, args ...any) {
-		out = append(out, members.Warning{Code: code, Urgent: urgent, Message: fmt.Sprintf(format, args...), Step: remedy.Do(next)})
+	warn := func(c alert.Condition, code members.WarningCode, next remedy.Step, format string, args ...any) {
+		out = append(out, members.NewWarning(c, code, next, format, args...))
 	}
 	switch {
 	case cluster.ClusterID == 0:
 		return out
 	case cluster.Quarantined:
-		warn(true, WarnQuarantined, "see to what the lost masters left, then: lancemaster cluster reopen",
+		warn(alert.Quarantined, WarnQuarantined, run("see to what the lost masters left, then", "cluster", "reopen"),
 			"no jobs are taken or sent: the cluster was %s", cluster.QuarantineCause)
 	default:
 		if !settings.AdmissionEnabled {
-			warn(false, WarnGateClosed, "lancemaster settings set admission.enabled=true", "new jobs are refused: admission is closed")
+			warn(alert.Minor, WarnGateClosed, run("", "settings", "set", "admission.enabled=true"), "new jobs are refused: admission is closed")
 		}
 		if settings.DispatchPaused {
-			warn(false, WarnPaused, "lancemaster settings set dispatch.paused=false", "no job is sent to a worker: dispatch is paused")
+			warn(alert.Minor, WarnPaused, run("", "settings", "set", "dispatch.paused=false"), "no job is sent to a worker: dispatch is paused")
 		}
 	}
 	s.warnOfJobs(jobs, warn)
@@ -77,23 +81,23 @@ func (s *Server) warnings(out []members.Warning) []members.Warning {
 		s.warnOfUnconfirmed(jobs, warn)
 		s.warnOfUpkeep(settings, warn)
 		if f := s.cfg.Webhook(); !f.Since.IsZero() && time.Since(f.Since) > longFailing {
-			warn(false, WarnWebhook, "see to what receives it, or correct the settings webhook.url and webhook.secret",
+			warn(alert.Minor, WarnWebhook, remedy.Do("see to what receives it, or correct the settings webhook.url and webhook.secret"),
 				"the webhook has been missing events for %s: %s", time.Since(f.Since).Truncate(time.Minute), f.Text)
 		}
 	}
-	slices.SortStableFunc(out, func(x, y members.Warning) int {
-		switch {
-		case x.Urgent == y.Urgent:
-			return 0
-		case x.Urgent:
-			return -1
-		}
-		return 1
-	})
 	return out
 }
 
-type warner func(urgent bool, code members.WarningCode, next, format string, args ...any)
+type warner func(c alert.Condition, code members.WarningCode, next remedy.Step, format string, args ...any)
+
+// run is a step with a command of this program.
+func run(action string, args ...string) remedy.Step {
+	return remedy.Run(action, remedy.Lancemaster(args...))
+}
+
+func explainJob(action string, id job.ID) remedy.Step {
+	return run(action, "job", "explain", fmt.Sprint(id))
+}
 
 // warnOfJobs looks at the jobs that hold something, the oldest first.
 func (s *Server) warnOfJobs(jobs []*job.Record, warn warner) {
@@ -108,16 +112,16 @@ func (s *Server) warnOfJobs(jobs []*job.Record, warn warner) {
 			failed = append(failed, j)
 		}
 	}
-	oldest := func(jobs []*job.Record) string { return fmt.Sprintf("lancemaster job explain %d", jobs[0].ID) }
+	oldest := func(jobs []*job.Record) remedy.Step { return explainJob("", jobs[0].ID) }
 	if len(unknown) > 0 {
-		warn(false, WarnUnknown, oldest(unknown), "UNKNOWN jobs keep their locks until an operator decides: %d, the oldest is job %d", len(unknown), unknown[0].ID)
+		warn(alert.Minor, WarnUnknown, oldest(unknown), "UNKNOWN jobs keep their locks until an operator decides: %d, the oldest is job %d", len(unknown), unknown[0].ID)
 	}
 	if len(failed) > 0 {
-		warn(false, WarnRefresh, oldest(failed), "jobs keep their locks because their refresh fails: %d, the oldest is job %d", len(failed), failed[0].ID)
+		warn(alert.Minor, WarnRefresh, oldest(failed), "jobs keep their locks because their refresh fails: %d, the oldest is job %d", len(failed), failed[0].ID)
 	}
 	if len(pending) > 0 {
 		if age := s.cfg.Now().Sub(pending[0].CreatedAt.Time()); age > longPending {
-			warn(false, WarnPending, oldest(pending), "job %d has waited for %s to be sent", pending[0].ID, age.Truncate(time.Minute))
+			warn(alert.Minor, WarnPending, oldest(pending), "job %d has waited for %s to be sent", pending[0].ID, age.Truncate(time.Minute))
 		}
 	}
 }
@@ -139,7 +143,7 @@ func (s *Server) warnOfUnconfirmed(jobs []*job.Record, warn warner) {
 		{explain.Orphaned, "jobs are RUNNING, but their backend was restarted and will not report"},
 	} {
 		if ids := by[kind.code]; len(ids) > 0 {
-			warn(false, WarnUnconfirmed, fmt.Sprintf("lancemaster job explain %d", ids[0]), "%s: %d, the oldest is job %d", kind.text, len(ids), ids[0])
+			warn(alert.Minor, WarnUnconfirmed, explainJob("", ids[0]), "%s: %d, the oldest is job %d", kind.text, len(ids), ids[0])
 		}
 	}
 }
@@ -147,25 +151,29 @@ func (s *Server) warnOfUnconfirmed(jobs []*job.Record, warn warner) {
 func (s *Server) warnOfUpkeep(settings settings.Settings, warn warner) {
 	u := s.cfg.Upkeep.Summary()
 	if settings.UpkeepPaused && u.Tables > 0 {
-		warn(false, WarnUpkeep, "lancemaster settings set upkeep.paused=false", "nothing is done for the tables under rules: maintenance is paused")
+		warn(alert.Minor, WarnUpkeep, run("", "settings", "set", "upkeep.paused=false"), "nothing is done for the tables under rules: maintenance is paused")
 	}
 	if stalled := time.Duration(u.Stalled); stalled > longPending {
-		warn(false, WarnUpkeep, "see what waits with: lancemaster table list", "nothing has been done for the tables under rules for %s, though something is due", stalled.Truncate(time.Minute))
+		warn(alert.Minor, WarnUpkeep, run("see what waits with", "table", "list"), "nothing has been done for the tables under rules for %s, though something is due", stalled.Truncate(time.Minute))
 	}
 	if overdue := time.Duration(u.Overdue); overdue > report.Tolerance {
-		warn(false, WarnUpkeep, "see why with: lancemaster table list", "indexes lag longer than their rules allow: those of %d tables, by up to %s", u.Late, overdue.Truncate(time.Minute))
+		warn(alert.Minor, WarnUpkeep, run("see why with", "table", "list"), "indexes lag longer than their rules allow: those of %d tables, by up to %s", u.Late, overdue.Truncate(time.Minute))
 	}
 	if u.Wrong > 0 {
-		warn(false, WarnUpkeep, "see why with: lancemaster table list", "tables cannot be kept as their rules say: %d", u.Wrong)
+		warn(alert.Minor, WarnUpkeep, run("see why with", "table", "list"), "tables cannot be kept as their rules say: %d", u.Wrong)
 	}
 	if u.Unreadable > 0 {
-		warn(false, WarnUpkeep, "see why with: lancemaster table list", "tables under rules cannot be read: %d", u.Unreadable)
+		warn(alert.Minor, WarnUpkeep, run("see why with", "table", "list"), "tables under rules cannot be read: %d", u.Unreadable)
 	}
 }
 
 func (s *Server) warnOfBackends(cluster job.Cluster, settings settings.Settings, jobs []*job.Record, warn warner) {
 	var all []*job.Backend
-	s.cfg.State.Read(func(l *job.Live) { all = l.Backends() })
+	var hasRules bool
+	s.cfg.State.Read(func(l *job.Live) {
+		all = l.Backends()
+		hasRules = len(l.Rules()) > 0
+	})
 	waiting := slices.ContainsFunc(jobs, func(j *job.Record) bool { return j.State == job.StatePending })
 	usable := 0
 	for _, registered := range slices.DeleteFunc(slices.Clone(all), s.stopped) {
@@ -175,37 +183,45 @@ func (s *Server) warnOfBackends(cluster job.Cluster, settings settings.Settings,
 		name := fmt.Sprintf("%s %d (%s)", b.Noun(), b.ID, b.Address.Host)
 		switch {
 		case down:
-			warn(b.SlotsHeld > 0, WarnBackend, fmt.Sprintf("start it; if it is gone for good: lancemaster %s remove %d", b.Noun(), b.ID),
+			c := alert.BackendDown
+			if b.SlotsHeld > 0 {
+				c = alert.SlotsOnDeadBackend
+			}
+			warn(c, WarnBackend, run("start it; if it is gone for good", b.Noun(), "remove", fmt.Sprint(b.ID)),
 				"%s does not answer, and has %d jobs: %s", name, b.SlotsHeld, h.LastError)
 		case b.Warning != "":
-			warn(true, WarnBackend, "", "%s cannot report: %s", name, b.Warning)
+			warn(alert.CutOff, WarnBackend, remedy.Step{}, "%s cannot report: %s", name, b.Warning)
 		case cluster.Quarantined && b.ProcessEpoch > 0 && b.ProcessEpoch < int64(cluster.QuarantinedAt):
-			warn(true, WarnNotRestarted, "restart it before you reopen the cluster", "%s has run since before the quarantine, and may still do an old master's work", name)
+			warn(alert.Quarantined, WarnNotRestarted, remedy.Do("restart it before you reopen the cluster"), "%s has run since before the quarantine, and may still do an old master's work", name)
 		}
 		if h.Alive && h.Worker != nil && h.Worker.JobMemory == 0 && !h.Worker.Runs(job.EngineRay) { // whose cluster may grow
-			warn(false, WarnMemory, "upgrade it, or run it with cgroup v2 and the right to manage its cgroup; under systemd: Delegate=yes",
+			warn(alert.Minor, WarnMemory, remedy.Do("upgrade it, or run it with cgroup v2 and the right to manage its cgroup; under systemd: Delegate=yes"),
 				"%s does not limit memory: one job runs at a time, and a large one can take down the machine", name)
 		}
 		if b.State == job.BackendActive && !down {
 			usable++
 			if held := unheard(jobs, b.ID, h); waiting && h.Alive && len(held) >= max(1, dispatch.SlotLimit(registered, h.Worker, settings)) {
-				warn(false, WarnSlots, fmt.Sprintf("restart it if it does not run them; for more: lancemaster job explain %d", held[0].ID),
+				warn(alert.Minor, WarnSlots, explainJob("restart it if it does not run them; for more", held[0].ID),
 					"jobs wait, and %s has no free slot: %d jobs hold them and may be lost, the oldest is job %d", name, len(held), held[0].ID)
 			}
 		}
 	}
 	switch {
 	case len(all) == 0:
-		warn(false, WarnNoBackend, "lancemaster worker", "there is no worker, so no job can run")
+		c := alert.Minor // of a cluster that is being set up
+		if waiting || hasRules {
+			c = alert.NoBackendUp
+		}
+		warn(c, WarnNoBackend, run("", "worker"), "there is no worker, so no job can run")
 	case usable == 0:
-		warn(true, WarnNoBackend, "start one, or end a drain: lancemaster worker list", "no worker takes jobs")
+		warn(alert.NoBackendUp, WarnNoBackend, run("start one, or end a drain", "worker", "list"), "no worker takes jobs")
 	}
 }
 
-// stopped reports whether a worker is gone and nothing is lost with it. It leaves the list after an hour.
+// stopped reports whether a worker was stopped on purpose, and nothing is lost with it. It leaves the list after an hour.
 func (s *Server) stopped(b *job.Backend) bool {
 	h, asked := s.cfg.Heartbeats(b.ID)
-	return b.Worker && asked && !h.Alive && h.Failures > 0 && s.viewBackend(b).SlotsHeld == 0
+	return b.Stopped && asked && !h.Alive && h.Failures > 0 && s.viewBackend(b).SlotsHeld == 0
 }
 
 // unheard are the jobs that hold a backend's slots without a sign of life. They have ended, or an earlier leader sent

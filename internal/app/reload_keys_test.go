@@ -180,7 +180,7 @@ func TestAReloadWaitsForItsFiles(t *testing.T) {
 		t.Errorf("with a faulty file the reload went well: %v, level %v", ok(), level.Level())
 	}
 	a.lookAtSelf()
-	if told := warnings(); len(told) != 2 || told[0].Code != warnReload || !told[0].Urgent || !strings.Contains(told[0].Message, "http.tokens_file") {
+	if told := warnings(); len(told) != 2 || told[0].Code != warnReload || told[0].Urgent || !strings.Contains(told[0].Message, "http.tokens_file") {
 		t.Errorf("the other masters are told of %+v", told)
 	}
 	write("name norole hash\n")

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -15,41 +17,54 @@ const (
 	warnDisk        members.WarningCode = "DISK"
 	warnLog         members.WarningCode = "LOG"
 	warnCertificate members.WarningCode = "CERTIFICATE"
+	warnDispatcher  members.WarningCode = "DISPATCHER"
 	warnReload      members.WarningCode = "RELOAD"
 )
 
-const (
-	littleDisk = 0.1     // of the file system is free
-	noDisk     = 0.03    //
-	longLog    = 100_000 // entries since the newest Raft snapshot
-)
+const longLog = 100_000 // entries since the newest Raft snapshot
 
 // lookAtSelf keeps what is wrong with this node for selfReport.
 func (a *App) lookAtSelf() {
 	own := a.ownMetrics()
 	out := []members.Warning{}
-	warn := func(urgent bool, code members.WarningCode, next remedy.Step, format string, args ...any) {
-		out = append(out, members.Warning{Code: code, Urgent: urgent, Member: a.cfg.NodeID, Message: a.cfg.NodeID + ": " + fmt.Sprintf(format, args...), Step: next})
+	warn := func(c alert.Condition, code members.WarningCode, next remedy.Step, format string, args ...any) {
+		w := members.NewWarning(c, code, next, "%s: %s", a.cfg.NodeID, fmt.Sprintf(format, args...))
+		w.Member = a.cfg.NodeID
+		out = append(out, w)
 	}
 	for _, file := range []struct{ metric, what string }{
 		{"tls_reload_success", "a file of tls.*"}, {"tokens_file_reload_success", "the file of http.tokens_file"}, {"config_last_reload_successful", "the configuration"},
 	} {
 		if ok, known := own[file.metric]; known && ok == 0 {
-			warn(true, warnReload, remedy.Run("correct it before a restart", remedy.Lancemaster("config", "check")), "%s was changed and cannot be used; the one before still counts", file.what)
+			warn(alert.ReloadFailed, warnReload, remedy.Run("correct it before a restart", remedy.Lancemaster("config", "check")), "%s was changed and cannot be used; the one before still counts", file.what)
 		}
 	}
 	if source := a.certs.source; source != nil {
 		if soon, urgent := source.Ending(a.clock()); soon {
-			warn(urgent, warnCertificate, remedy.Run("put a new one in its place", remedy.Lancemaster("tls", "cert", "--force")), "its certificate expires at %s", source.NotAfter().UTC().Format(time.RFC3339))
+			c := alert.CertificateExpiring
+			if urgent {
+				c = alert.CertificateExpired
+			}
+			warn(c, warnCertificate, remedy.Run("put a new one in its place", remedy.Lancemaster("tls", "cert", "--force")), "its certificate expires at %s", source.NotAfter().UTC().Format(time.RFC3339))
 		}
 	}
 	if size := own["data_filesystem_size_bytes"]; size > 0 {
-		if free := own["data_filesystem_avail_bytes"] / size; free < littleDisk {
-			warn(free < noDisk, warnDisk, remedy.Do("free space, or make the file system larger"), "%.0f%% of the disk of its data directory is free", 100*free)
+		if free := own["data_filesystem_avail_bytes"] / size; free < alert.LittleDisk {
+			c := alert.DiskNearlyFull
+			if free < alert.NoDisk {
+				c = alert.DiskFull
+			}
+			warn(c, warnDisk, remedy.Do("free space, or make the file system larger"), "%.0f%% of the disk of its data directory is free", 100*free)
 		}
 	}
 	if entries := own["raft_last_log_index"] - own["raft_snapshot_index"]; entries > longLog {
-		warn(false, warnLog, remedy.Do("its log says why; it needs free disk space"), "it has made no Raft snapshot for %.0f entries", entries)
+		warn(alert.Minor, warnLog, remedy.Do("its log says why; it needs free disk space"), "it has made no Raft snapshot for %.0f entries", entries)
+	}
+	var interval time.Duration
+	a.machine.Read(func(l *job.Live) { interval = l.Settings().DispatchInterval })
+	if idle := own["dispatch_last_round_age_seconds"]; idle > max(alert.LongestRound, 2*interval).Seconds() {
+		step := remedy.Run("see its log, and let another master lead", remedy.Lancemaster("cluster", "transfer-leader"))
+		warn(alert.DispatcherStuck, warnDispatcher, step, "its dispatcher has not moved for %.0f s, so no job is sent", idle)
 	}
 	a.warnings.Store(&out)
 }

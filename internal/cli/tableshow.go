@@ -43,7 +43,7 @@ func tableHealth(out *page, v report.TableHealth) {
 		c.add("MemWAL", text.MemWAL(v.MemWAL))
 	}
 	if v.Handles != nil {
-		c.add("open handles", text.Held(v))
+		c.add("open handles", text.Held(v).Line())
 	}
 	for _, x := range v.Health.Indexes {
 		switch {

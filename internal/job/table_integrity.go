@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -40,6 +41,8 @@ type Damage struct {
 	Rows      bool     `cbor:"2,keyasint,omitzero" json:"rows,omitzero" doc:"rows of the main branch are affected"`
 	Indexes   []string `cbor:"3,keyasint,omitzero" json:"indexes,omitzero" doc:"that are affected"`
 	Automatic bool     `cbor:"4,keyasint,omitzero" json:"automatic,omitzero" doc:"its repair loses only what a crash has destroyed, so a rule may carry it out"`
+	// Missing says that all of it is files of rows that are gone, so that a listing shows when they are back.
+	Missing bool `cbor:"5,keyasint,omitzero" json:"-" level:"5"`
 }
 
 // Doubt says why the last verification may no longer hold.
@@ -172,6 +175,7 @@ func damageOf(report *integrity.Report) *Damage {
 		return nil
 	}
 	d := &Damage{Automatic: report.Plan != nil && report.Plan.Automatic && !report.Repaired}
+	d.Missing = !slices.ContainsFunc(found, func(f integrity.Finding) bool { return !showsInListing(f) })
 	for _, f := range found {
 		d.Rows = d.Rows || f.Branch == "" && slices.Contains([]string{"manifest", "data", "blob", "deletion"}, f.Kind)
 		if f.Branch == "" && f.Index != "" && !slices.Contains(d.Indexes, f.Index) {
@@ -187,4 +191,10 @@ func damageOf(report *integrity.Report) *Damage {
 	}
 	d.Text = safetext.Cut(d.Text, safetext.MaxMessage)
 	return d
+}
+
+// showsInListing reports whether a listing of the table's own folder finds the same.
+func showsInListing(f integrity.Finding) bool {
+	own := strings.HasPrefix(f.File, "data/") || strings.HasPrefix(f.File, "_deletions/")
+	return own && f.Branch == "" && f.Kind != "blob" && (f.Problem == "missing" || f.Problem == "empty")
 }

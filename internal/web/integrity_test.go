@@ -79,3 +79,29 @@ func TestADamagedTableOffersOnlyAVerification(t *testing.T) {
 	b.see("/tables/lake/items", 200, "missing", "<h2>Indexes", "/do/verify")
 	b.lacks("/do/create", "/do/optimize", "/do/check")
 }
+
+func TestRetryIsOfferedOnlyOnceTheTableIsWhole(t *testing.T) {
+	root := t.TempDir()
+	if err := os.CopyFS(root+"/items.lance", os.DirFS("../../testdata/lance/indexed.lance")); err != nil {
+		t.Fatal(err)
+	}
+	b := openAt(t, job.RoleAdmin, root)
+	b.see("/tables/lake/items", 200)
+	b.send("/do/optimize", b.form("/do/optimize", "table"), 200, "<h1>Job 1: optimize")
+	b.attempt(job.Complete{Code: job.OutcomeDamaged.Code(), Outcome: job.OutcomeDamaged, Message: "a data file is corrupt"})
+	pages := []string{"/jobs/1", "/jobs", "/tables/lake/items"}
+	for _, page := range pages {
+		b.see(page, 200)
+		b.lacks("/do/retry")
+	}
+
+	verify := b.form("/do/verify", "table")
+	verify.Set("read_data", "on")
+	b.send("/do/verify", verify, 200, "<h1>Job 2: verify")
+	b.attempt(job.Complete{Code: job.CodeNativeOK, Outcome: job.OutcomeDone, Message: "no damage", Integrity: &integrity.Report{Version: 4}})
+
+	for _, page := range pages {
+		b.see(page, 200, "/do/retry")
+	}
+	b.see("/jobs/1", 200, "whole again", "<code>lancemaster job retry 1</code>")
+}

@@ -38,7 +38,7 @@ func (d oneJob) Findings() []text.Line { return text.Integrity(d.Job.Report(), d
 
 // Loss is what the repair that the job has planned would lose, or nothing if there is none to carry out.
 func (d oneJob) Loss() string {
-	if r := d.Job.Report(); r.Repairable() {
+	if r := d.Job.Report(); r.Repairable() && d.Job.TableNow != api.TableWhole {
 		return text.PlanLoss(r, d.Job.Spec.Integrity)
 	}
 	return ""

@@ -11,15 +11,15 @@ import (
 
 func TestFailures(t *testing.T) {
 	b := open(t, job.RoleAdmin)
-	damaged := job.Complete{
-		Code: job.CodeResourceRejected, Outcome: job.OutcomeDamaged,
-		Message: "file://" + b.root + "/typed.lance/data/01000011010011010101110055fc554fc1b0b261d7bfbaf42e.lance is <damaged>",
+	failed := job.Complete{
+		Code: job.CodeResourceRejected, Outcome: job.OutcomeRefused,
+		Message: "file://" + b.root + "/typed.lance/data/01000011010011010101110055fc554fc1b0b261d7bfbaf42e.lance is <locked>",
 	}
 	b.send("/do/create", url.Values{"table": {"lake/typed"}, "column": {"id"}}, 200)
-	b.attempt(damaged)
+	b.attempt(failed)
 	for _, id := range []string{"1", "2"} {
 		b.send("/do/retry", url.Values{"job": {id}, "request_id": {"retry" + id}}, 200, "pending")
-		b.attempt(damaged)
+		b.attempt(failed)
 	}
 	b.send("/do/retry", url.Values{"job": {"2"}, "request_id": {"retry2"}}, 200, "<h1>Job 3", `class="state bad">failed`, "<dt>Duration</dt><dd>1.0 s")
 	story, protocol, _ := strings.Cut(b.page, `<details id="protocol">`)
@@ -32,7 +32,7 @@ func TestFailures(t *testing.T) {
 	b.send("/do/cancel", url.Values{"job": {"4"}}, 200, `class="state ">cancelled`)
 
 	for _, path := range []string{"/", "/jobs", "/jobs?state=failed", "/jobs?search=YPE", "/jobs?search=id_i", "/jobs?table=ype", "/jobs?table=lake/ty", "/jobs?table=lake/typed", "/tables/lake/typed"} {
-		b.see(path, 200, "#3</span>", "3 times", " data/01000011…f42e.lance is &lt;damaged&gt;", "Retry job 3")
+		b.see(path, 200, "#3</span>", "3 times", ">data/01000011…f42e.lance is &lt;locked&gt;", "Retry job 3")
 		b.lacks("#2</span>", "Retry job 4", "PRE_INVOCATION")
 	}
 	b.see("/jobs?search=nothing", 200, "No job matches")

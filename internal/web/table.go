@@ -11,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -154,6 +155,11 @@ func tablePage(v *visit) (string, any, error) {
 	}
 	if i := slices.IndexFunc(jobs.Jobs, func(j api.Job) bool { return j.Report() != nil && !j.Spec.Integrity.KeyOnly }); i >= 0 {
 		d.Examined = &jobs.Jobs[i]
+	}
+	if d.Blocked != "" || d.Unread != nil && d.Unread.Code == refuse.CodeDatasetDamaged { // the journal may not know it
+		for i := range jobs.Jobs {
+			jobs.Jobs[i].TableNow = api.TableDamaged
+		}
 	}
 	rows := folded(jobs.Jobs)
 	d.Jobs = jobList{Rows: rows[:min(len(rows), tableJobs)], OfOneTable: true}

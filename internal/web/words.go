@@ -70,7 +70,7 @@ func (s *site) words() template.FuncMap {
 		"left":      text.Left,
 		"percent":   percent,
 		"failed":    func(j api.Job) bool { return j.Failed() },
-		"retryable": func(j api.Job) bool { return j.CheckRetry() == nil },
+		"retryable": api.Job.MayRetry,
 		"requestID": client.NewRequestID, // makes it safe to send a form twice
 
 		"indexTypes":     indextype.All,

@@ -3,6 +3,7 @@
 # publish the documentation in front of runbook_url.
 #
 # critical: jobs are not served, or soon will not be, or a table is damaged. warning: somebody should look today.
+# lancemaster doctor and lancemaster status judge by the same rule.
 #
 # Only the leader reports tables and workers. Their alerts look back two minutes, so that a failover does not clear them.
 groups:
@@ -304,7 +305,7 @@ groups:
             and on (job, cluster, instance, backend_id) lancemaster_backend_up == 0
           ) > 0
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: Backend {{ $labels.backend_id }} is gone and holds slots.
           description: Jobs hold {{ $value }} slots on it. They stay held until its process is proven gone or an operator releases them.

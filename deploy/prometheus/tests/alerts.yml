@@ -1106,7 +1106,7 @@ tests:
       - eval_time: 20m
         alertname: LancemasterSlotsOnDeadBackend
         exp_alerts:
-          - exp_labels: {severity: "warning", job: "lancemaster", cluster: "c", backend_id: "2"}
+          - exp_labels: {severity: "critical", job: "lancemaster", cluster: "c", backend_id: "2"}
             exp_annotations:
               summary: "Backend 2 is gone and holds slots."
               description: "Jobs hold 1 slots on it. They stay held until its process is proven gone or an operator releases them."

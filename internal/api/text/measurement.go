@@ -183,7 +183,7 @@ func queryTime(m job.Measurement) string {
 func (l *lines) addAdvice(m job.Measurement, j api.Job) {
 	problem := cmp.Or(shortfall(m, j), filteredShortfall(m, j), limitShortfall(m, j))
 	l.add(problem != "", "problem", "%s", problem)
-	if o, found := remedy(m, aim(m, j)); found {
+	if o, found := optionsFor(m, aim(m, j)); found {
 		l.add(true, "use", "table.%s for a recall of %s", Search(o), job.FormatRecall(o.Recall))
 	}
 	if o := m.FilterOptions; o != nil {
@@ -246,8 +246,8 @@ func queries(n int32) string {
 	return fmt.Sprintf("%d queries", n)
 }
 
-// remedy returns the fastest options that reach a target which a query without options misses.
-func remedy(m job.Measurement, target float64) (job.QueryOptions, bool) {
+// optionsFor returns the fastest options that reach a target which a query without options misses.
+func optionsFor(m job.Measurement, target float64) (job.QueryOptions, bool) {
 	enough := slices.DeleteFunc(slices.Clone(m.Options), func(o job.QueryOptions) bool { return o.Recall < target })
 	if m.Recall == nil || *m.Recall >= target || len(enough) == 0 {
 		return job.QueryOptions{}, false

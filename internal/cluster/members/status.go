@@ -10,6 +10,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -40,10 +41,28 @@ type MemberStatus struct {
 // Warning is something that an operator should know or do.
 type Warning struct {
 	Code    WarningCode `json:"code"`
-	Urgent  bool        `json:"urgent" doc:"something does not work now"`
+	Urgent  bool        `json:"urgent" doc:"it is critical: jobs are not served, or soon will not be, or a table is damaged"`
 	Member  string      `json:"member,omitzero"` // whom it is about, where it is one
 	Message string      `json:"message"`
 	remedy.Step
+}
+
+// NewWarning returns one whose urgency follows from its condition.
+func NewWarning(c alert.Condition, code WarningCode, next remedy.Step, format string, args ...any) Warning {
+	return Warning{Code: code, Urgent: c.Critical(), Message: fmt.Sprintf(format, args...), Step: next}
+}
+
+// UrgentFirst sorts warnings, and keeps their order otherwise.
+func UrgentFirst(list []Warning) {
+	slices.SortStableFunc(list, func(x, y Warning) int {
+		switch {
+		case x.Urgent == y.Urgent:
+			return 0
+		case x.Urgent:
+			return -1
+		}
+		return 1
+	})
 }
 
 var seeStatus = remedy.Run("see", remedy.Lancemaster("cluster", "status"))
@@ -68,9 +87,6 @@ const (
 	WarnAddress     WarningCode = "ADDRESS"      // a member is registered at another address than configured
 	WarnVersions    WarningCode = "VERSIONS"     // the masters run different builds
 )
-
-// urgent are the codes of what does not work.
-var urgent = []WarningCode{WarnWaiting, WarnNoQuorum, WarnRemoved, WarnUnreachable, WarnRefused}
 
 // Overview is the cluster as this node knows it.
 type Overview struct {
@@ -141,7 +157,9 @@ func (c *Cluster) behind(members []MemberStatus) map[string]uint64 {
 func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) []Warning {
 	out := []Warning{}
 	warn := func(code WarningCode, member string, next remedy.Step, format string, args ...any) {
-		out = append(out, Warning{Code: code, Urgent: slices.Contains(urgent, code), Member: member, Message: fmt.Sprintf(format, args...), Step: next})
+		w := NewWarning(o.conditionOf(code, reachable), code, next, format, args...)
+		w.Member = member
+		out = append(out, w)
 	}
 	if o.Voters == 0 {
 		if why := c.Waiting(); why != "" {
@@ -195,6 +213,21 @@ func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) 
 		}
 	})
 	return out
+}
+
+// conditionOf returns that of a warning, while so many voters are reachable.
+func (o Overview) conditionOf(code WarningCode, reachable int) alert.Condition {
+	switch {
+	case code == WarnWaiting, code == WarnNoQuorum:
+		return alert.NoLeader
+	case code == WarnNoSpare && reachable < o.Voters:
+		return alert.QuorumAtRisk
+	case code == WarnUnreachable:
+		return alert.MemberDown
+	case code == WarnRemoved, code == WarnRefused:
+		return alert.CutOff
+	}
+	return alert.Minor
 }
 
 // warnOf says what there is to say of one member. A master that was removed knows why others refuse it.

@@ -56,6 +56,9 @@ func TestOverview(t *testing.T) {
 		if got := texts(o); got != want || o.Tolerated != 0 {
 			t.Errorf("tolerates %d, warnings:\n%s", o.Tolerated, got)
 		}
+		if !o.Warnings[0].Urgent || o.Warnings[1].Urgent {
+			t.Errorf("the quorum at risk is critical, and a lost member alone is not: %+v", o.Warnings)
+		}
 		if o.Members[2].LastHeard == nil || o.Members[2].Reachable {
 			t.Errorf("c: %+v", o.Members[2])
 		}

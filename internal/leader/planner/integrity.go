@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -45,7 +43,7 @@ func (p *planner) verifies() bool { return p.Level >= mutation.Verify.Def().Leve
 func (p *planner) observeSymptom(symptom string) {
 	st := &p.status.Integrity
 	symptom = safetext.Cut(symptom, safetext.MaxMessage)
-	if !p.verifies() || symptom == st.Symptom {
+	if !p.verifies() || symptom == st.Symptom && !p.filesAreBack(symptom) {
 		return
 	}
 	st.Symptom = symptom
@@ -55,28 +53,6 @@ func (p *planner) observeSymptom(symptom string) {
 	case st.Last.Damage != nil:
 		st.Question(times.MillisOf(p.Now), "the table no longer looks damaged")
 	}
-}
-
-// damage says what the last verification found and what to do, or nothing.
-func (p *planner) damage() reason.Reason {
-	found := p.status.Integrity.Last.Damage
-	if found == nil {
-		return reason.Reason{}
-	}
-	why := reason.TableDamaged.With(found.Text).Then(repairStep(p.Table))
-	switch hold := p.status.HoldOn(""); {
-	case !p.Rule.Repair:
-	case hold != nil:
-		why.Detail += "; " + HoldText(*hold)
-	case !found.Automatic:
-		why.Detail += "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
-		return why.Then(remedy.Run("see what can be done with", job.RepairCommand(p.Table))) // it may need a backup
-	}
-	return why
-}
-
-func repairStep(table string) remedy.Step {
-	return remedy.Run("repair it with", job.RepairCommand(table))
 }
 
 // againstDamage returns the task for a table that is damaged or may be: a verification, or the repair that follows it. A rule

@@ -36,6 +36,8 @@ type Input struct {
 type Evidence struct {
 	History lance.History
 	Loss    lance.Loss
+	// Audited is when the files were last listed, which has found Loss.
+	Audited time.Time
 	// Written stands in for the manifest's timestamp, as the writer's clock may be ahead.
 	Written time.Time
 	// ChangedAt is the earliest time at which rows can have come that the status does not know of.

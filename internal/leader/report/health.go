@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -49,7 +50,8 @@ type TableHealth struct {
 	Troubles      []Trouble      `json:"troubles,omitzero" doc:"why it needs attention, is behind or has refused work; the worst first"`
 	UnindexedRows int64          `json:"unindexed_rows" doc:"of the index that has the most"`
 	Lag           times.Duration `json:"lag,omitzero" doc:"for how long an index has had unindexed rows"`
-	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimate: deleted rows, and files that only old versions need"`
+	Stored        int64          `json:"stored_bytes,omitzero" doc:"health.live_bytes, and the files that only old versions need"`
+	Reclaimable   int64          `json:"reclaimable_bytes" doc:"an estimated part of stored_bytes: deleted rows, and files that only old versions need"`
 	Timeline      *job.Timeline  `json:"timeline,omitempty" doc:"missing in lists; its last point is the present"`
 	Handles       *lance.Handles `json:"open_handles,omitempty" doc:"what cleanup keeps for applications that do not refresh; missing: nothing, and in lists"`
 	MemWAL        *lance.MemWAL  `json:"mem_wal,omitempty" doc:"its backlog; missing: the table has no MemWAL, and in lists"`
@@ -61,6 +63,14 @@ type TableHealth struct {
 // Having returns the tables that have a condition.
 func Having(c Condition, tables []TableHealth) []TableHealth {
 	return slices.DeleteFunc(slices.Clone(tables), func(v TableHealth) bool { return v.Condition != c })
+}
+
+// Size is the bytes of which Reclaimable is a part, or -1 if they are not known. Older masters do not send Stored.
+func (v TableHealth) Size() int64 {
+	if v.Health.LiveBytes == lance.BytesUnknown {
+		return lance.BytesUnknown
+	}
+	return cmp.Or(v.Stored, v.Health.LiveBytes+v.Reclaimable)
 }
 
 // Soonest is what will be done first, or nil.
@@ -162,7 +172,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		Blocked: o.Blocked.Line(), BlockedWhy: o.Blocked, Halted: d.Halted.Line(), HaltedWhy: d.Halted, Error: errorText(failed),
 		Quality: o.Quality, OldestReader: o.OldestReader, LookedAt: times.MillisOf(t.Polled), LookAt: times.MillisOf(d.NextPoll),
 		Application: o.Application.Name, FreshHandles: o.Application.FreshHandles(), Warnings: o.Warnings.Lines(reason.Warning), Troubles: t.Troubles(now),
-		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Reclaimable: t.reclaimable(),
+		Condition: t.Condition(now), UnindexedRows: t.UnindexedRows(), Lag: times.Duration(t.lag(now)), Stored: t.stored(), Reclaimable: t.reclaimable(),
 	}
 	if failed.Code != "" {
 		v.Notices = reason.Notices{failed.As(reason.Failure)}

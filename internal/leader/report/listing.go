@@ -55,7 +55,7 @@ func (t *Table) Rank(q Query, now time.Time) (first, second float64) {
 	case "rows":
 		first = float64(t.Outlook.Report.Rows)
 	case "size":
-		first = float64(t.Outlook.Report.LiveBytes)
+		first = float64(t.stored())
 	case "reclaimable":
 		first = float64(t.reclaimable())
 	case "unindexed":

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,7 +26,8 @@ type Summary struct {
 	// Conditions counts the tables under a rule.
 	Conditions  map[Condition]int `json:"conditions,omitzero" doc:"how many tables have each condition"`
 	Bytes       int64             `json:"bytes" doc:"of their newest versions, where that is known"`
-	Reclaimable int64             `json:"reclaimable_bytes"`
+	Stored      int64             `json:"stored_bytes,omitzero" doc:"bytes, and the files that only old versions need"`
+	Reclaimable int64             `json:"reclaimable_bytes" doc:"a part of stored_bytes"`
 	Halted      string            `json:"halted,omitzero" doc:"why no work begins anywhere"`
 	HaltedWhy   reason.Reason     `json:"halted_why,omitzero" doc:"the same, with its code"`
 
@@ -54,6 +56,9 @@ func count[K comparable](counts *map[K]int, key K) {
 	}
 	(*counts)[key]++
 }
+
+// Size is the bytes of which Reclaimable is a part. Older masters do not send Stored.
+func (s Summary) Size() int64 { return cmp.Or(s.Stored, s.Bytes+s.Reclaimable) }
 
 // AddCondition counts that of a table which lists can show.
 func (s *Summary) AddCondition(t *Table, now time.Time) { count(&s.Conditions, t.Condition(now)) }
@@ -85,6 +90,7 @@ func (s *Summary) Add(t *Table, now time.Time) {
 	s.Tables++
 	s.Rows += rows
 	s.Bytes += max(t.Outlook.Report.LiveBytes, 0)
+	s.Stored += t.stored()
 	s.Reclaimable += t.reclaimable()
 	s.Overdue = max(s.Overdue, times.Duration(late))
 	if late > 0 {

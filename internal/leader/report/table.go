@@ -79,4 +79,9 @@ func (t *Table) lag(now time.Time) time.Duration {
 	return max(now.Sub(t.Outlook.StaleSince), 0).Truncate(time.Second)
 }
 
+// stored is all that the table takes, as far as that is known. The reclaimable bytes are a part of it.
+func (t *Table) stored() int64 {
+	return t.Unused + max(t.Outlook.Report.LiveBytes, t.Outlook.Report.DeletedBytes)
+}
+
 func (t *Table) reclaimable() int64 { return t.Unused + t.Outlook.Report.DeletedBytes }

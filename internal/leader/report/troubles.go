@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/lance/health"
@@ -24,6 +25,14 @@ type Trouble struct {
 
 // Listed reports whether the list of the tables under a rule shows the trouble, too.
 func (t Trouble) Listed() bool { return t.Table != "" && !t.Remembered }
+
+// Alert is the condition by which the trouble is judged.
+func (t Trouble) Alert() alert.Condition {
+	if t.Table == "" {
+		return alert.CatalogUnreadable
+	}
+	return alert.OfTable(t.Code)
+}
 
 // Subject names the table or the catalog.
 func (t Trouble) Subject() string { return cmp.Or(t.Table, "catalog "+t.Catalog) }

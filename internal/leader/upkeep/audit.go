@@ -1,6 +1,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"hash/crc32"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -29,7 +31,7 @@ func auditPause(tables int) time.Duration {
 
 // auditDue reports whether to look for missing files: before work, now and then, after a failure, and until they are back.
 func (v *visit) auditDue(work bool) bool {
-	age := v.began.Sub(v.audited)
+	age := v.began.Sub(v.Audited)
 	switch {
 	case v.events.suspect, work && age >= inspectEvery:
 		return true
@@ -37,13 +39,19 @@ func (v *visit) auditDue(work bool) bool {
 		return v.events.outdated() || age >= auditLocally
 	case local(v.target.Locator):
 		return age >= auditLocally
-	case v.audited.IsZero() && v.input.Status != nil && v.input.Status.Integrity.Symptom != "": // an earlier leader missed files
+	case v.Audited.IsZero() && missedFiles(v.input.Status):
 		return true
-	case v.audited.IsZero(): // the tables that a new leader has found take turns
+	case v.Audited.IsZero(): // the tables that a new leader has found take turns
 		turn := int64(crc32.ChecksumIEEE([]byte(v.target.Locator))) % int64(max(v.tables, 1))
 		return v.began.Sub(v.firstRead) >= time.Duration(turn)*auditPace%latestAudit
 	}
 	return age >= auditPause(v.tables)
+}
+
+// missedFiles reports whether an earlier leader or a verification has. The status may be nil.
+func missedFiles(status *job.PlannerStatus) bool {
+	st := cmp.Or(status, &job.PlannerStatus{}).Integrity
+	return st.Symptom != "" || st.Last.Damage != nil && st.Last.Damage.Missing
 }
 
 // asked limits the audits that lists cause, however often somebody lists.
@@ -81,7 +89,7 @@ func (r *run) startAudits(text string) (done []chan struct{}) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(oldest, t, func(a, b *table) int {
-			return times.Later(a.cache.audited, a.askedAudit).Compare(times.Later(b.cache.audited, b.askedAudit))
+			return times.Later(a.cache.Audited, a.askedAudit).Compare(times.Later(b.cache.Audited, b.askedAudit))
 		})
 		if at < askedAudits {
 			oldest = slices.Insert(oldest[:min(len(oldest), askedAudits-1)], at, t)

@@ -86,6 +86,9 @@ func TestVersionsThatWaitForTheRetentionAreNoProblem(t *testing.T) {
 		if v := w.show("t"); v.Condition != report.Healthy || len(v.Problems) > 0 || v.Reclaimable < 4e9 || len(v.Next) != 1 {
 			t.Errorf("the table is %+v", v)
 		}
+		if v, sum := w.worst(), w.service.Summary(); v.Reclaimable > v.Stored || sum.Reclaimable > sum.Stored || sum.Stored != v.Stored {
+			t.Errorf("%d of %d bytes are reclaimable, and in all %d of %d", v.Reclaimable, v.Stored, sum.Reclaimable, sum.Stored)
+		}
 		w.expectAgreement()
 	})
 }

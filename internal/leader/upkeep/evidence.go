@@ -57,7 +57,7 @@ func (v *visit) indexReplaced() bool {
 func (v *visit) inspect(files, history bool) (err error) {
 	if files {
 		v.Loss, err = paid(v, func(ctx context.Context) (lance.Loss, error) { return v.cfg.Tables.Missing(ctx, v.target) })
-		v.audited = v.began
+		v.Audited = v.began
 		v.unused = v.Loss.Unused
 		if d := v.input.Manifest; d != nil && d.UnsizedRows() > 0 {
 			v.UnsizedRowBytes = float64(v.Loss.Unsized) / float64(d.UnsizedRows())

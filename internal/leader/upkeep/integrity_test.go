@@ -10,6 +10,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -145,6 +147,27 @@ func TestMissingFilesAreVerifiedAtOnceAndWhenTheyAreBack(t *testing.T) {
 		w.expectTrouble(missingData.File, "lancemaster repair lake/t")
 		v.damage, w.loss = nil, lance.Loss{}
 		w.expectOrder(2*hour, "verify")
+		w.expectHealthy()
+	})
+}
+
+// Nothing polls the table while its file is away, as between two runs.
+func TestARestoredFileCallsForAVerificationAndNoRepair(t *testing.T) {
+	play(t, func(w *world) {
+		v := verifying(w)
+		w.fill(2)
+		v.damage = []integrity.Finding{missingData}
+		w.ask(job.Submission{Mutation: mutation.Verify})
+		w.expectOrder(time.Minute, "verify")
+		v.damage = nil
+
+		restored := w.show("t").BlockedWhy
+		w.keep(rule.Rule{Tables: "lake/t"})
+
+		if restored.Code != reason.TableDamaged || !slices.Equal(restored.Command, remedy.Lancemaster("verify", "lake/t")) {
+			t.Errorf("before it is verified, the table is blocked by %+v", restored)
+		}
+		w.expectOrder(time.Minute, "verify")
 		w.expectHealthy()
 	})
 }

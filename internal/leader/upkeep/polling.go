@@ -145,7 +145,7 @@ func (r *run) polled(t *table, v *visit, plan *planner.Plan, err error) {
 		t.Polled = v.began
 		t.Failed = reason.Reason{}
 		t.faults = 0
-		if v.audited.Equal(v.began) {
+		if v.Audited.Equal(v.began) {
 			t.Unused = v.unused
 		}
 		r.setAbsent(t, false)

@@ -7,23 +7,14 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 // Nobody polls a table that has no rule, or that rules skip. Its damage is reported until a job finds it whole, or it is deleted.
 
 // damageOf says what jobs have found, or nothing. The status may be nil.
 func damageOf(status *job.PlannerStatus) reason.Reason {
-	switch {
-	case status == nil:
-	case status.Integrity.Last.Damage != nil:
-		return reason.TableDamaged.With(status.Integrity.Last.Damage.Text)
-	case status.Integrity.Doubt.ReadAll:
-		step := remedy.Run("find it with", remedy.Lancemaster("verify", remedy.Table, "--read-data"))
-		return reason.TableDamaged.With(status.Integrity.Doubt.Reason).Then(step)
-	case status.HoldOn("") != nil && status.Integrity.Doubt.Reason != "": // a repair was undone
-		return reason.TableDamaged.With(status.Integrity.Doubt.Reason)
-	}
-	return reason.Reason{}
+	return planner.KnownDamage(status, remedy.Table)
 }
 
 // symptomOf says what damage an earlier leader has seen by itself, or nothing.

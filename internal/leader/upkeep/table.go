@@ -59,8 +59,7 @@ type cache struct {
 	// stored is when the version was written by its listing, and probed is the same by a request for it.
 	stored, probed  time.Time
 	firstRead, read time.Time
-	// audited is when its files were last listed, and inspected when its history was last read.
-	audited, inspected time.Time
+	inspected       time.Time // when its history was last read
 	planner.Evidence
 	spared time.Time // what the next reading takes for SparedSince at the latest
 	mismatch

@@ -1,0 +1,19 @@
+package text
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func TestAnApplicationThatRefreshesIsNotToldTo(t *testing.T) {
+	table := report.TableHealth{Name: "lake/t", Rule: "lake/**", Application: "Continue", FreshHandles: true, Handles: &lance.Handles{Bytes: 1e6}}
+
+	held := Held(table)
+
+	if strings.Contains(held.Next, "refreshes") || held.Command.String() != "lancemaster keep 'lake/**' --fresh-handles" {
+		t.Errorf("the next step is %q", held.Next)
+	}
+}

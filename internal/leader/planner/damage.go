@@ -1,0 +1,64 @@
+package planner
+
+import (
+	"cmp"
+
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+)
+
+// KnownDamage says what jobs have found in a table and what to do, or nothing. The status may be nil.
+func KnownDamage(status *job.PlannerStatus, table string) reason.Reason {
+	st := cmp.Or(status, &job.PlannerStatus{}).Integrity
+	found := st.Last.Damage
+	switch {
+	case found != nil && mayBeWhole(st):
+		why := reason.TableDamaged.Withf("job %d found that %s, but %s", st.Last.Job, found.Text, st.Doubt.Reason)
+		return why.Then(remedy.Run("see whether it is whole with", remedy.Lancemaster("verify", table)))
+	case found != nil && !found.Missing && st.Symptom == "": // the master would not notice a restore
+		return reason.TableDamaged.With(found.Text).Then(repairStep(table).Preceded("verify it if you have restored files; else "))
+	case found != nil:
+		return reason.TableDamaged.With(found.Text).Then(repairStep(table))
+	case st.Doubt.ReadAll:
+		return reason.TableDamaged.With(st.Doubt.Reason).Then(remedy.Run("find it with", remedy.Lancemaster("verify", table, "--read-data")))
+	case status.HoldOn("") != nil && st.Doubt.Reason != "": // a repair was undone
+		return reason.TableDamaged.With(st.Doubt.Reason).Then(repairStep(table))
+	}
+	return reason.Reason{}
+}
+
+// mayBeWhole reports whether a table has changed since its damage was found, and shows none now. Only a verification proves it.
+func mayBeWhole(st job.IntegrityStatus) bool {
+	return st.Doubt.Since != 0 && !st.Doubt.ReadAll && st.Symptom == ""
+}
+
+// filesAreBack reports whether a listing has found the files that the last verification missed. The master need not have
+// seen them go: nothing polls a folder between two runs.
+func (p *planner) filesAreBack(symptom string) bool {
+	st := p.status.Integrity
+	missed := st.Last.Damage != nil && st.Last.Damage.Missing && st.Doubt.Since == 0
+	return missed && symptom == "" && !p.Loss.Partial && p.Audited.After(st.Last.At.Time())
+}
+
+// damage says what the last verification found and what to do, or nothing.
+func (p *planner) damage() reason.Reason {
+	found := p.status.Integrity.Last.Damage
+	if found == nil {
+		return reason.Reason{}
+	}
+	why := KnownDamage(p.status, p.Table)
+	switch hold := p.status.HoldOn(""); {
+	case !p.Rule.Repair, mayBeWhole(p.status.Integrity):
+	case hold != nil:
+		why.Detail += "; " + HoldText(*hold)
+	case !found.Automatic:
+		why.Detail += "; the rule gives up only what a crash has destroyed, and does not repair this without your decision"
+		return why.Then(remedy.Run("see what can be done with", job.RepairCommand(p.Table))) // it may need a backup
+	}
+	return why
+}
+
+func repairStep(table string) remedy.Step {
+	return remedy.Run("repair it with", job.RepairCommand(table))
+}
