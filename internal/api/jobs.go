@@ -61,7 +61,11 @@ func (s *Server) registerJobs() {
 
 // JobOf is a record as the API shows it, without what only heartbeats and settings tell.
 func JobOf(rec *job.Record) Job {
-	return Job{Record: rec.Shown(), FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open(), Damaged: rec.LeftDamage(), Why: rec.Why()}
+	j := Job{Record: rec.Shown(), FenceHeld: rec.HoldsFence(), SlotHeld: rec.HoldsSlot(), IsOpen: rec.Open(), Damaged: rec.LeftDamage(), Why: rec.Why()}
+	if rec.Result != nil && len(rec.Result.Remarks) > 0 {
+		j.Summary = rec.Result.Cause()
+	}
+	return j
 }
 
 // view shows a record.

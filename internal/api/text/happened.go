@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
@@ -71,8 +72,8 @@ func Why(j api.Job) string {
 	case job.ActorAnonymous:
 		by = "requested by a local user"
 	}
-	if reason := j.Spec.Origin.Reason; reason != "" {
-		return reason + ", " + by
+	if origin := j.Spec.Origin.Reason; origin != "" {
+		return origin + ", " + by
 	}
 	return by
 }
@@ -85,6 +86,8 @@ func Happened(j api.Job) string {
 		return Doing(j)
 	case j.WasCancelled():
 		return cancelled(j)
+	case Noop(j) && r.Idle().Next != "":
+		return joined("nothing to do", oneLine(r.Idle().Detail))
 	case Noop(j):
 		return joined("nothing to do", oneLine(r.Message))
 	case j.State == job.StateCommitted:
@@ -169,6 +172,13 @@ func cancelled(j api.Job) string {
 
 // done says what a COMMITTED job has done. Only our workers' messages say that; other backends' are remarks.
 func done(j api.Job) string {
+	if j.Summary != "" {
+		clauses := []string{j.Summary}
+		for _, n := range j.Result.Notices() {
+			clauses = append(clauses, Remark(n))
+		}
+		return oneLine(strings.Join(clauses, "; "))
+	}
 	if r := j.Result; r.Message != "" && (j.Spec.Mutation.Upkeep() || verified(j)) {
 		return oneLine(r.Message)
 	}
@@ -178,6 +188,14 @@ func done(j api.Job) string {
 		did += " (" + oneLine(r.Message) + ")"
 	}
 	return did
+}
+
+// Remark says what a notice of a job's result is about, without its next step.
+func Remark(n reason.Notice) string {
+	if n.Subject != "" {
+		return "skipped " + n.Subject + ": " + n.Text()
+	}
+	return n.Text()
 }
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }

@@ -38,7 +38,8 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
         what = f"any optimize() ruins the recall of {recipe.type} with the metric dot, so new rows need a rebuild"
         yield Message(Reason.REBUILD_NEEDED, what)
     was_doubled = old and scores.doubled(descriptions.type_of(old), space)
-    if scores.doubled(recipe.type, replace(space, metric=metric)) and not was_doubled:
+    halved = not scores.doubling_tolerated(job.request, recipe.type)  # by the application's LanceDB
+    if scores.doubled(recipe.type, replace(space, metric=metric)) and halved and not was_doubled:
         what = "LanceDB gets cosine distances from this index, but a search through pylance gets twice those"
         yield note(Reason.SCORES_CHANGE, what, "if you search through pylance, halve _distance")
 
@@ -46,7 +47,7 @@ def warnings(job: Job, exam: Exam, recipe: Recipe) -> Iterator[Message]:
 def other_metric(job: Job, before: Space, metric: str, replaces: bool) -> Iterator[Message]:
     """Say that the metric changes: a query that names none adopts the index's, or else Lance's default.
 
-    Who has named the metric of a column's first index expects just that.
+    A person who names the metric of a column's first index expects just that.
     """
     named = job.request.get("metric_is_named")
     if job.request.get("metric_is_sent") or (named and not replaces):

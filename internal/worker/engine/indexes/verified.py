@@ -27,6 +27,7 @@ from engine.quality.exam import Exam
 from engine.quality.space import Space
 from engine.quality.vectors import DEFAULT_TARGET
 
+DOUBLED = 2
 BUILDS = 4  # of the whole table, if the sample has promised too much
 LEAST_ERROR = 0.01  # that the comparison with the old index allows for; two builds of one recipe differ by as much
 HEADROOM = 0.03  # of recommended query options, which are tried on fewer queries
@@ -122,8 +123,9 @@ class Verifier:
             warnings = list(self.job.warnings)
             cosine = str(recipe.settings.get("metric")).lower() == "cosine"
             if "distance_scale" in found and cosine and scores.doubling_tolerated(self.job.request, recipe.type):
-                del found["distance_scale"]
-                warnings.append(Message(Reason.SCORES_CHANGE, found.pop("wrong")))
+                wrong = found.pop("wrong")
+                if round(found.pop("distance_scale")) != DOUBLED:  # of which the job has a note already
+                    warnings.append(Message(Reason.SCORES_CHANGE, wrong))
             if vectors.is_vector(index):
                 warnings = [*rescoring.warnings(self.job, self.exam, recipe), *warnings]
             if "recall" in found and "wrong" not in found:

@@ -45,7 +45,7 @@ def correction(request: Request, space: Space, index: IndexDescription) -> float
 def uncorrected(request: Request, index_type: str) -> list[compatibility.Finding]:
     """Return the findings by which the application's LanceDB passes doubled distances on."""
     findings = compatibility.findings(request, "build", index_type)
-    return [found for found in findings if "metric=cosine" in found.features and "_distance" in found.symptoms]
+    return [found for found in findings if found.doubles_distances()]
 
 
 def doubling_tolerated(request: Request, index_type: str) -> bool:

@@ -34,6 +34,9 @@ class Finding:
         accepted = had or request.get("by_name")
         return bool(accepted and self.shared_from) and reader(request) >= version(self.shared_from)
 
+    def doubles_distances(self) -> bool:
+        return "metric=cosine" in self.features and "_distance" in self.symptoms
+
     def fixed_in(self) -> dict[str, Any] | None:
         """Return the first release that is known to be free of it."""
         return next((r for r in table()["releases"] if version(r["lance"]) > version(self.up_to)), None)

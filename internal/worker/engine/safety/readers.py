@@ -12,7 +12,7 @@ from engine.job import Job
 from engine.lancelib import manifest
 from engine.lancelib.descriptions import Parameters, is_filter, stored_type
 from engine.lancelib.table import Table
-from engine.message import TABLE, Message, Reason, lancemaster
+from engine.message import TABLE, Message, Reason, lancemaster, note
 from engine.outcome import Failure, Outcome, Refusal
 from engine.protocol import Request
 from engine.safety import compatibility
@@ -189,11 +189,20 @@ def tolerated(request: Request, job: str, index_type: str, features: Features, p
     call = "create_index" if job == "build" else "optimize()"
     found: dict[str, Message] = {}  # a narrower finding may repeat a wider one
     for finding in applying(request, job, index_type, features, parameters):
-        if finding.tolerated(request):
+        if not finding.tolerated(request):
+            continue
+        faults = ", ".join(finding.symptoms)
+        if finding.doubles_distances():
+            what = f"its distances are twice the exact ones, as after the application's own {call}"
+            message = note(
+                Reason.SCORES_CHANGE, what, f"double thresholds on _distance, or {UPGRADE} to {need(finding)}"
+            )
+        else:
             what = f"{WORK[job]} {index_type}{described(finding.features)} needs {need(finding)}"
-            faults = ", ".join(finding.symptoms)
-            warning = f"{what}, but the application's own {call} has the same faults: {faults}"
-            found.setdefault(need(finding) + faults, Message(Reason.READER_TOO_OLD, warning))
+            message = Message(
+                Reason.READER_TOO_OLD, f"{what}, but the application's own {call} has the same faults: {faults}"
+            )
+        found.setdefault(need(finding) + faults, message)
     return list(found.values())
 
 

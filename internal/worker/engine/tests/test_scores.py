@@ -75,8 +75,9 @@ def test_cosine_distances_are_those_of_the_applications_lancedb(uri, kind):
 
 def test_a_person_may_ask_for_the_doubled_distances_of_the_applications_own_index(uri):
     assert named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0")["outcome"] == Outcome.REFUSED
-    found = measured(named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0", by_name=True))
-    assert ("wrong" in found, any("2.0 times the exact" in warning for warning in warnings_of(found))) == (False, True)
+    found = measured(named(uri, "IVF_SQ", properties=COSINE, oldest_reader="8.0.0", by_name=True, metric_is_named=True))
+    (only,) = found["notices"]
+    assert ("wrong" in found, only.severity, "twice the exact" in only.detail) == (False, Severity.NOTE, True)
 
 
 def test_a_build_of_pq_with_dot_warns_of_optimize(uri):
