@@ -7,6 +7,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // MaxRemarks bounds those of one result.
@@ -23,6 +24,9 @@ func partsOf(message string, stored *reason.Parts) reason.Parts {
 // Cause is what happened, without the next step and the notices, or else what the code means. A client does not have
 // the fields for it, and reads the job's why.
 func (r *Result) Cause() string { return cmp.Or(partsOf(r.Message, r.Parts).Detail, r.Code.Meaning()) }
+
+// Step is the next step that the message names, if any.
+func (r *Result) Step() remedy.Step { return partsOf(r.Message, r.Parts).Step() }
 
 // Notices returns the remarks on the job as a whole. That on a skipped index has the index as its subject.
 func (r *Result) Notices() reason.Notices {

@@ -74,6 +74,14 @@ func (s Step) Or(other Step) Step {
 // Preceded returns the step after some words, which end with their own punctuation.
 func (s Step) Preceded(words string) Step { return Run(words+s.Words(), s.Command) }
 
+// Before returns the step followed by another. A step has at most one command, so one that has its own stays as it is.
+func (s Step) Before(then Step) Step {
+	if s.Next == "" || len(s.Command) > 0 || len(then.Command) == 0 {
+		return s.Or(then)
+	}
+	return Run(s.Next+", then", then.Command)
+}
+
 // After returns what happened and then the step, in one line. It is for logs and for the text fields of released JSON.
 func (s Step) After(happened string) string {
 	if s.Next == "" || happened == "" {

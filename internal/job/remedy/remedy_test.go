@@ -17,3 +17,16 @@ func TestAStepKeepsItsArgumentsAndQuotesItsLine(t *testing.T) {
 		t.Errorf("the line is %s, want %s", got, want)
 	}
 }
+
+func TestTwoStepsKeepOneCommand(t *testing.T) {
+	retry := Run("once it is fixed", Lancemaster("job", "retry", "7"))
+	for want, first := range map[string]Step{
+		"once it is fixed: lancemaster job retry 7": {},
+		"make room, then: lancemaster job retry 7":  Do("make room"),
+		"lancemaster doctor":                        Run("", Lancemaster("doctor")),
+	} {
+		if got := first.Before(retry).Next; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

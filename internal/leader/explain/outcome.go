@@ -20,6 +20,9 @@ func (x *explanation) outcome() {
 	if x.rec.Failed() && x.rec.CheckRetry() == nil && x.rec.Result.Outcome != job.OutcomeRejected && x.rec.Report() == nil {
 		next = remedy.Run("once the cause is fixed", x.rec.ID.Command("retry"))
 	}
+	if x.rec.Result.Outcome != job.OutcomeDamaged { // that has a reason of its own
+		next = x.rec.Result.Step().For(x.rec.Target.DisplayName()).Before(next)
+	}
 	x.say(Outcome, next, "%s", x.ended())
 	x.resultCodes()
 	x.integrity()
