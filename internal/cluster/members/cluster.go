@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/settings"
 )
@@ -140,9 +141,9 @@ type Cluster struct {
 	written atomic.Bool
 
 	mu      sync.Mutex
-	caller  Caller    // nil until Start
-	raft    raftPhase // whether Raft may have written
-	waiting string    // what formation or joining waits for
+	caller  Caller        // nil until Start
+	raft    raftPhase     // whether Raft may have written
+	waiting reason.Reason // what formation or joining waits for
 	// objection is why this founder does not agree to form the cluster.
 	objection string
 	accepted  chan struct{} // closed when a plan or an invitation was stored

@@ -112,7 +112,7 @@ func TestRealConnectionsOfAWholeLife(t *testing.T) {
 	lost.stop()
 	wiped := w.machine(lost.id).startReal(r)
 	w.until("the empty disk to be refused", func() bool {
-		return strings.Contains(wiped.Waiting(), "run `lancemaster cluster replace "+lost.id+"`")
+		return strings.Contains(wiped.Waiting(), "run: lancemaster cluster replace "+lost.id)
 	})
 	if conn, err := a.endpoint.RaftStream().Dial("b@b.example:9010", time.Second); lost.id == "b" && err == nil {
 		_ = conn.Close()

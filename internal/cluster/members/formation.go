@@ -14,6 +14,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/cluster/peer"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // plan is what the founders agree on before the first member list is written.
@@ -30,8 +32,7 @@ func (c *Cluster) takePart(ctx context.Context) error {
 	case c.standing().ClusterID != 0:
 		// A plan or an invitation was stored before: the leader will come.
 	case c.cfg.Join:
-		c.setWaiting(fmt.Sprintf("to be added to cluster %d: run `lancemaster cluster add %s %s` against one of its masters",
-			c.cfg.ClusterID, c.cfg.NodeID, c.cfg.Address))
+		c.setWaiting(waitf("to be added to cluster %d", c.cfg.ClusterID).Then(remedy.Run("run against one of its masters", c.addCommand())))
 		select {
 		case <-c.accepted:
 		case <-ctx.Done():
@@ -75,11 +76,11 @@ func (c *Cluster) agree(ctx context.Context) (bool, error) {
 	defer tick.Stop()
 	for {
 		changed := c.peers.next()
-		if _, obstacles := c.obstacles(); len(obstacles) > 0 {
-			c.object(strings.Join(obstacles, "; "))
+		if _, why := c.obstacles(); why.Detail != "" {
+			c.object(why)
 		} else if !c.coordinates() {
-			c.object("")
-			c.setWaiting(fmt.Sprintf("for member %s, which has the smallest id, to form the cluster", c.cfg.Founders[0].ID))
+			c.object(reason.Reason{})
+			c.setWaiting(waitf("for member %s, which has the smallest id, to form the cluster", c.cfg.Founders[0].ID))
 		} else if formed, err := c.found(ctx); formed || err != nil {
 			return formed, err
 		}
@@ -87,7 +88,7 @@ func (c *Cluster) agree(ctx context.Context) (bool, error) {
 		case <-ctx.Done():
 			return false, nil
 		case <-c.accepted:
-			c.object("")
+			c.object(reason.Reason{})
 			return true, nil
 		case <-changed:
 		case <-tick.C:
@@ -96,17 +97,18 @@ func (c *Cluster) agree(ctx context.Context) (bool, error) {
 }
 
 // object notes why this founder does not agree, for its operator and for the coordinator.
-func (c *Cluster) object(why string) {
+func (c *Cluster) object(why reason.Reason) {
 	c.mu.Lock()
-	c.objection = why
+	c.objection = why.Line()
 	c.mu.Unlock()
-	if why != "" {
+	if why.Detail != "" {
 		c.setWaiting(why)
 	}
 }
 
 // obstacles are the reasons why the founders do not agree, as this node sees them.
-func (c *Cluster) obstacles() (seen []sighting, obstacles []string) {
+func (c *Cluster) obstacles() (seen []sighting, why reason.Reason) {
+	var obstacles []string
 	obstacle := func(format string, args ...any) { obstacles = append(obstacles, fmt.Sprintf(format, args...)) }
 	configured := c.cfg.ClusterID
 	formed := map[int32][]string{} // by cluster, those who are of it
@@ -140,10 +142,12 @@ func (c *Cluster) obstacles() (seen []sighting, obstacles []string) {
 		seen = append(seen, s)
 	}
 	for _, id := range slices.Sorted(maps.Keys(formed)) {
-		obstacle("this disk is empty, and %s of cluster %d already: if the disk of %s was replaced, run `lancemaster cluster replace %s`; if it is no member any more, run `lancemaster cluster add %s %s`; else start it with the disk that it had",
-			are(formed[id]), id, c.cfg.NodeID, c.cfg.NodeID, c.cfg.NodeID, c.cfg.Address)
+		obstacle("this disk is empty, and %s of cluster %d already", are(formed[id]), id)
+		why.Step = remedy.Run("start it with the disk that it had, or add it again if it is no member any more; if its disk was replaced, run",
+			remedy.Lancemaster("cluster", "replace", c.cfg.NodeID))
 	}
-	return seen, obstacles
+	why.Detail = strings.Join(obstacles, "; ")
+	return seen, why
 }
 
 // are names members before what they are.
@@ -169,8 +173,8 @@ func listed(members []Member) string {
 // list. False without an error means that somebody was not as planned; nothing is lost by trying
 // again.
 func (c *Cluster) found(ctx context.Context) (bool, error) {
-	seen, obstacles := c.obstacles()
-	if len(obstacles) > 0 {
+	seen, why := c.obstacles()
+	if why.Detail != "" {
 		return false, nil
 	}
 	p := c.plan(seen)
@@ -183,7 +187,7 @@ func (c *Cluster) found(ctx context.Context) (bool, error) {
 		cancel()
 		if err != nil {
 			if ctx.Err() == nil {
-				c.setWaiting(fmt.Sprintf("for member %s to agree to form the cluster: %v", s.member.ID, err))
+				c.setWaiting(waitf("for member %s to agree to form the cluster: %v", s.member.ID, err))
 			}
 			return false, nil
 		}

@@ -89,14 +89,14 @@ func TestFoundersThatDisagree(t *testing.T) {
 		"set to join": {
 			func(_ *world, _, b *node) { b.join, b.founders, b.clusterID = true, nil, 9 },
 			"member b is set to join a cluster (cluster.join), not to found one",
-			"to be added to cluster 9: run `lancemaster cluster add b b.example:9010` against one of its masters",
+			"to be added to cluster 9; run against one of its masters: lancemaster cluster add b b.example:9010",
 		},
 		"of a cluster": {
 			func(w *world, _, b *node) {
 				b.standing = Standing{ClusterID: 77, Incarnation: 1, Instances: map[string]string{"b": b.instance}}
 				b.voted = 3
 			},
-			"this disk is empty, and member b is of cluster 77 already: if the disk of a was replaced, run `lancemaster cluster replace a`; if it is no member any more, run `lancemaster cluster add a a.example:9010`; else start it with the disk that it had",
+			"this disk is empty, and member b is of cluster 77 already; start it with the disk that it had, or add it again if it is no member any more; if its disk was replaced, run: lancemaster cluster replace a",
 			"",
 		},
 		"taken in elsewhere": {
@@ -104,7 +104,7 @@ func TestFoundersThatDisagree(t *testing.T) {
 				b.standing = Standing{ClusterID: 77, Incarnation: 1, RegisteredAt: 12, Instances: map[string]string{"b": b.instance}}
 			},
 			"this disk is empty, and member b is of cluster 77 already",
-			"for the leader of cluster 77, which has taken it in, to send its journal; if it does not come, run `lancemaster cluster add b b.example:9010` again",
+			"for the leader of cluster 77, which has taken it in, to send its journal; if it does not come, repeat: lancemaster cluster add b b.example:9010",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestADiskLostAtAnyStepOfFormation(t *testing.T) {
 		}
 		w.mu.Unlock()
 		wiped := w.machine(n.id).start()
-		hint := fmt.Sprintf("if the disk of %s was replaced, run `lancemaster cluster replace %s`", n.id, n.id)
+		hint := "if its disk was replaced, run: lancemaster cluster replace " + n.id
 		w.until("formed anew, or refused", func() bool {
 			return wiped.Waiting() == "" && len(wiped.Servers()) == 3 || strings.Contains(wiped.Waiting(), hint)
 		})

@@ -104,7 +104,7 @@ func faults(t *testing.T, w *world, source *rand.Rand) (early bool) {
 	for range 3 { // the operator does what a refused disk says
 		w.pass(3 * time.Second)
 		for _, n := range nodes {
-			if leader := w.nodes[w.leaderID()]; leader != nil && strings.Contains(n.Waiting(), "run `lancemaster cluster replace "+n.id+"`") {
+			if leader := w.nodes[w.leaderID()]; leader != nil && strings.Contains(n.Waiting(), "run: lancemaster cluster replace "+n.id) {
 				if _, err := leader.ReplaceMember(within(t), "ops", n.id, ""); err != nil {
 					t.Log(err)
 				}

@@ -26,7 +26,7 @@ func TestReplace(t *testing.T) {
 		_, err = a.ReplaceMember(within(t), "ops", "c", "")
 		refusedWith(t, err, refuse.CodeUnavailable, "no master c answers at c.example:9010")
 		c := w.machine("c").start()
-		w.until("c to be refused", func() bool { return strings.Contains(c.Waiting(), "run `lancemaster cluster replace c`") })
+		w.until("c to be refused", func() bool { return strings.Contains(c.Waiting(), "run: lancemaster cluster replace c") })
 		if member, err := a.Judge(peer.KindRaft, c.Identity()); member || err == nil {
 			t.Error("an empty disk under an old id may talk to Raft")
 		}

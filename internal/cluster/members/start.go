@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/lancemaster/lancemaster/internal/cluster/raftnode"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // raftPhase says whether Raft may have written to the disk.
@@ -66,7 +68,7 @@ func (c *Cluster) bootstrap(members []Member) (bool, error) {
 }
 
 func (c *Cluster) startRaft() error {
-	c.setWaiting("")
+	c.setWaiting(reason.Reason{})
 	c.mu.Lock()
 	c.raft = raftStarting // it may give a vote before Start returns
 	c.mu.Unlock()
@@ -112,22 +114,35 @@ func (c *Cluster) emptyLocked() bool {
 const stateShutdown = "Shutdown"
 
 // Waiting says what keeps this node from taking part, as it can follow "it is waiting:"; empty when it takes part.
-func (c *Cluster) Waiting() string {
+func (c *Cluster) Waiting() string { return c.waitsFor().Line() }
+
+// waitsFor is [Cluster.Waiting] with the next step apart.
+func (c *Cluster) waitsFor() reason.Reason {
 	c.mu.Lock()
 	waiting, phase := c.waiting, c.raft
 	c.mu.Unlock()
-	if waiting != "" || phase != raftRuns || len(c.cfg.Raft.Servers()) > 0 || c.cfg.Raft.Stats().State == stateShutdown {
+	if waiting.Detail != "" || phase != raftRuns || len(c.cfg.Raft.Servers()) > 0 || c.cfg.Raft.Stats().State == stateShutdown {
 		return waiting
 	}
 	s := c.standing()
 	if s.RegisteredAt != 0 {
-		return fmt.Sprintf("for the leader of cluster %d, which has taken it in, to send its journal; if it does not come, run `lancemaster cluster add %s %s` again",
-			s.ClusterID, c.cfg.NodeID, c.cfg.Address)
+		return waitf("for the leader of cluster %d, which has taken it in, to send its journal", s.ClusterID).
+			Then(remedy.Run("if it does not come, repeat", c.addCommand()))
 	}
 	if len(c.cfg.Founders) == 0 {
-		return fmt.Sprintf("for the founders of cluster %d, to which this node has agreed; give it the cluster.members that it had", s.ClusterID)
+		return waitf("for the founders of cluster %d, to which this node has agreed", s.ClusterID).
+			Then(remedy.Do("give it the cluster.members that it had"))
 	}
-	return fmt.Sprintf("for member %s, which has the smallest id, to form cluster %d, to which this node has agreed", c.cfg.Founders[0].ID, s.ClusterID)
+	return waitf("for member %s, which has the smallest id, to form cluster %d, to which this node has agreed", c.cfg.Founders[0].ID, s.ClusterID)
+}
+
+func waitf(format string, args ...any) reason.Reason {
+	return reason.Reason{Detail: fmt.Sprintf(format, args...)}
+}
+
+// addCommand is the command that takes this node into a cluster.
+func (c *Cluster) addCommand() remedy.Command {
+	return remedy.Lancemaster("cluster", "add", c.cfg.NodeID, c.cfg.Address)
 }
 
 // forming says whether this node does not take part yet.
@@ -138,12 +153,12 @@ func (c *Cluster) forming() bool {
 	return !running || c.Waiting() != ""
 }
 
-func (c *Cluster) setWaiting(why string) {
+func (c *Cluster) setWaiting(why reason.Reason) {
 	c.mu.Lock()
-	changed := c.waiting != why
+	changed := c.waiting.Line() != why.Line()
 	c.waiting = why
 	c.mu.Unlock()
-	if changed && why != "" {
-		c.log.Info("waiting", "why", why)
+	if changed && why.Detail != "" {
+		c.log.Info("waiting", "why", why.Line())
 	}
 }

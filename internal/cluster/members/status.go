@@ -162,8 +162,8 @@ func (c *Cluster) warnings(o Overview, reachable int, behind map[string]uint64) 
 		out = append(out, w)
 	}
 	if o.Voters == 0 {
-		if why := c.Waiting(); why != "" {
-			warn(WarnWaiting, "", remedy.Step{}, "this master is waiting: %s", why)
+		if why := c.waitsFor(); why.Detail != "" {
+			warn(WarnWaiting, "", why.Step, "this master is waiting: %s", why.Detail)
 		}
 		return out
 	}
@@ -360,7 +360,7 @@ func (c *Cluster) describe(id string) MemberStatus {
 	case !c.isRegistered(s):
 		// What it has applied says nothing of the member's disk.
 		m.RaftState, m.Applied = stateOtherDisk, 0
-		m.LastError = fmt.Sprintf("it answers with another disk than the registered one; if the old one is gone for good, run `lancemaster cluster replace %s`", id)
+		m.LastError = "it answers with another disk than the registered one"
 	default:
 		m.LastError = fmt.Sprintf("it has not answered for %s", time.Duration(heard).Round(time.Second))
 	}

@@ -115,7 +115,7 @@ func TestOverviewsWarnings(t *testing.T) {
 			w.nodes["b"].stop()
 			w.machine("b").start()
 			w.mu.Lock()
-		}, "UNREACHABLE b: b is not reachable: it answers with another disk than the registered one; if the old one is gone for good, run `lancemaster cluster replace b`"},
+		}, "UNREACHABLE b: b is not reachable: it answers with another disk than the registered one; start it, or replace it if its disk is lost: lancemaster cluster replace b"},
 		"removed": {[]string{"a", "b", "c"}, func(_ *world, a *node) { a.servers = a.servers[1:] }, "REMOVED : this master is no member any more; stop it"},
 		"no vote": {[]string{"a", "b", "c"}, func(_ *world, a *node) { a.servers[2].Voter = false }, "NOT_VOTING c: c does not vote: it has not caught up yet"},
 	} {
