@@ -5,6 +5,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -61,4 +62,9 @@ func refused(r *refuse.Refusal) *Problem {
 		status = http.StatusConflict
 	}
 	return &Problem{Status: status, Title: http.StatusText(status), Code: r.Code, Detail: r.Message, Step: r.Step, Holder: job.ID(r.Holder)}
+}
+
+// Reason returns the problem in the shape of all other failures.
+func (p *Problem) Reason() reason.Reason {
+	return reason.Reason{Code: reason.Code(p.Code.String()), Detail: p.Detail, Step: p.Step}
 }

@@ -1,16 +1,21 @@
 package cli
 
 import (
-	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"io"
 	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // maxTokenFile bounds a file with a token, and maxCAFile one with certificates.
@@ -23,23 +28,24 @@ const (
 type access struct {
 	tokenFile, ca, cert, key, serverName string
 
-	flags *pflag.FlagSet
-	env   []string
+	flags  *pflag.FlagSet
+	getenv func(name, otherwise string) string
 }
 
 func (a *cli) accessFlags(f *pflag.FlagSet) {
-	a.access.flags, a.access.env = f, a.env
-	f.StringVar(&a.access.tokenFile, "token-file", a.getenv("LANCEMASTER_TOKEN_FILE", ""), "file with your access token; LANCEMASTER_TOKEN_FILE gives the default, or LANCEMASTER_TOKEN the token")
-	f.StringVar(&a.access.ca, "tls-ca", a.getenv("LANCEMASTER_TLS_CA", ""), "speak TLS; PEM file of the CAs that masters are known by; LANCEMASTER_TLS_CA gives the default")
-	f.StringVar(&a.access.cert, "tls-cert", a.getenv("LANCEMASTER_TLS_CERT", ""), "speak TLS; PEM file of your certificate; LANCEMASTER_TLS_CERT gives the default")
-	f.StringVar(&a.access.key, "tls-key", a.getenv("LANCEMASTER_TLS_KEY", ""), "PEM file of its key; LANCEMASTER_TLS_KEY gives the default")
-	f.StringVar(&a.access.serverName, "tls-server-name", a.getenv("LANCEMASTER_TLS_SERVER_NAME", ""), "the name that masters' certificates must be for, instead of the host called; LANCEMASTER_TLS_SERVER_NAME gives the default")
+	a.access.flags = f
+	a.access.getenv = a.Getenv
+	f.StringVar(&a.access.tokenFile, "token-file", a.Getenv("LANCEMASTER_TOKEN_FILE", ""), "file with your access token; LANCEMASTER_TOKEN_FILE gives the default, or LANCEMASTER_TOKEN the token")
+	f.StringVar(&a.access.ca, "tls-ca", a.Getenv("LANCEMASTER_TLS_CA", ""), "speak TLS; PEM file of the CAs that masters are known by; LANCEMASTER_TLS_CA gives the default")
+	f.StringVar(&a.access.cert, "tls-cert", a.Getenv("LANCEMASTER_TLS_CERT", ""), "speak TLS; PEM file of your certificate; LANCEMASTER_TLS_CERT gives the default")
+	f.StringVar(&a.access.key, "tls-key", a.Getenv("LANCEMASTER_TLS_KEY", ""), "PEM file of its key; LANCEMASTER_TLS_KEY gives the default")
+	f.StringVar(&a.access.serverName, "tls-server-name", a.Getenv("LANCEMASTER_TLS_SERVER_NAME", ""), "the name that masters' certificates must be for, instead of the host called; LANCEMASTER_TLS_SERVER_NAME gives the default")
 }
 
 // source names where the value of a flag came from: the flag, or the variable that gives its default.
 func (x access) source(flag string) string {
 	variable := "LANCEMASTER_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-	if x.flags == nil || x.flags.Changed(flag) || getenv(x.env, variable) == "" {
+	if x.flags == nil || x.flags.Changed(flag) || x.getenv(variable, "") == "" {
 		return "--" + flag
 	}
 	return variable
@@ -54,26 +60,26 @@ func (x access) namesMaster() bool {
 // shows it.
 func (a *cli) token() (string, error) {
 	x := a.access
-	token, source := getenv(x.env, "LANCEMASTER_TOKEN"), "LANCEMASTER_TOKEN"
+	token, source := x.getenv("LANCEMASTER_TOKEN", ""), "LANCEMASTER_TOKEN"
 	switch {
 	case x.tokenFile != "" && token != "" && !x.flags.Changed("token-file"):
-		return "", usagef("LANCEMASTER_TOKEN and LANCEMASTER_TOKEN_FILE are both set; unset one")
+		return "", exit.Usagef("LANCEMASTER_TOKEN and LANCEMASTER_TOKEN_FILE are both set; unset one")
 	case x.tokenFile != "":
 		source = x.source("token-file") + ": " + x.tokenFile
-		b, err := readFile(x.source("token-file"), x.tokenFile, maxTokenFile)
+		b, err := local.ReadFile(x.source("token-file"), x.tokenFile, maxTokenFile)
 		if err != nil {
 			return "", err
 		}
 		token = strings.TrimSpace(string(b))
 		if token == "" {
-			return "", usagef("%s is empty; put a token into it, as lancemaster token create prints it", source)
+			return "", exit.Usagef("%s is empty; put a token into it, as lancemaster token create prints it", source)
 		}
 		if info, err := os.Stat(x.tokenFile); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o044 != 0 {
-			a.note("warning: others can read your access token; next: chmod 600 %s", x.tokenFile)
+			a.Note("warning: others can read your access token; next: %v", remedy.Command{"chmod", "600", x.tokenFile})
 		}
 	}
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return "", usagef("%s is not one word; put a token there and nothing else", source)
+		return "", exit.Usagef("%s is not one word; put a token there and nothing else", source)
 	}
 	return token, nil
 }
@@ -89,43 +95,71 @@ func (x access) tls() (*tls.Config, error) {
 // secure makes the configuration of connections that speak TLS in any case.
 func (x access) secure() (*tls.Config, error) {
 	if (x.cert == "") != (x.key == "") {
-		return nil, usagef("%s and %s go together: a certificate is of no use without its key", x.source("tls-cert"), x.source("tls-key"))
+		return nil, exit.Usagef("%s and %s go together: a certificate is of no use without its key", x.source("tls-cert"), x.source("tls-key"))
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: x.serverName}
 	if x.ca != "" {
-		pem, err := readFile(x.source("tls-ca"), x.ca, maxCAFile)
+		pem, err := local.ReadFile(x.source("tls-ca"), x.ca, maxCAFile)
 		if err != nil {
 			return nil, err
 		}
 		cfg.RootCAs = x509.NewCertPool()
 		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, usagef("%s: %s holds no certificate; give a PEM file of the CA's certificate, such as lancemaster tls ca makes", x.source("tls-ca"), x.ca)
+			return nil, exit.Usagef("%s: %s holds no certificate; give a PEM file of the CA's certificate, such as lancemaster tls ca makes", x.source("tls-ca"), x.ca)
 		}
 	}
 	if x.cert != "" {
 		pair, err := tls.LoadX509KeyPair(x.cert, x.key)
 		if err != nil {
-			return nil, usagef("%s and %s: %v", x.source("tls-cert"), x.source("tls-key"), err)
+			return nil, exit.Usagef("%s and %s: %v", x.source("tls-cert"), x.source("tls-key"), err)
 		}
 		cfg.Certificates = []tls.Certificate{pair}
 	}
 	return cfg, nil
 }
 
-// readFile reads a file that a flag or a variable names, up to a bound.
-func readFile(source, path string, most int64) ([]byte, error) {
-	f, err := os.Open(path)
+// connect makes a client for the addresses given; the caller closes it.
+func (a *cli) connect() (*client.Client, error) {
+	addresses, err := client.ParseAddresses(a.addr)
 	if err != nil {
-		return nil, usagef("%s: %v; name a file that can be read", source, err)
+		return nil, exit.Usagef("%s: %v", a.access.source("addr"), err)
 	}
-	defer f.Close()
-	var b bytes.Buffer
-	n, err := io.Copy(&b, io.LimitReader(f, most+1))
-	switch {
-	case err != nil:
-		return nil, usagef("%s: %v; name a file that can be read", source, err)
-	case n > most:
-		return nil, usagef("%s: %s is larger than %d bytes", source, path, most)
+	cfg := a.clientConfig(addresses...)
+	if cfg.Token, err = a.token(); err != nil {
+		return nil, err
 	}
-	return b.Bytes(), nil
+	if cfg.TLS, err = a.access.tls(); err != nil {
+		return nil, err
+	}
+	if a.addr == local.DefaultAddress && !a.access.namesMaster() {
+		cfg.Addresses[0] = compat.DefaultAddress(context.Background(), local.DefaultAddress, config.FormerAdminListen, cfg.TLS)
+	}
+	return client.New(cfg)
+}
+
+func (a *cli) clientConfig(addresses ...string) client.Config {
+	return client.Config{
+		Addresses: addresses, Stale: a.stale, TrustedNetwork: a.trusted, Timeout: a.line.CallTimeout(), Alias: a.line.ClientName(a.Getenv),
+	}
+}
+
+// show calls a master and prints its answer.
+func show[T any](a *cli, call func(*client.Client) (T, error), render func(*output.Page, T)) error {
+	return a.withClient(func(c *client.Client) error {
+		answer, err := call(c)
+		if err != nil {
+			return err
+		}
+		return a.Print(answer, func(out *output.Page) { render(out, answer) })
+	})
+}
+
+// withClient runs f with a client.
+func (a *cli) withClient(f func(*client.Client) error) error {
+	c, err := a.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -38,15 +40,15 @@ func TestToken(t *testing.T) {
 		status int
 		says   string
 	}{
-		{nil, []string{"--token-file", path}, exitOK, "ada"},
-		{[]string{"LANCEMASTER_TOKEN_FILE=" + path}, nil, exitOK, "ada"},
-		{[]string{"LANCEMASTER_TOKEN=" + token}, nil, exitOK, "ada"},
-		{[]string{"LANCEMASTER_TOKEN=" + wrong}, []string{"--token-file", path}, exitOK, "ada"},
-		{[]string{"LANCEMASTER_TOKEN=" + wrong, "LANCEMASTER_TOKEN_FILE=" + path}, nil, exitUsage, "both set"},
-		{[]string{"LANCEMASTER_TOKEN=" + wrong}, nil, exitFailed, "UNAUTHENTICATED"},
-		{[]string{"LANCEMASTER_TOKEN=" + token + " " + wrong}, nil, exitUsage, "LANCEMASTER_TOKEN is not one word"},
-		{[]string{"LANCEMASTER_TOKEN=" + token}, []string{"--addr", "10.0.0.1:8030"}, exitFailed, "in the clear"},
-		{nil, []string{"--token-file", write(t, s.dir, "empty", nil)}, exitUsage, "is empty"},
+		{nil, []string{"--token-file", path}, exit.OK, "ada"},
+		{[]string{"LANCEMASTER_TOKEN_FILE=" + path}, nil, exit.OK, "ada"},
+		{[]string{"LANCEMASTER_TOKEN=" + token}, nil, exit.OK, "ada"},
+		{[]string{"LANCEMASTER_TOKEN=" + wrong}, []string{"--token-file", path}, exit.OK, "ada"},
+		{[]string{"LANCEMASTER_TOKEN=" + wrong, "LANCEMASTER_TOKEN_FILE=" + path}, nil, exit.WrongUsage, "both set"},
+		{[]string{"LANCEMASTER_TOKEN=" + wrong}, nil, exit.Failed, "UNAUTHENTICATED"},
+		{[]string{"LANCEMASTER_TOKEN=" + token + " " + wrong}, nil, exit.WrongUsage, "LANCEMASTER_TOKEN is not one word"},
+		{[]string{"LANCEMASTER_TOKEN=" + token}, []string{"--addr", "10.0.0.1:8030"}, exit.Failed, "in the clear"},
+		{nil, []string{"--token-file", write(t, s.dir, "empty", nil)}, exit.WrongUsage, "is empty"},
 	} {
 		s.env = tt.env
 		status, out, errs := s.lancemaster(t, append([]string{"settings", "set", "dispatch.paused=true", "-o", "json"}, tt.args...)...)
@@ -63,7 +65,7 @@ func TestToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.env = nil
-	if status, _, errs := s.lancemaster(t, "job", "list", "--token-file", path); status != exitOK || !strings.Contains(errs, "chmod 600 "+path) {
+	if status, _, errs := s.lancemaster(t, "job", "list", "--token-file", path); status != exit.OK || !strings.Contains(errs, "chmod 600 "+path) {
 		t.Errorf("others can read it: exit %d: %s", status, errs)
 	}
 }
@@ -83,8 +85,8 @@ func TestFaultsNameTheirSource(t *testing.T) {
 		{[]string{"LANCEMASTER_TLS_CERT=/nope"}, nil, "LANCEMASTER_TLS_CERT and --tls-key go together"},
 	} {
 		var errs bytes.Buffer
-		status := Run(t.Context(), append([]string{"settings", "list"}, tt.args...), tt.env, Streams{In: strings.NewReader(""), Out: io.Discard, Err: &errs})
-		if status != exitUsage || !strings.HasPrefix(errs.String(), "lancemaster: "+tt.says) {
+		status := Run(t.Context(), append([]string{"settings", "list"}, tt.args...), tt.env, output.Streams{In: strings.NewReader(""), Out: io.Discard, Err: &errs})
+		if status != exit.WrongUsage || !strings.HasPrefix(errs.String(), "lancemaster: "+tt.says) {
 			t.Errorf("%q %q: exit %d, %s", tt.env, tt.args, status, errs.String())
 		}
 	}
@@ -101,7 +103,7 @@ func TestMistypedVariables(t *testing.T) {
 		s := newSession(t)
 		s.env = append(s.env, variable)
 		status, _, errs := s.lancemaster(t, "settings", "list")
-		if refused := status == exitUsage && strings.Contains(errs, "did you mean "+meant+"?"); refused != (meant != "") || meant == "" && status != exitOK {
+		if refused := status == exit.WrongUsage && strings.Contains(errs, "did you mean "+meant+"?"); refused != (meant != "") || meant == "" && status != exit.OK {
 			t.Errorf("%s: exit %d: %s", variable, status, errs)
 		}
 	}
@@ -115,7 +117,7 @@ func TestMistypedVariables(t *testing.T) {
 // With a CA or a certificate the client speaks TLS, and only to servers that it can verify.
 func TestTLSFlags(t *testing.T) {
 	s := newSession(t)
-	if status, out, errs := s.lancemaster(t, "tls", "ca", "--out", s.dir); status != exitOK {
+	if status, out, errs := s.lancemaster(t, "tls", "ca", "--out", s.dir); status != exit.OK {
 		t.Fatalf("exit %d: %s%s", status, out, errs)
 	}
 	master := httptest.NewUnstartedServer(api.New(s.master.Config))
@@ -129,13 +131,13 @@ func TestTLSFlags(t *testing.T) {
 		args   []string
 		status int
 	}{
-		{[]string{"--tls-ca", known}, exitOK},
-		{nil, exitFailed},
-		{[]string{"--tls-ca", filepath.Join(s.dir, "ca.crt")}, exitFailed},
-		{[]string{"--tls-ca", known, "--addr", "localhost:" + port}, exitFailed}, // its certificate is for example.com and 127.0.0.1
-		{[]string{"--tls-ca", known, "--addr", "localhost:" + port, "--tls-server-name", "example.com"}, exitOK},
+		{[]string{"--tls-ca", known}, exit.OK},
+		{nil, exit.Failed},
+		{[]string{"--tls-ca", filepath.Join(s.dir, "ca.crt")}, exit.Failed},
+		{[]string{"--tls-ca", known, "--addr", "localhost:" + port}, exit.Failed}, // its certificate is for example.com and 127.0.0.1
+		{[]string{"--tls-ca", known, "--addr", "localhost:" + port, "--tls-server-name", "example.com"}, exit.OK},
 	} {
-		if status, _, errs := s.lancemaster(t, append([]string{"settings", "list"}, tt.args...)...); status != tt.status || status != exitOK && !strings.Contains(errs, "next: ") {
+		if status, _, errs := s.lancemaster(t, append([]string{"settings", "list"}, tt.args...)...); status != tt.status || status != exit.OK && !strings.Contains(errs, "next: ") {
 			t.Errorf("%q: exit %d, want %d: %s", tt.args, status, tt.status, errs)
 		}
 	}

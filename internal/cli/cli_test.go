@@ -11,13 +11,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
 // eachCommand visits every command that a user can run.
 func eachCommand(t *testing.T, f func(cmd *cobra.Command, path []string)) {
 	t.Helper()
-	a := &cli{Streams: Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}}
+	a := newCLI(Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}, nil)
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		f(cmd, strings.Fields(cmd.CommandPath())[1:])
@@ -48,7 +50,7 @@ func TestHelp(t *testing.T) {
 		name := strings.Join(path, " ")
 		seen[name] = true
 		status, out, errs := newSession(t).lancemaster(t, append(path, "--help")...)
-		if status != exitOK || errs != "" {
+		if status != exit.OK || errs != "" {
 			t.Fatalf("%s --help exits with %d: %s", name, status, errs)
 		}
 		want := append(strings.Split(cmd.Long, "\n\n"), "Usage:", "Exit status: 0 ", "1 ", "2 wrong usage")
@@ -119,7 +121,7 @@ func TestClean(t *testing.T) {
 		"plain é 日本": "plain é 日本", "a\x1b[31mb": `a\x1b[31mb`, "a\nb\tc\x00": `a\nb\tc\x00`, "a\xffb": `a\xffb`,
 		"a\u202eb": `a\u202eb`, "\ufffd": "\ufffd", "a\u00a0b": `a\u00a0b`,
 	} {
-		if got := clean(in); got != want {
+		if got := output.Clean(in); got != want {
 			t.Errorf("clean(%q) = %q, want %q", in, got, want)
 		}
 	}
@@ -128,10 +130,10 @@ func TestClean(t *testing.T) {
 func TestVersion(t *testing.T) {
 	s := newSession(t)
 	status, out, _ := s.lancemaster(t, "version")
-	if b := config.BuildInfo(); status != exitOK || !strings.HasPrefix(out, "lancemaster "+b.Version+" (revision ") {
+	if b := config.BuildInfo(); status != exit.OK || !strings.HasPrefix(out, "lancemaster "+b.Version+" (revision ") {
 		t.Errorf("exit status %d: %s", status, out)
 	}
-	if status, same, _ := s.lancemaster(t, "--version"); status != exitOK || same != out {
+	if status, same, _ := s.lancemaster(t, "--version"); status != exit.OK || same != out {
 		t.Errorf("exit status %d: %s", status, same)
 	}
 	var b config.Build
@@ -144,7 +146,7 @@ func TestCompletion(t *testing.T) {
 	s := newSession(t)
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
 		status, out, errs := s.lancemaster(t, "completion", shell)
-		if status != exitOK || errs != "" || !strings.Contains(out, "lancemaster") || len(out) < 1000 {
+		if status != exit.OK || errs != "" || !strings.Contains(out, "lancemaster") || len(out) < 1000 {
 			t.Errorf("%s: exit status %d, %d bytes: %s", shell, status, len(out), errs)
 		}
 	}
@@ -165,7 +167,7 @@ func TestRoot(t *testing.T) {
 	os.Args = []string{"lancemaster", "nothing"}
 	t.Cleanup(func() { os.Args = args })
 	status, out, errs := newSession(t).lancemaster(t)
-	if status != exitOK || errs != "" || !strings.Contains(out, "Get started:") {
+	if status != exit.OK || errs != "" || !strings.Contains(out, "Get started:") {
 		t.Errorf("exit status %d: %s%s", status, out, errs)
 	}
 }
@@ -175,8 +177,8 @@ func TestRoot(t *testing.T) {
 func TestOutputThatCannotBeWritten(t *testing.T) {
 	s := newSession(t)
 	var errs bytes.Buffer
-	status := Run(t.Context(), []string{"job", "list"}, []string{"LANCEMASTER_ADDR=" + s.addr}, Streams{In: strings.NewReader(""), Out: full{}, Err: &errs})
-	if status != exitFailed || !strings.Contains(errs.String(), "cannot write the output: disk full") {
+	status := Run(t.Context(), []string{"job", "list"}, []string{"LANCEMASTER_ADDR=" + s.addr}, output.Streams{In: strings.NewReader(""), Out: full{}, Err: &errs})
+	if status != exit.Failed || !strings.Contains(errs.String(), "cannot write the output: disk full") {
 		t.Errorf("exit status %d: %s", status, errs.String())
 	}
 }
@@ -188,12 +190,10 @@ func TestColours(t *testing.T) {
 		columns int
 		want    bool
 	}{{"TERM=xterm", 80, true}, {"TERM=dumb", 80, false}, {"NO_COLOR=1", 80, false}, {"TERM=xterm", 0, false}} {
-		a := &cli{Streams: Streams{Out: &screen{columns: tt.columns}}, env: []string{tt.env}}
-		p := &page{}
-		p.printf("%s", "COMMITTED, not \x1b[31m")
-		a.finish(p)
-		if want := map[bool]string{true: "\x1b[32mCOMMITTED\x1b[0m", false: "COMMITTED"}[tt.want] + `, not \x1b[31m`; p.text.String() != want {
-			t.Errorf("%+v: %q", tt, p.text.String())
+		out := &screen{columns: tt.columns}
+		ok(t, newCLI(Streams{Out: out}, []string{tt.env}).Show(func(p *output.Page) { p.Printf("%s", "COMMITTED, not \x1b[31m") }))
+		if want := map[bool]string{true: "\x1b[32mCOMMITTED\x1b[0m", false: "COMMITTED"}[tt.want] + `, not \x1b[31m`; out.String() != want {
+			t.Errorf("%+v: %q", tt, out)
 		}
 	}
 }

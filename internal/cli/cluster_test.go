@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/jobtest"
@@ -42,7 +44,7 @@ func TestDoctor(t *testing.T) {
 	const well = "ok    1 of 1 masters answer: master-1\nok    master-1 leads cluster 1, incarnation 1: "
 	s.master.Must(t, job.AddBackend{Header: job.Header{At: 1, Actor: "ada"}, Address: job.Address{Host: "10.0.0.7", BePort: 9060, HeartbeatPort: 9050}})
 	s.master.Beats[1] = backends.Status{Alive: true}
-	if status, out, errs := s.lancemaster(t, "doctor"); status != exitOK || out != well+"0 voters; none may be lost now\n" || errs != "" {
+	if status, out, errs := s.lancemaster(t, "doctor"); status != exit.OK || out != well+"0 voters; none may be lost now\n" || errs != "" {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 	s.master.Status = threeMasters()
@@ -51,10 +53,10 @@ func TestDoctor(t *testing.T) {
 WARN  no further voting member may fail
       next: bring the missing masters back
 ` + well + "3 voters; none may be lost now\n"
-	if status, out, errs := s.lancemaster(t, "doctor"); status != exitFailed || out != want || errs != "" {
+	if status, out, errs := s.lancemaster(t, "doctor"); status != exit.Failed || out != want || errs != "" {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
-	var found diagnosis
+	var found flow.Diagnosis
 	_, out, _ := s.lancemaster(t, "doctor", "-o", "json")
 	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found.Warnings) != 2 || found.Warnings[0].Code != members.WarnUnreachable {
 		t.Errorf("%v: %s", err, out)
@@ -71,15 +73,15 @@ func TestAStoppedMasterStandsFirst(t *testing.T) {
 	defer l.Close()
 	s := newSession(t)
 	s.addr = l.Addr().String() + "," + s.addr
-	if status, _, errs := s.lancemaster(t, "settings", "list"); status != exitOK || errs != "" {
+	if status, _, errs := s.lancemaster(t, "settings", "list"); status != exit.OK || errs != "" {
 		t.Errorf("exit %d\n%s", status, errs)
 	}
 	status, out, _ := s.lancemaster(t, "doctor")
-	if status != exitFailed ||
+	if status != exit.Failed ||
 		!strings.HasPrefix(out, "FAIL  "+l.Addr().String()+" did not answer") || !strings.Contains(out, "ok    master-1 leads") {
 		t.Errorf("exit %d\n%s", status, out)
 	}
-	if status, out, errs := s.lancemaster(t, "health"); status != exitFailed || !strings.Contains(out, "yes    master-1") || !strings.Contains(errs, "did not answer") {
+	if status, out, errs := s.lancemaster(t, "health"); status != exit.Failed || !strings.Contains(out, "yes    master-1") || !strings.Contains(errs, "did not answer") {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 }
@@ -95,7 +97,7 @@ func TestDoctorWithoutALeader(t *testing.T) {
 	s.master.Config.Node = func() api.Node { return node }
 	s.addr = s.master.Serve(t)
 	status, out, errs := s.lancemaster(t, "doctor")
-	if status != exitFailed || errs != "" || !strings.HasPrefix(out, "FAIL  no leader: the cluster has not elected one\n      next: ") || !strings.Contains(out, "FAIL  master-3 is not reachable") {
+	if status != exit.Failed || errs != "" || !strings.HasPrefix(out, "FAIL  no leader: the cluster has not elected one\n      next: ") || !strings.Contains(out, "FAIL  master-3 is not reachable") {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 }
@@ -115,10 +117,10 @@ func TestReopen(t *testing.T) {
 			t.Errorf("%q exits with %d, want %d and %q\n%s%s", args, got, status, says, out, errs)
 		}
 	}
-	want(exitUsage, "--note", "cluster", "reopen")
-	want(exitUsage, "give --masters-stopped and --backends-restarted", confirmed[:4]...)
-	want(exitFailed, "TOO_EARLY", confirmed...) // nobody has heard of the backend yet
+	want(exit.WrongUsage, "--note", "cluster", "reopen")
+	want(exit.WrongUsage, "give --masters-stopped and --backends-restarted", confirmed[:4]...)
+	want(exit.Failed, "TOO_EARLY", confirmed...) // nobody has heard of the backend yet
 	m.Beats[1] = backends.Status{Alive: true, ProcessEpoch: began.Add(-time.Minute).UnixMilli(), LastOK: m.Now()}
-	want(exitOK, "backend 1 (10.0.0.7) has run since before the quarantine", confirmed...)
-	want(exitOK, "new jobs are refused: admission is closed", "cluster", "status")
+	want(exit.OK, "backend 1 (10.0.0.7) has run since before the quarantine", confirmed...)
+	want(exit.OK, "new jobs are refused: admission is closed", "cluster", "status")
 }

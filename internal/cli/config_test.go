@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 )
 
 // The check says what it checked, even if that is nothing. Each fault has a line of its own.
@@ -27,13 +28,13 @@ func TestConfigCheck(t *testing.T) {
 		}
 	}
 	status, out, errs := newSession(t).lancemaster(t, "config", "check", "--http-tokens-file", "/nothing", "--backend-token", "env:LM_TEST_NOTHING")
-	if status != exitFailed || out != "" || strings.Count(errs, "\nlancemaster: ") != 2 || strings.Contains(errs, `\n`) {
+	if status != exit.Failed || out != "" || strings.Count(errs, "\nlancemaster: ") != 2 || strings.Contains(errs, `\n`) {
 		t.Errorf("two faults are told as %d, %s", status, errs)
 	}
 	// Every fault in one go, those of keys beside those of values, and of what must fit.
 	faulty := write(t, dir, "faulty.yaml", []byte("nod_id: x\nlog: {level: loud}\nraft: {leader_lease: 9s, listen: '10.0.0.1:1'}\n"))
 	status, out, errs = newSession(t).lancemaster(t, "config", "check", "--config", faulty)
-	if status != exitFailed || out != "" {
+	if status != exit.Failed || out != "" {
 		t.Errorf("%d, %q", status, out)
 	}
 	for _, want := range []string{`did you mean "node_id"`, `"loud"`, "raft.leader_lease (from file, line 3): 9s", "trusted_network: true"} {
@@ -96,7 +97,7 @@ func TestConfigCheckReadsWhatIsNamed(t *testing.T) {
 		"no such secret":             {[]string{"--backend-token", "file:" + filepath.Join(dir, "nothing")}, "backend.token"},
 	} {
 		status, _, errs := newSession(t).lancemaster(t, append([]string{"config", "check"}, tc.args...)...)
-		if tc.want == "" && status != 0 || tc.want != "" && (status != exitFailed || !strings.Contains(errs, tc.want)) {
+		if tc.want == "" && status != 0 || tc.want != "" && (status != exit.Failed || !strings.Contains(errs, tc.want)) {
 			t.Errorf("%s: %d, %s", name, status, errs)
 		}
 	}

@@ -1,15 +1,18 @@
-// Package cli is the command line: lancemaster serve and dev run masters, the other
-// commands call one through package client.
+// Package cli declares the commands: each reads its flags and arguments, and makes one call to a master or to a flow.
+//
+// The packages below it, from the ground up:
+//
+//   - exit: exit statuses, and the errors that choose them
+//   - output: text and JSON, progress, questions
+//   - service: a master or a worker in this process, with its signals
+//   - local: the master of a folder, its journal and its worker
+//   - flow: what takes more than one call, such as run and reclaim; it prints nothing
+//   - view: results as pages for people
 //
 // What scripts may count on:
 //
-//   - Output is on stdout. With -o json it is what the API answers; tables are for people and may change.
-//   - Everything else (progress, hints, failures) is on stderr. A failure is one line, "lancemaster: CODE: message".
-//     The code is a master's or the client's own, and may be missing. If something can be done about it, a line "next:
-//     what to do" follows.
-//   - The exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also exit with 3 not committed, 4
-//     unknown, 5 timed out. scan exits with 3 if a table needs maintenance.
-//
-// Text that came from elsewhere is shown with its control characters escaped, so that
-// a stored name cannot steer a terminal.
+//   - A result is on stdout. With -o json it is what the API or the flow answers; text is for people and may change.
+//   - Progress and failures are on stderr. A failure is "lancemaster: CODE: what happened", where the code may be missing.
+//     If something can be done about it, a line "next: what to do" follows.
+//   - The exit statuses never change.
 package cli

@@ -75,7 +75,7 @@ func TestTheDocumentsCommandsExist(t *testing.T) {
 				continue
 			}
 			checked++
-			found, rest, err := (&cli{}).root().Find(args)
+			found, rest, err := Command().Find(args)
 			switch {
 			case err != nil:
 				t.Errorf("%s: %s: %v", filepath.Base(path), command, err)

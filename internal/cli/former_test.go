@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/compat"
 )
 
@@ -36,7 +37,7 @@ func TestOldPagingSeesEachJobOnce(t *testing.T) {
 	s := newSession(t)
 	must := func(line string) string {
 		status, out, errs := s.lancemaster(t, words(line)...)
-		if status != exitOK {
+		if status != exit.OK {
 			t.Fatalf("%s: %s", line, errs)
 		}
 		return out

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -88,7 +89,7 @@ func tell(t *testing.T, s *session, story string) string {
 			if stderr != "" {
 				stdout += "--- stderr\n" + stderr
 			}
-			if status != exitOK {
+			if status != exit.OK {
 				stdout += fmt.Sprintf("--- exit %d\n", status)
 			}
 			out.WriteString(s.normal(stdout) + "\n")
@@ -132,7 +133,9 @@ func (s *session) lancemaster(t *testing.T, args ...string) (status int, stdout,
 	if s.master != nil {
 		now = s.master.Now
 	}
-	a := &cli{Streams: Streams{In: in, Out: &out, Err: &errs}, env: append([]string{"LANCEMASTER_ADDR=" + s.addr}, s.env...), now: now, patience: 50 * time.Millisecond}
+	a := newCLI(Streams{In: in, Out: &out, Err: &errs}, append([]string{"LANCEMASTER_ADDR=" + s.addr}, s.env...))
+	a.Now = now
+	a.patience = 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	status = a.run(ctx, args)
@@ -146,7 +149,8 @@ type screen struct {
 }
 
 func (s *screen) IsTerminal() bool { return s.columns > 0 }
-func (s *screen) Width() int       { return s.columns }
+
+func (s *screen) Width() int { return s.columns }
 
 // terminal is a terminal at which somebody has typed.
 type terminal struct{ *strings.Reader }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -21,8 +23,8 @@ func TestPatternWaitsForTheQuota(t *testing.T) {
 	defer command.Wait()
 	command.Go(func() {
 		status, out, errs := s.lancemaster(t, "table", "cleanup", "local/*", "--wait", "-o", "json")
-		var got batch
-		if err := json.Unmarshal([]byte(out), &got); err != nil || status != exitNotCommitted || len(got.Tables) != 3 {
+		var got flow.BatchResult
+		if err := json.Unmarshal([]byte(out), &got); err != nil || status != exit.NotCommitted || len(got.Tables) != 3 {
 			t.Errorf("exit status %d, %v: %s%s", status, err, out, errs)
 		}
 		for i, table := range got.Tables {
@@ -34,7 +36,7 @@ func TestPatternWaitsForTheQuota(t *testing.T) {
 	for id := 1; id <= 4; id++ {
 		await.Until(t, time.Minute, "the next job", func() bool {
 			status, _, _ := s.lancemaster(t, "job", "cancel", strconv.Itoa(id))
-			return status == exitOK
+			return status == exit.OK
 		})
 	}
 }

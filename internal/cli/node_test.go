@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -63,7 +65,7 @@ func TestUp(t *testing.T) {
 	defer cancel()
 	out, errs, ended := newLines(), newLines(), make(chan int, 1)
 	args := []string{"up", repository(t) + "/testdata/lance", "--stub", "--data", filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0"}
-	go func() { ended <- Run(ctx, args, nil, Streams{In: strings.NewReader(""), Out: out, Err: errs}) }()
+	go func() { ended <- Run(ctx, args, nil, output.Streams{In: strings.NewReader(""), Out: out, Err: errs}) }()
 	out.await(t, "Ctrl-C stops it.", ended)
 	s := &session{}
 	tried := 0
@@ -77,13 +79,13 @@ func TestUp(t *testing.T) {
 			continue
 		}
 		tried++
-		want := exitOK
+		want := exit.OK
 		if strings.Contains(command, "--wait") {
-			want = exitNotCommitted
+			want = exit.NotCommitted
 		}
 		var stdout, stderr bytes.Buffer
 		command = strings.ReplaceAll(command, "TABLE COLUMN", "typed id")
-		if got := Run(ctx, words(command), s.env, Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr}); got != want {
+		if got := Run(ctx, words(command), s.env, output.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr}); got != want {
 			t.Errorf("%s exits with %d, want %d\n%s%s", command, got, want, &stdout, &stderr)
 		}
 	}
@@ -91,7 +93,7 @@ func TestUp(t *testing.T) {
 		t.Errorf("%d commands to try, want 4:\n%s", tried, out)
 	}
 	cancel()
-	if status := <-ended; status != exitOK {
+	if status := <-ended; status != exit.OK {
 		t.Errorf("it ended with %d:\n%s", status, errs)
 	}
 }
@@ -109,14 +111,14 @@ func TestServe(t *testing.T) {
 	env := []string{"LANCEMASTER_CONFIG=" + file, "LANCEMASTER_LOG_FORMAT=json"}
 	out, errs, ended := newLines(), newLines(), make(chan int, 1)
 	go func() {
-		ended <- Run(ctx, append([]string{"serve"}, anyPorts...), env, Streams{In: strings.NewReader(""), Out: out, Err: errs})
+		ended <- Run(ctx, append([]string{"serve"}, anyPorts...), env, output.Streams{In: strings.NewReader(""), Out: out, Err: errs})
 	}()
 	errs.await(t, `"msg":"started"`, ended)
 	if _, err := os.Stat(filepath.Join(dir, "data")); err != nil {
 		t.Error(err)
 	}
 	cancel()
-	if status := <-ended; status != exitOK || out.String() != "" {
+	if status := <-ended; status != exit.OK || out.String() != "" {
 		t.Errorf("it ended with %d: %s", status, out)
 	}
 }
@@ -132,15 +134,15 @@ func TestServeRefuses(t *testing.T) {
 		status int
 		says   []string
 	}{
-		{[]string{"serve", "--config", file}, exitFailed, []string{"lancemaster: " + file, "data_dri", "\nlancemaster: log.level", "loud"}},
-		{[]string{"serve", "--config", filepath.Join(dir, "none")}, exitFailed, []string{"none"}},
-		{[]string{"serve", "--addr", "x:1"}, exitUsage, []string{"--addr means nothing"}},
-		{[]string{"serve", "extra"}, exitUsage, []string{"extra"}},
-		{[]string{"up", "--addr", "x:1"}, exitUsage, []string{"--addr means nothing"}},
-		{[]string{"up", "--listen", "127.0.0.1:0", "--log-level", "loud"}, exitUsage, []string{"loud"}},
-		{[]string{"up", "--listen", "127.0.0.1:0", "--stub", "--data", file}, exitFailed, []string{file}},
-		{[]string{"worker", "--engine", "spark"}, exitUsage, []string{"spark", "pylance or ray"}},
-		{[]string{"worker", "--engine", "ray"}, exitUsage, []string{"RAY_ADDRESS"}},
+		{[]string{"serve", "--config", file}, exit.Failed, []string{"lancemaster: " + file, "data_dri", "\nlancemaster: log.level", "loud"}},
+		{[]string{"serve", "--config", filepath.Join(dir, "none")}, exit.Failed, []string{"none"}},
+		{[]string{"serve", "--addr", "x:1"}, exit.WrongUsage, []string{"--addr means nothing"}},
+		{[]string{"serve", "extra"}, exit.WrongUsage, []string{"extra"}},
+		{[]string{"up", "--addr", "x:1"}, exit.WrongUsage, []string{"--addr means nothing"}},
+		{[]string{"up", "--listen", "127.0.0.1:0", "--log-level", "loud"}, exit.WrongUsage, []string{"loud"}},
+		{[]string{"up", "--listen", "127.0.0.1:0", "--stub", "--data", file}, exit.Failed, []string{file}},
+		{[]string{"worker", "--engine", "spark"}, exit.WrongUsage, []string{"spark", "pylance or ray"}},
+		{[]string{"worker", "--engine", "ray"}, exit.WrongUsage, []string{"RAY_ADDRESS"}},
 	} {
 		status, out, errs := newSession(t).lancemaster(t, tt.args...)
 		if status != tt.status || out != "" {
@@ -183,7 +185,7 @@ func TestAFailedStartIsInTheLog(t *testing.T) {
 		"a data directory that is a file": {append([]string{"--data-dir", "node_test.go"}, anyPorts...), []string{"node_test.go"}},
 	} {
 		status, out, errs := newSession(t).lancemaster(t, append([]string{"serve", "--log-format", "json"}, tc.args...)...)
-		if status != exitFailed || out != "" {
+		if status != exit.Failed || out != "" {
 			t.Errorf("%s: %d, %q", name, status, out)
 		}
 		var faults strings.Builder
@@ -203,7 +205,7 @@ func TestAFailedStartIsInTheLog(t *testing.T) {
 		}
 	}
 	status, _, errs := newSession(t).lancemaster(t, "serve", "--node-id", "a b")
-	if status != exitFailed || !strings.HasPrefix(errs, "lancemaster: node_id") {
+	if status != exit.Failed || !strings.HasPrefix(errs, "lancemaster: node_id") {
 		t.Errorf("with a log of text: %d, %s", status, errs)
 	}
 	if _, _, errs = newSession(t).lancemaster(t, "serve", "--log-format", "xml"); !strings.HasPrefix(errs, "lancemaster: log.format") {

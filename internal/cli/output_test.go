@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -11,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
 
@@ -37,21 +38,21 @@ func oddNames(count int) (names []string) {
 func TestNoValueMakesALine(t *testing.T) {
 	for _, name := range oddNames(2000) {
 		var out bytes.Buffer
-		a := &cli{Streams: Streams{Out: &out, Err: &out}, now: time.Now}
-		ok(t, a.print(nil, func(p *page) {
-			fmt.Fprintf(p, "table %s\n", name)
-			fmt.Fprintf(p, "\nin %s and %s\n", name, name)
-			c := newCard(p)
-			c.add("index "+name, name)
-			c.end()
-			rows := newTable(p, "NAME")
-			rows.row("x" + name)
-			rows.end()
+		a := newCLI(Streams{Out: &out, Err: &out}, nil)
+		ok(t, a.Print(nil, func(p *output.Page) {
+			p.Printf("table %s\n", name)
+			p.Printf("\nin %s and %s\n", name, name)
+			c := p.Card()
+			c.Add("index "+name, name)
+			c.End()
+			rows := p.Table("NAME")
+			rows.Row("x" + name)
+			rows.End()
 		}))
-		ok(t, a.done(nil, "removed %s\nnext: stop %v", name, []string{name}))
-		a.say(name, name)
+		ok(t, a.Done(nil, "removed %s\nnext: stop %v", name, []string{name}))
+		a.Failure(reason.Reason{Detail: name, Step: remedy.Run(name, remedy.Lancemaster(name))})
 		lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
-		if len(lines) != 10 || slices.ContainsFunc(lines, func(line string) bool { return clean(line) != line }) {
+		if len(lines) != 10 || slices.ContainsFunc(lines, func(line string) bool { return output.Clean(line) != line }) {
 			t.Fatalf("%q is shown as %q", name, lines)
 		}
 	}
@@ -62,7 +63,7 @@ func TestQuotedNamesSurviveAShell(t *testing.T) {
 	names := oddNames(2000)
 	script := `printf '%s\0'`
 	for _, name := range names {
-		script += " " + clean(safetext.Quoted(name))
+		script += " " + output.Clean(safetext.Quoted(name))
 	}
 	bash := exec.CommandContext(t.Context(), "bash")
 	bash.Stdin = strings.NewReader(script)
@@ -71,7 +72,7 @@ func TestQuotedNamesSurviveAShell(t *testing.T) {
 	got := strings.Split(string(out), "\x00")
 	for i, name := range names {
 		if got[i] != name {
-			t.Fatalf("%q is suggested as %s, which is %q", name, clean(safetext.Quoted(name)), got[i])
+			t.Fatalf("%q is suggested as %s, which is %q", name, output.Clean(safetext.Quoted(name)), got[i])
 		}
 	}
 }
@@ -94,7 +95,7 @@ func TestNamesInAStoreForgeNothing(t *testing.T) {
 	} {
 		_, out, errs := s.lancemaster(t, args...)
 		for line := range strings.Lines(out + errs) {
-			if line = strings.TrimSpace(line); strings.HasPrefix(line, "next:!") || clean(line) != line {
+			if line = strings.TrimSpace(line); strings.HasPrefix(line, "next:!") || output.Clean(line) != line {
 				t.Errorf("%q shows:\n%s%s", args, out, errs)
 			}
 		}
@@ -103,20 +104,5 @@ func TestNamesInAStoreForgeNothing(t *testing.T) {
 	_, out, _ := s.lancemaster(t, "table", "inspect", "lake/plain", "-o", "json")
 	if err := json.Unmarshal([]byte(out), &exact); err != nil || exact.Indexes[0].Name != index {
 		t.Errorf("as JSON: %s, %v", out, err)
-	}
-}
-
-func TestALongTextGetsALineOfItsOwnOnANarrowTerminal(t *testing.T) {
-	for width, want := range map[int]string{
-		30: "JOB  STATE\n1    NOT_COMMITTED\n  a file is damaged; restore …\n2    PENDING\n",
-		70: "JOB  STATE          WHY\n1    NOT_COMMITTED  a file is damaged; restore it\n2    PENDING        -\n",
-	} {
-		out := &page{width: width}
-		table := newTable(out, "JOB", "STATE").last("WHY")
-		table.row(1, "NOT_COMMITTED", "a file is damaged; restore it")
-		table.row(2, "PENDING", "")
-		if table.end(); out.text.String() != want {
-			t.Errorf("with %d columns:\n%s", width, &out.text)
-		}
 	}
 }

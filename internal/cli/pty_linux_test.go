@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 )
 
 // pseudoTerminal opens a terminal of so many columns, and the end at which it is seen.
@@ -33,13 +36,13 @@ func TestAtATerminal(t *testing.T) {
 	null, err := os.Open(os.DevNull)
 	ok(t, err)
 	defer null.Close()
-	if !isTerminal(terminal) || widthOf(terminal) != 60 || isTerminal(null) {
-		t.Fatalf("terminal: %v, %d columns; %s: %v", isTerminal(terminal), widthOf(terminal), os.DevNull, isTerminal(null))
+	if !output.IsTerminal(terminal) || output.WidthOf(terminal) != 60 || output.IsTerminal(null) {
+		t.Fatalf("terminal: %v, %d columns; %s: %v", output.IsTerminal(terminal), output.WidthOf(terminal), os.DevNull, output.IsTerminal(null))
 	}
 	s := newSession(t)
 	s.master.Status = threeMasters()
 	show := func(args ...string) string {
-		status := Run(t.Context(), args, []string{"LANCEMASTER_ADDR=" + s.addr, "TERM=xterm"}, Streams{In: terminal, Out: terminal, Err: terminal})
+		status := Run(t.Context(), args, []string{"LANCEMASTER_ADDR=" + s.addr, "TERM=xterm"}, output.Streams{In: terminal, Out: terminal, Err: terminal})
 		fmt.Fprint(terminal, "\x04") // marks the end of what the command wrote
 		var out bytes.Buffer
 		for b := make([]byte, 4096); !strings.HasSuffix(out.String(), "\x04"); {
@@ -47,7 +50,7 @@ func TestAtATerminal(t *testing.T) {
 			ok(t, err)
 			out.Write(b[:n])
 		}
-		if status != exitOK {
+		if status != exit.OK {
 			t.Errorf("%q exits with %d: %s", args, status, &out)
 		}
 		return strings.ReplaceAll(strings.TrimSuffix(out.String(), "\x04"), "\r\n", "\n")

@@ -10,20 +10,22 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
 )
 
 // Two people change one rule at the same time. Neither change is lost.
 func TestKeepLosesNoChange(t *testing.T) {
 	s := newSession(t)
 	for _, args := range [][]string{{"catalog", "create", "lake", "s3://lake/db"}, {"keep", "lake/items"}} {
-		if status, _, errs := s.lancemaster(t, args...); status != exitOK {
+		if status, _, errs := s.lancemaster(t, args...); status != exit.OK {
 			t.Fatal(errs)
 		}
 	}
 	var together sync.WaitGroup
 	for _, flag := range []string{"--lag=7m", "--hours=22:00-06:00", "--never=cleanup", "--rows=77"} {
 		together.Go(func() {
-			if status, _, errs := s.lancemaster(t, "keep", "lake/items", flag); status != exitOK {
+			if status, _, errs := s.lancemaster(t, "keep", "lake/items", flag); status != exit.OK {
 				t.Error(errs)
 			}
 		})
@@ -56,10 +58,10 @@ func TestRulesAtAnOlderMaster(t *testing.T) {
 
 func TestTheAdvisedCommandProtects(t *testing.T) {
 	s := newSession(t)
-	keep := func(args ...string) (result struct{ Unprotected []unprotected }, stderr string) {
+	keep := func(args ...string) (result struct{ Unprotected []flow.Unprotected }, stderr string) {
 		t.Helper()
 		status, out, stderr := s.lancemaster(t, append(args, "-o", "json")...)
-		if status != exitOK || json.Unmarshal([]byte(out), &result) != nil {
+		if status != exit.OK || json.Unmarshal([]byte(out), &result) != nil {
 			t.Fatalf("%q: %s%s", args, out, stderr)
 		}
 		return result, stderr

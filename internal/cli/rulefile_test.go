@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/lancemaster/lancemaster/internal/cli/local"
 )
 
 func TestAFileTakesTheGoalOnAnIndexOrOnItsRule(t *testing.T) {
@@ -15,9 +17,9 @@ func TestAFileTakesTheGoalOnAnIndexOrOnItsRule(t *testing.T) {
 		"metric: cosine, indexes: [v, {column: w, metric: dot}]": "indexes: [{column: v, set: metric=cosine}, {column: w, set: metric=dot}]",
 		`"verify_bytes": 0`: "",
 	} {
-		got, err := rulesOf([]byte("rules: [{tables: t, " + given + "}]"))
+		got, err := local.RulesOf([]byte("rules: [{tables: t, " + given + "}]"))
 		ok(t, err)
-		want, err := rulesOf([]byte("rules: [{tables: t, " + same + "}]"))
+		want, err := local.RulesOf([]byte("rules: [{tables: t, " + same + "}]"))
 		ok(t, err)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is %+v, want %+v", given, got, want)
@@ -36,7 +38,7 @@ func TestAFileDropsNoValueSilently(t *testing.T) {
 		"metric: cosine":                    "asks for none",
 		"indexes: [{column: v, metric: dot, set: {metric: l2}}]": "stands twice",
 	} {
-		if _, err := rulesOf([]byte("rules: [{tables: t, " + given + "}]")); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := local.RulesOf([]byte("rules: [{tables: t, " + given + "}]")); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", given, err)
 		}
 	}

@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -44,7 +48,7 @@ func (k *ruleFlags) read(flags *pflag.FlagSet) (rule.Edit, error) {
 			continue
 		}
 		if err := e.Set(f, flagText(flags.Lookup(f.Flag()))); err != nil {
-			return e, usagef("--%s: %v", f.Flag(), err)
+			return e, exit.Usagef("--%s: %v", f.Flag(), err)
 		}
 	}
 	return e, nil
@@ -55,4 +59,51 @@ func flagText(flag *pflag.Flag) string {
 		return strings.Join(list.GetSlice(), ",")
 	}
 	return flag.Value.String()
+}
+
+// goalFlags adds --recall, --filter, --max-size and --metric. Those that are given are set in g.
+func (a *cli) goalFlags(cmd *cobra.Command, g *rule.IndexGoal) {
+	f := cmd.Flags()
+	f.Var(optionalFlag[float64]{&g.Recall, text.ParseRecall}, "recall",
+		"of a vector index: the least recall@10 of a query without options; default: 0.95 for a new index without a type")
+	filterFlag(cmd, &g.Filters, "its recall must hold under such filters, too")
+	f.Var(optionalFlag[int64]{&g.MaxSize, text.ParseSize}, "max-size", "the most that the index may take, as 500MB or 2GiB")
+	f.Var(optionalFlag[string]{&g.Metric, func(s string) (string, error) { return strings.ToLower(strings.TrimSpace(s)), nil }}, "metric",
+		strings.Join(indextype.Metrics(), ", ")+": the one that your queries send; those that send none adopt it in place of l2, which changes their scores;"+
+			" default: that of a recognized application, or l2")
+	a.complete(cmd, "metric", indextype.Metrics()...)
+}
+
+// filterFlag adds --filter. The list is nil until the flag is given, and empty if its value is empty.
+func filterFlag(cmd *cobra.Command, columns *[]string, effect string) {
+	cmd.Flags().Var(columnsFlag{columns}, "filter",
+		fmt.Sprintf("of a vector index: a `COLUMN` by which queries filter; %s; up to %d, repeated or with commas between them;"+
+			` a name with a comma goes in double quotes, as '"a,b"'`, effect, indextype.MaxFilters))
+}
+
+type columnsFlag struct{ columns *[]string }
+
+func (columnsFlag) Type() string { return "strings" }
+
+func (columnsFlag) String() string { return "" }
+
+func (f columnsFlag) Set(s string) error {
+	*f.columns = append(append([]string{}, *f.columns...), text.ParseColumns(s)...)
+	return nil
+}
+
+// optionalFlag is nil until it is given.
+type optionalFlag[T any] struct {
+	value **T
+	parse func(string) (T, error)
+}
+
+func (optionalFlag[T]) Type() string { return "string" }
+
+func (optionalFlag[T]) String() string { return "" }
+
+func (f optionalFlag[T]) Set(s string) error {
+	value, err := f.parse(s)
+	*f.value = &value
+	return err
 }

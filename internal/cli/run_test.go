@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
@@ -38,11 +40,11 @@ func (l tableFolder) run(want int, folder string, args ...string) (rules []*rule
 	l.t.Helper()
 	var out, errs bytes.Buffer
 	args = append([]string{"run", l.at(folder), "-o", "json"}, args...)
-	if got := Run(l.t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != want {
+	if got := Run(l.t.Context(), args, nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != want {
 		l.t.Fatalf("%q exits with %d, want %d\n%s%s", args, got, want, &out, &errs)
 	}
 	var result struct{ Rules []*rule.Rule }
-	if err := json.Unmarshal(out.Bytes(), &result); err != nil && want == exitOK {
+	if err := json.Unmarshal(out.Bytes(), &result); err != nil && want == exit.OK {
 		l.t.Fatal(err)
 	}
 	return result.Rules, errs.String()
@@ -53,39 +55,39 @@ func TestNoRunLosesAProtection(t *testing.T) {
 	never := []string{"--never", "cleanup"}
 	for name, runs := range map[string]func(l tableFolder) []*rule.Rule{
 		"in a folder below": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", never...)
-			rules, _ := l.run(exitOK, "sub", "--lag", "2h")
+			l.run(exit.OK, "", never...)
+			rules, _ := l.run(exit.OK, "sub", "--lag", "2h")
 			return rules
 		},
 		"through a link": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", never...)
+			l.run(exit.OK, "", never...)
 			if err := os.Symlink(l.at("sub"), l.at("../link")); err != nil {
 				l.t.Fatal(err)
 			}
-			rules, _ := l.run(exitOK, "../link")
+			rules, _ := l.run(exit.OK, "../link")
 			return rules
 		},
 		"on one table, with a journal elsewhere": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", "--data", l.at("../journal"), "--tables", "sub/*", "--never", "cleanup")
-			rules, _ := l.run(exitOK, "sub/b.lance", "--data", l.at("../journal"))
+			l.run(exit.OK, "", "--data", l.at("../journal"), "--tables", "sub/*", "--never", "cleanup")
+			rules, _ := l.run(exit.OK, "sub/b.lance", "--data", l.at("../journal"))
 			return rules
 		},
 		"to another --never": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", never...)
-			rules, _ := l.run(exitOK, "", "--never", "compact", "--tables", "**", "--tables", "a")
+			l.run(exit.OK, "", never...)
+			rules, _ := l.run(exit.OK, "", "--never", "compact", "--tables", "**", "--tables", "a")
 			return rules
 		},
 		"to a rule that a file no longer has": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", "--tables", "sub/*")
+			l.run(exit.OK, "", "--tables", "sub/*")
 			if err := os.WriteFile(l.at("../rules.yaml"), []byte("rules: [{tables: '**', never: cleanup}]"), 0o600); err != nil {
 				l.t.Fatal(err)
 			}
-			rules, _ := l.run(exitOK, "", "--rules", l.at("../rules.yaml"))
+			rules, _ := l.run(exit.OK, "", "--rules", l.at("../rules.yaml"))
 			return rules
 		},
 		"to an earlier rule for the table": func(l tableFolder) []*rule.Rule {
-			l.run(exitOK, "", "--tables", l.at("sub/b.lance"))
-			rules, _ := l.run(exitOK, "", never...)
+			l.run(exit.OK, "", "--tables", l.at("sub/b.lance"))
+			rules, _ := l.run(exit.OK, "", never...)
 			return rules
 		},
 	} {
@@ -101,14 +103,14 @@ func TestNoRunLosesAProtection(t *testing.T) {
 func TestARunSaysWhichTablesItDoesNotProtect(t *testing.T) {
 	t.Parallel()
 	l := newTableFolder(t)
-	l.run(exitOK, "", "--tables", "a", "--keep-versions", "2d")
-	_, said := l.run(exitOK, "", "--keep-versions", "30d")
+	l.run(exit.OK, "", "--tables", "a", "--keep-versions", "2d")
+	_, said := l.run(exit.OK, "", "--keep-versions", "30d")
 	_, advice, _ := strings.Cut(said, "To protect them, run: lancemaster run")
 	advice, _, _ = strings.Cut(advice, "\n")
 	if !strings.Contains(said, "the rule for local/a overrides") || advice == "" {
 		t.Fatalf("it says: %s", said)
 	}
-	rules, _ := l.run(exitOK, "", words(advice)[1:]...)
+	rules, _ := l.run(exit.OK, "", words(advice)[1:]...)
 	if r := rule.For(rules, "local/a"); r.Keeps().InDays() != "30 days" {
 		t.Errorf("after%s the table has the rule %+v", advice, r)
 	}
@@ -121,7 +123,7 @@ func TestARunSendsToTheFileForItsOwnRules(t *testing.T) {
 	if err := os.WriteFile(l.at("../rules.yaml"), []byte("rules: [{tables: '**', never: cleanup}, {tables: a}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, said := l.run(exitOK, "", "--rules", l.at("../rules.yaml")); !strings.Contains(said, "change that rule in the file") {
+	if _, said := l.run(exit.OK, "", "--rules", l.at("../rules.yaml")); !strings.Contains(said, "change that rule in the file") {
 		t.Errorf("it says: %s", said)
 	}
 }
@@ -131,8 +133,8 @@ func TestADynamoDBURIIsRefusedWithTheSafeWay(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"run", "s3+ddb://lake/db?ddbTableName=commits"}, {"up", "S3+DDB://lake/db"}} {
 		var said bytes.Buffer
-		status := Run(t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &said, Err: &said})
-		if status != exitUsage || !strings.Contains(said.String(), "catalog update local --option ddbTableName=TABLE") {
+		status := Run(t.Context(), args, nil, output.Streams{In: strings.NewReader(""), Out: &said, Err: &said})
+		if status != exit.WrongUsage || !strings.Contains(said.String(), "catalog update local --option ddbTableName=TABLE") {
 			t.Errorf("%q exits with %d: %s", args, status, &said)
 		}
 	}
@@ -141,17 +143,17 @@ func TestADynamoDBURIIsRefusedWithTheSafeWay(t *testing.T) {
 func TestARunInDoubtIsRefused(t *testing.T) {
 	t.Parallel()
 	l, journal := newTableFolder(t), filepath.Join(t.TempDir(), "journal")
-	l.run(exitOK, "sub", "--never", "cleanup")
-	l.run(exitOK, "sub", "--data", journal)
+	l.run(exit.OK, "sub", "--never", "cleanup")
+	l.run(exit.OK, "sub", "--data", journal)
 	for says, c := range map[string]struct {
 		status int
 		args   []string
 	}{
-		"sub has a journal of its own":    {exitUsage, []string{""}},
-		"has the rules and jobs of":       {exitFailed, []string{"", "--data", journal, "--dry-run"}},
-		"local/sub/bb matches no table":   {exitUsage, []string{".", "--data", journal + "2", "--tables", "sub/bb"}},
-		"there is no folder":              {exitUsage, []string{"nowhere"}},
-		"--job-memory -5 is out of range": {exitUsage, []string{"sub", "--job-memory", "-5"}},
+		"sub has a journal of its own":    {exit.WrongUsage, []string{""}},
+		"has the rules and jobs of":       {exit.Failed, []string{"", "--data", journal, "--dry-run"}},
+		"local/sub/bb matches no table":   {exit.WrongUsage, []string{".", "--data", journal + "2", "--tables", "sub/bb"}},
+		"there is no folder":              {exit.WrongUsage, []string{"nowhere"}},
+		"--job-memory -5 is out of range": {exit.WrongUsage, []string{"sub", "--job-memory", "-5"}},
 	} {
 		if _, said := l.run(c.status, c.args[0], c.args[1:]...); !strings.Contains(said, says) {
 			t.Errorf("%q says: %s", c.args, said)
@@ -165,45 +167,21 @@ func TestAFileOfRulesIsAboutTheFolderOfTheRun(t *testing.T) {
 	if err := os.WriteFile(l.at("../rules.yaml"), []byte("rules:\n- {tables: '**', lag: 2 hours}\n- {tables: c.lance, lag: 3h}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l.run(exitOK, "", "--tables", "a")
-	if rules, _ := l.run(exitOK, "sub", "--rules", l.at("../rules.yaml")); len(rules) != 2 || rules[0].Tables != "local/sub/**" || rules[1].Tables != "local/sub/c" {
+	l.run(exit.OK, "", "--tables", "a")
+	if rules, _ := l.run(exit.OK, "sub", "--rules", l.at("../rules.yaml")); len(rules) != 2 || rules[0].Tables != "local/sub/**" || rules[1].Tables != "local/sub/c" {
 		t.Errorf("the rules are %+v", rules)
 	}
-	if rules, _ := l.run(exitOK, "sub", "--forget", "c", "--forget", "**"); len(rules) != 1 || rules[0].Tables != "local/a" {
+	if rules, _ := l.run(exit.OK, "sub", "--forget", "c", "--forget", "**"); len(rules) != 1 || rules[0].Tables != "local/a" {
 		t.Errorf("after --forget the rules are %+v", rules)
-	}
-}
-
-func TestJournalsOfAnObjectStore(t *testing.T) {
-	t.Parallel()
-	state := "XDG_STATE_HOME=" + t.TempDir()
-	a := &cli{env: []string{state, "AWS_ENDPOINT_URL=http://user:secret@127.0.0.1:1"}}
-	data, err := a.journalOf("s3://lake/db")
-	if err != nil || os.MkdirAll(data, 0o700) != nil || a.noteOrigin(data, "s3://lake/db") != nil {
-		t.Fatal(err)
-	}
-	if noted, _ := os.ReadFile(filepath.Join(data, originFile)); bytes.Contains(noted, []byte("secret")) {
-		t.Errorf("the journal has %s", noted)
-	}
-	for at, want := range map[folder]bool{"s3://lake/db": true, "s3://lake/db/sub/t.lance": true, "s3://lake/db2": false, "s3://lake": false} {
-		if root, found, err := a.nearestJournal(at); err != nil || found != want || found && root != "s3://lake/db" {
-			t.Errorf("%s: got %s, %t, %v", at, root, found, err)
-		}
-	}
-	if inner, _ := a.journalBelow("s3://lake"); inner != "s3://lake/db" {
-		t.Errorf("below the bucket is %q", inner)
-	}
-	if _, _, err := (&cli{env: []string{state}}).nearestJournal("s3://lake/db/sub"); err == nil || !strings.Contains(err.Error(), "another endpoint") {
-		t.Errorf("with another endpoint: %v", err)
 	}
 }
 
 func TestARunListsTheRealColumns(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	status := Run(t.Context(), []string{"run", newTableFolder(t).dir, "--index", "vek"}, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	status := Run(t.Context(), []string{"run", newTableFolder(t).dir, "--index", "vek"}, nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 	said := out.String()
-	if status != exitNeedsCare || !strings.Contains(said, `the nearest name is "vec", and the columns are `) || strings.Contains(said, "nothing was due") {
+	if status != exit.NeedsAttention || !strings.Contains(said, `the nearest name is "vec", and the columns are `) || strings.Contains(said, "nothing was due") {
 		t.Errorf("exit %d\n%s", status, said)
 	}
 	if strings.Count(said, `column "vek"`) != 1 {
@@ -219,8 +197,8 @@ func TestEveryRunWarnsOfAnUnknownFilterColumn(t *testing.T) {
 	dir := newTableFolder(t).dir
 	for _, flags := range [][]string{{"--index", "vec", "--filter", "tenat", "--hours", closedHours()}, nil} {
 		var out bytes.Buffer
-		status := Run(t.Context(), append([]string{"run", dir}, flags...), nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-		if status != exitOK || strings.Count(out.String(), `no column "tenat" to filter by`) != 1 {
+		status := Run(t.Context(), append([]string{"run", dir}, flags...), nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		if status != exit.OK || strings.Count(out.String(), `no column "tenat" to filter by`) != 1 {
 			t.Errorf("%q exits with %d\n%s", flags, status, &out)
 		}
 	}
@@ -230,8 +208,8 @@ func TestARunSaysThatWorkIsDeferred(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	args := []string{"run", lake(t, "behind.lance", "t.lance"), "--never", "optimize,compact,check,cleanup"}
-	status := Run(t.Context(), args, nil, Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-	if status != exitOK || !strings.Contains(out.String(), "1 table, 0 jobs, some work deferred, in ") {
+	status := Run(t.Context(), args, nil, output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	if status != exit.OK || !strings.Contains(out.String(), "1 table, 0 jobs, some work deferred, in ") {
 		t.Errorf("exit %d\n%s", status, &out)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/test/await"
 )
@@ -56,30 +58,31 @@ func runScan(t testing.TB, errs *screen, args ...string) (status int, out string
 func runScanAt(t testing.TB, now func() time.Time, errs *screen, args ...string) (status int, out string) {
 	t.Helper()
 	var stdout bytes.Buffer
-	a := &cli{Streams: Streams{In: strings.NewReader(""), Out: &stdout, Err: errs}, now: now}
+	a := newCLI(Streams{In: strings.NewReader(""), Out: &stdout, Err: errs}, nil)
+	a.Now = now
 	return a.run(t.Context(), append([]string{"scan"}, args...)), stdout.String()
 }
 
 // Tables that cannot be read are told at the end, and the others are shown all the same.
 func TestScanGoesOn(t *testing.T) {
 	var names []string
-	for i := range worstShown + 5 {
+	for i := range output.Many + 5 {
 		names = append(names, fmt.Sprintf("db/t%02d.lance", i))
 	}
 	root := lake(t, "untrained.lance", names...)
-	for i := range worstShown + 2 {
+	for i := range output.Many + 2 {
 		ok(t, os.MkdirAll(fmt.Sprintf("%s/broken%02d.lance", root, i), 0o755))
 	}
 	errs := &screen{columns: 80}
 	status, out := runScan(t, errs, root)
-	if status != exitFailed || strings.Count(out, "covers nothing") != worstShown || !strings.Contains(out, "25 tables read, 25 need maintenance\n5 of them are not shown") {
+	if status != exit.Failed || strings.Count(out, "covers nothing") != output.Many || !strings.Contains(out, "25 tables read, 25 need maintenance\n5 of them are not shown") {
 		t.Errorf("exit %d\n%s", status, out)
 	}
-	progress, told, _ := strings.Cut(errs.String(), "\r\x1b[K")
-	if !strings.HasPrefix(progress, "\r1 table read, 1 needs maintenance\x1b[K") {
+	progress, told, _ := strings.Cut(errs.String(), "\r\x1b[J")
+	if !strings.HasPrefix(progress, "1 table read, 1 needs maintenance") {
 		t.Errorf("progress: %q", progress)
 	}
-	if strings.Count(told, "lancemaster repair") != worstShown || !strings.Contains(told, "2 more could not be read") {
+	if strings.Count(told, "lancemaster repair") != output.Many || !strings.Contains(told, "2 more failed") {
 		t.Errorf("failures: %s", told)
 	}
 	errs = &screen{}
@@ -147,7 +150,7 @@ func slowLake(t testing.TB, tables int, delay time.Duration) (folder string, req
 func TestScanS3(t *testing.T) {
 	slowLake(t, 1100, 0)
 	status, out := runScan(t, &screen{}, "s3://lake")
-	if status != exitNeedsCare || !strings.Contains(out, "  next: lancemaster table compact s3://lake/t0.lance\n") || !strings.Contains(out, "1100 tables read, 1100 need maintenance") {
+	if status != exit.NeedsAttention || !strings.Contains(out, "  next: lancemaster table compact s3://lake/t0.lance\n") || !strings.Contains(out, "1100 tables read, 1100 need maintenance") {
 		t.Errorf("exit %d\n%s", status, out)
 	}
 }
@@ -158,7 +161,7 @@ func TestScanFindsMissingFiles(t *testing.T) {
 		ok(t, os.RemoveAll(filepath.Join(folder, sub)))
 		for _, address := range []string{folder, "s3://lake"} {
 			status, out := runScan(t, &screen{}, address)
-			if status != exitNeedsCare || !strings.Contains(out, want) || strings.Contains(out, "table compact") {
+			if status != exit.NeedsAttention || !strings.Contains(out, want) || strings.Contains(out, "table compact") {
 				t.Errorf("without %s: exit %d\n%s", sub, status, out)
 			}
 		}
@@ -169,43 +172,11 @@ func TestScanFindsMissingFiles(t *testing.T) {
 	}
 }
 
-func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
-	d := &lance.Dataset{Version: 1, Rows: 300_000, Fragments: []lance.Fragment{{Rows: 300_000}}, Fields: []lance.Field{
-		{ID: 0, ParentID: -1, Name: "box", LogicalType: "fixed_size_list:float:4"},
-		{ID: 1, ParentID: -1, Name: "vec", LogicalType: "fixed_size_list:float:384"},
-	}}
-	want := []scanProblem{{"column vec has 300000 vectors and no index", "lancemaster index create /t.lance vec"}}
-	if got := examine("/t.lance", lance.Found{Dataset: d}, time.Now()); !slices.Equal(got.Problems, want) || !slices.Equal(got.cures, []string{want[0].Next}) {
-		t.Errorf("got %+v", got)
-	}
-	for _, c := range []struct {
-		rows      int64
-		dimension string
-		gains     bool
-	}{{20_000, "384", true}, {20_000, "32", true}, {20_000, "8", false}, {100_000, "8", true}, {10_000, "1536", true}, {9000, "1536", false}} {
-		d.Rows = c.rows
-		d.Fields[1].LogicalType = "fixed_size_list:float:" + c.dimension
-		var out bytes.Buffer
-		s := scan{cli: &cli{Streams: Streams{Out: &out, Err: &screen{}}, now: time.Now}, folder: folder("file:///lake")}
-		found := lance.Found{Dataset: d}
-		found.Locator = "file:///lake/t.lance"
-		s.add(found)
-		err := s.end()
-		advised := len(s.found.Unindexed) == 1 && strings.HasSuffix(s.found.Next, "--index vec") && strings.Contains(out.String(), s.found.Next)
-		if agrees := strings.Contains(out.String(), "maintenance, but searches would gain"); agrees != (c.gains && err == nil) {
-			t.Errorf("%+v: the summary and the advice disagree:\n%s", c, &out)
-		}
-		if needsCare := err != nil; needsCare != (c.rows >= 100_000) || advised != c.gains {
-			t.Errorf("%+v: %v after\n%s", c, err, &out)
-		}
-	}
-}
-
 // The memory includes that of the server.
 func BenchmarkScan(b *testing.B) {
 	slowLake(b, 10_000, 30*time.Millisecond)
 	for b.Loop() {
-		if status, out := runScan(b, &screen{}, "s3://lake"); status != exitNeedsCare || !strings.Contains(out, "10000 tables read") {
+		if status, out := runScan(b, &screen{}, "s3://lake"); status != exit.NeedsAttention || !strings.Contains(out, "10000 tables read") {
 			b.Fatalf("exit %d\n%s", status, out)
 		}
 	}
@@ -221,17 +192,17 @@ func TestScanListing(t *testing.T) {
 	ok(t, unused.Truncate(3_100_000_000))
 	ok(t, unused.Close())
 	status, out := runScan(t, &screen{}, root, "--listing")
-	if status != exitNeedsCare || !strings.Contains(out, "  up to 3.1 GB can be freed\n  next: lancemaster table cleanup '"+root+`/it'\''s.lance'`) {
+	if status != exit.NeedsAttention || !strings.Contains(out, "  up to 3.1 GB can be freed\n  next: lancemaster table cleanup '"+root+`/it'\''s.lance'`) {
 		t.Errorf("exit %d\n%s", status, out)
 	}
 	status, out = runScan(t, &screen{}, root, "--listing", "-o", "json")
-	var answer scanned
+	var answer flow.ScanResult
 	ok(t, json.Unmarshal([]byte(out), &answer))
-	if status != exitNeedsCare || len(answer.Tables) != 1 || answer.Tables[0].Rows != 256 || answer.Tables[0].StoredBytes < 3_100_000_000 {
+	if status != exit.NeedsAttention || len(answer.Tables) != 1 || answer.Tables[0].Rows != 256 || answer.Tables[0].StoredBytes < 3_100_000_000 {
 		t.Errorf("exit %d, %+v", status, answer)
 	}
 	status, out = runScan(t, &screen{}, root)
-	if status != exitOK || !strings.Contains(out, "3.1 GB in uncommitted files") || !strings.Contains(out, "lancemaster reclaim "+root) {
+	if status != exit.OK || !strings.Contains(out, "3.1 GB in uncommitted files") || !strings.Contains(out, "lancemaster reclaim "+root) {
 		t.Errorf("without a listing: exit %d\n%s", status, out)
 	}
 	nextMonth := func() time.Time { return time.Now().AddDate(0, 1, 0) }

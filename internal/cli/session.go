@@ -1,215 +1,134 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
-	"github.com/lancemaster/lancemaster/internal/api/text"
-	"github.com/lancemaster/lancemaster/internal/app"
-	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/safetext"
-	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/worker"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
-// runLimit is how long a session may take, if nothing else is said.
-const runLimit = 12 * time.Hour
+// sessionLimit is how long a session may take, if nothing else is said.
+const sessionLimit = 12 * time.Hour
 
-// journalNeed says what a command needs of a folder's journal, if no master serves the folder.
-type journalNeed int
+const readHelp = `With DIR or URI, it needs no master: it reads the journal that lancemaster run keeps for that folder, and starts no job.
+A master that --addr or LANCEMASTER_ADDR names is still asked.`
 
-const (
-	anyJournal     journalNeed = iota // it follows no rule and changes no table, so a temporary one will do
-	previewJournal                    // the same, but it follows the rules that there are
-	newJournal                        // it makes one if there is none
-	oldJournal                        // it is about an earlier job
-	readJournal                       // the same, and it starts no job
-)
-
-// folderSession is a command's time with the master of a folder: one that runs already, or else its own.
-type folderSession struct {
-	*cli
-	cmd     *cobra.Command
-	local   up
-	limit   time.Duration
-	needs   journalNeed
-	resumes string // what to do after the session's own master was stopped early
-	rescues bool   // it goes on with a copy of the journal, if that has no room
-	copied  bool   // it does
-	quiet   bool   // it prints only what needs a person
-	folder  folder
-	bare    bool // the folder is a table, though it does not look so: it lacks the suffix in a store, or is empty or set aside
-
-	master    *client.Client
-	address   string       // of that master, without a password; empty for the session's own
-	catalog   api.Catalog  // that has the folder
-	own       *app.Single  // nil: another process is the master
-	log       *slog.Logger // of that master and its worker
-	data      string       // its journal
-	scratch   string       // the same, if it is temporary
-	apart     *rootJournal // nil, unless root keeps the folder's journal outside of it
-	hasWorker bool
-	stop      context.CancelCauseFunc
+// localFlags are those of a master and a worker in this process.
+type localFlags struct {
+	local.Options
+	memory int64 // MiB
+	level  string
+	limit  time.Duration
 }
 
-func (s *folderSession) addFlags(cmd *cobra.Command, timeoutHelp string) {
-	s.cmd = cmd
-	cmd.Flags().DurationVar(&s.limit, "timeout", runLimit, timeoutHelp)
-	s.localFlags(cmd, &s.local)
+func (a *cli) addLocalFlags(cmd *cobra.Command, o *localFlags) {
+	f := cmd.Flags()
+	f.StringVar(&o.Data, "data", "", "folder of the journal and the state; default: DIR/.lancemaster")
+	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: half of what there is, divided by the slots")
+	f.BoolVar(&o.StopWithStdin, "stop-with-stdin", false, "stop when standard input ends, as with the program that has started this one")
+	slotFlags(cmd, &o.Slots, &o.ShortSlots)
+	a.logLevelFlag(cmd, &o.level, "")
+	f.Lookup("log-level").Usage += "; default: warnings and errors, as plain text"
 }
 
-func (s *folderSession) checkFlags() error {
-	if s.limit <= 0 {
-		return usagef("--timeout must be more than 0")
+func (a *cli) addSessionFlags(cmd *cobra.Command, o *localFlags, timeoutHelp string) {
+	cmd.Flags().DurationVar(&o.limit, "timeout", sessionLimit, timeoutHelp)
+	a.addLocalFlags(cmd, o)
+}
+
+// localOptions checks the flags. Without --log-level, the log is plain text and leaves out warnings with the reported attributes.
+func (a *cli) localOptions(f *localFlags, reported ...string) (o local.Options, err error) {
+	o = f.Options
+	if o.JobMemory, err = jobMemory(f.memory); err != nil {
+		return o, err
 	}
-	_, err := jobMemory(s.local.memory)
-	return err
+	level, err := logLevel(cmp.Or(f.level, "warn"))
+	o.LogLevel = new(slog.LevelVar)
+	o.LogLevel.Set(level)
+	if a.Wide() {
+		reported = nil
+	}
+	o.Log = a.Logger(o.LogLevel, reported...)
+	if f.level != "" {
+		o.Log = config.NewLogger(a.Err, o.LogLevel, "text")
+	}
+	return o, err
 }
 
-func (s *folderSession) isTable() bool { return s.bare || s.folder.isTable() }
-
-var (
-	errTimeLimit   = errors.New("the time limit has passed")
-	errInterrupted = errors.New("the run was interrupted")
-)
-
-// run finds a master and works with it, until the time limit or a signal. Then it stops what it has started.
-func (s *folderSession) run(ctx context.Context, find, work func(context.Context) error) (err error) {
-	signals, end := s.stopSignals(s.local)
-	defer end()
-	ctx, s.stop = context.WithCancelCause(ctx)
-	defer s.stop(nil)
-	ctx, cancel := context.WithTimeoutCause(ctx, s.limit, errTimeLimit)
-	defer cancel()
-	go func() {
-		select {
-		case <-signals:
-			s.stop(errInterrupted)
-		case <-ctx.Done():
-		}
-	}()
-	defer s.leave()
-	if err = find(ctx); err == nil {
-		err = work(ctx)
+// session returns one that has not yet found its master.
+func (a *cli) session(cmd *cobra.Command, f *localFlags) (*flow.Session, error) {
+	if f.limit <= 0 {
+		return nil, exit.Usagef("--timeout must be more than 0")
 	}
-	if err != nil && ctx.Err() != nil {
-		if _, said := errors.AsType[*statusError](err); !said {
-			err = s.stopped(context.Cause(ctx))
+	options, err := a.localOptions(f, "job", "table", "below") // the command reports on its jobs and tables
+	s := &local.Session{Host: a.Host, Options: options, Remote: a.remote(), Limit: f.limit}
+	s.Flags = slices.Clone(s.Remote.Flags)
+	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "data", "python", "job-memory"} {
+		if flag := cmd.Flag(name); flag != nil && flag.Changed {
+			s.Flags = append(s.Flags, "--"+name, flag.Value.String())
 		}
 	}
-	if s.own != nil && s.scratch == "" {
-		s.apart.publish(ctx, s.master)
-	}
-	s.stop(nil)
-	if s.own != nil {
-		if failed := (tending{signals: signals, bound: func() time.Duration { return upStop }}).stop(ctx, s.own); err == nil {
-			err = failed
-		}
-	}
-	if s.rescues {
-		return err
-	}
-	return withReclaim(err, s.data, s.reclaimCommand())
+	return &flow.Session{Session: s, Waiter: a.waiter(view.SlowJobs)}, err
 }
 
-func (s *folderSession) leave() {
-	if s.master != nil {
-		s.master.Close()
+func (a *cli) remote() local.Remote {
+	addresses, _ := client.ParseAddresses(a.addr) // connect checks them; a URL may have a password
+	r := local.Remote{Address: strings.Join(addresses, ","), Connect: a.connect}
+	r.ConnectLocal = func(address string) (*client.Client, error) { return client.New(a.clientConfig(address)) }
+	if a.access.namesMaster() {
+		r.NamedBy = a.access.source("addr")
 	}
-	s.apart.close()
-	if s.scratch != "" {
-		_ = os.RemoveAll(s.scratch) // it is in the temporary folder
+	if a.access.flags.Changed("addr") {
+		r.Flags = []string{"--addr", r.Address}
 	}
+	return r
 }
 
-// stopped turns why a session has not come to its end into its exit status.
-func (s *folderSession) stopped(cause error) error {
-	next := s.resumes
-	if s.own == nil && s.master != nil {
-		next = "the master goes on with the jobs that it has begun; see: lancemaster status"
-	}
-	if errors.Is(cause, errTimeLimit) {
-		return &statusError{status: exitTimedOut, message: fmt.Sprintf("the time limit of %s has passed", times.Duration(s.limit)), next: next}
-	}
-	return &statusError{status: exitFailed, message: cause.Error(), next: next}
+func (a *cli) waiter(detail view.Detail) flow.Waiter {
+	return flow.Waiter{Observer: view.Progress{Console: a.Console, Detail: detail}, Now: a.Now, Patience: a.patience, Live: a.HasBars()}
 }
 
-// startWorker gives the session's own master a worker.
-func (s *folderSession) startWorker(ctx context.Context) error {
-	o := s.local
-	o.data, o.readOnly, o.onlyCleanup = s.data, s.needs == anyJournal, s.copied
-	o.brief = true
-	s.hasWorker = true
-	w, err := s.localWorker(ctx, o, s.log, worker.QuickCheck)
+func dataFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().String("data", "", "folder of DIR's journal; default: DIR/.lancemaster")
+	return cmd
+}
+
+// read is [show] for a command with a [dataFlag], which may name a folder in place of a master.
+func read[T any](a *cli, cmd *cobra.Command, folder []string, call func(context.Context, *flow.Session) (T, error), render func(*output.Page, *local.Session, T)) error {
+	s, err := a.session(cmd, &localFlags{Options: local.Options{Data: cmd.Flag("data").Value.String()}, limit: sessionLimit})
 	if err != nil {
 		return err
 	}
-	if err = s.own.StartWorker(ctx, w); err == nil || w.Status().Mutations != nil || ctx.Err() != nil {
+	answer, err := flow.Read(cmd.Context(), s, folder, func(ctx context.Context) (T, error) { return call(ctx, s) })
+	if err != nil {
 		return err
 	}
-	// The self-test has failed. If that pylance does not even load, a private one takes its place.
-	if w, err = s.localWorker(ctx, o, s.log, worker.Check); err != nil {
-		return err
+	if root := local.Folder(s.Catalog.Root); root != s.Folder {
+		a.Note("note: this covers all tables in %s", root)
 	}
-	return s.own.StartWorker(ctx, w)
+	return a.Print(answer, func(out *output.Page) { render(out, s.Session, answer) })
 }
 
-// cancelLeftovers keeps the session's own worker from the maintenance and the checks that an earlier session has left.
-func (s *folderSession) cancelLeftovers(ctx context.Context) error {
-	if s.own == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, upStop)
-	defer cancel()
-	return s.own.CancelLeftovers(ctx)
+// keepCommand changes a rule, on the master that this command calls.
+func (a *cli) keepCommand(tables string) remedy.Command {
+	return remedy.Lancemaster("keep", tables).With(a.remote().Flags...)
 }
 
-// findsByFolder reports whether another command needs the folder to find the same master.
-func (s *folderSession) findsByFolder() bool { return s.folder != "" && !s.access.namesMaster() }
-
-// nameOf returns a table as another command takes it.
-func (s *folderSession) nameOf(t job.Target) string {
-	if s.findsByFolder() {
-		return folder(t.Locator).String()
-	}
-	return text.TableName(t)
-}
-
-// sameMaster returns the flags that give another command the same master and the same worker, each after a space.
-func (s *folderSession) sameMaster() (flags string) {
-	if s.cmd.Flags().Changed("addr") {
-		flags += " --addr " + safetext.Quoted(s.address)
-	}
-	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "data", "python", "job-memory"} {
-		if flag := s.cmd.Flag(name); flag != nil && flag.Changed {
-			flags += " --" + name + " " + safetext.Quoted(flag.Value.String())
-		}
-	}
-	return flags
-}
-
-// tell shows something to people while the session goes on. Beside JSON, it goes to stderr.
-func (s *folderSession) tell(people func(*page)) error {
-	p := s.page()
-	people(p)
-	s.finish(p)
-	to := s.Out
-	if s.output == "json" {
-		to = s.Err
-	}
-	_, err := to.Write(p.text.Bytes())
-	return err
-}
-
-// learnCommand is the start of a learn on the same folder, with the same master.
-func (s *folderSession) learnCommand() string {
-	return "lancemaster learn " + safetext.Quoted(s.folder.String()) + s.sameMaster()
+// plain adapts a page that suggests no command to [read].
+func plain[T any](render func(*output.Page, T)) func(*output.Page, *local.Session, T) {
+	return func(out *output.Page, _ *local.Session, answer T) { render(out, answer) }
 }

@@ -48,7 +48,7 @@ func TestTheBackupPageIsOfThisBuild(t *testing.T) {
 // checkCommand refuses a command line that this build would, and returns the command.
 func checkCommand(t *testing.T, line string) string {
 	t.Helper()
-	a := &cli{Streams: Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}}
+	a := newCLI(Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}, nil)
 	args, ok := strings.CutPrefix(line, "lancemaster ")
 	if !ok {
 		t.Errorf("%q is another program's", line)

@@ -14,6 +14,9 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/app/backup"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 )
@@ -40,26 +43,26 @@ func TestASnapshotIsSavedWholeOrNotAtAll(t *testing.T) {
 		return io.NopCloser(strings.NewReader("a snap")), int64(len("a snapshot")), nil
 	}
 	s.addr = s.master.Serve(t)
-	save(exitFailed, "the download broke off", path)
+	save(exit.Failed, "the download broke off", path)
 	holds("", 0)
 	s.master.Config.Snapshot = whole
 	s.addr = s.master.Serve(t)
-	save(exitOK, "saved "+path+", 10 bytes", path)
+	save(exit.OK, "saved "+path+", 10 bytes", path)
 	holds("a snapshot", 1)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file's mode is %v, %v", info.Mode(), err)
 	}
 	ok(t, os.WriteFile(path, []byte("precious"), 0o600))
-	save(exitFailed, "is there already", path)
+	save(exit.Failed, "is there already", path)
 	holds("precious", 1)
-	save(exitOK, "saved", path, "--force")
+	save(exit.OK, "saved", path, "--force")
 	holds("a snapshot", 1)
-	save(exitFailed, "is not a regular file", os.DevNull, "--force")
-	save(exitFailed, "no such file or directory", filepath.Join(s.dir, "none", "backup.lms"))
+	save(exit.Failed, "is not a regular file", os.DevNull, "--force")
+	save(exit.Failed, "no such file or directory", filepath.Join(s.dir, "none", "backup.lms"))
 
 	// What came while it was written is not replaced either.
 	ok(t, os.Remove(path))
-	err := writeFile(path, 0o600, false, func(*os.File) error { return os.WriteFile(path, []byte("faster"), 0o600) })
+	err := local.WriteFile(path, 0o600, false, func(*os.File) error { return os.WriteFile(path, []byte("faster"), 0o600) })
 	if err == nil || !strings.Contains(err.Error(), "is there already") {
 		t.Error(err)
 	}
@@ -94,7 +97,7 @@ func serve(t *testing.T, dir string) *served {
 	t.Cleanup(func() { s.cancel() })
 	args := append([]string{"serve", "--data-dir", dir, "--node-id", "m1", "--log-format", "json", "--log-level", "info"}, anyPorts...)
 	go func() {
-		s.ended <- Run(ctx, args, nil, Streams{In: strings.NewReader(""), Out: newLines(), Err: s.log})
+		s.ended <- Run(ctx, args, nil, output.Streams{In: strings.NewReader(""), Out: newLines(), Err: s.log})
 	}()
 	s.log.await(t, `"msg":"started"`, s.ended)
 	s.addr = apiAddress.FindStringSubmatch(s.log.String())[1]
@@ -104,17 +107,17 @@ func serve(t *testing.T, dir string) *served {
 func (s *served) stop(t *testing.T) {
 	t.Helper()
 	s.cancel()
-	if status := <-s.ended; status != exitOK {
+	if status := <-s.ended; status != exit.OK {
 		t.Errorf("the master ended with %d:\n%s", status, s.log)
 	}
-	s.ended <- exitOK // for whoever asks again
+	s.ended <- exit.OK // for whoever asks again
 }
 
 // run runs a command that must go well, and reads what it prints as JSON.
 func run(t *testing.T, s *session, into any, args ...string) {
 	t.Helper()
 	status, out, errs := s.lancemaster(t, append(args, "-o", "json")...)
-	if status != exitOK {
+	if status != exit.OK {
 		t.Fatalf("%q exits with %d: %s%s", args, status, out, errs)
 	}
 	if into == nil {
@@ -155,8 +158,8 @@ func wantQuarantine(t *testing.T, s *session, incarnation int64, unsettled job.I
 	if n := health[0].Node; !n.Quarantined || n.Incarnation != incarnation {
 		t.Errorf("the status is %+v", n)
 	}
-	refused(t, s, exitFailed, "QUARANTINED", "settings", "set", "admission.enabled=true")
-	refused(t, s, exitFailed, "TOO_EARLY", "cluster", "reopen", "--note", "test", "--masters-stopped", "--backends-restarted")
+	refused(t, s, exit.Failed, "QUARANTINED", "settings", "set", "admission.enabled=true")
+	refused(t, s, exit.Failed, "TOO_EARLY", "cluster", "reopen", "--note", "test", "--masters-stopped", "--backends-restarted")
 }
 
 // TestABackupIsRestored goes through what docs/runbooks/restore.md says, on one node.
@@ -179,7 +182,7 @@ func TestABackupIsRestored(t *testing.T) {
 		len(saved.Settings) != 1 || saved.Settings[0].Name != "admission.enabled" || saved.Settings[0].New != "true" {
 		t.Errorf("the content is %+v", saved)
 	}
-	if status, out, _ := m.lancemaster(t, "snapshot", "inspect", file); status != exitOK || !strings.Contains(out, "backup.lms is whole\n") {
+	if status, out, _ := m.lancemaster(t, "snapshot", "inspect", file); status != exit.OK || !strings.Contains(out, "backup.lms is whole\n") {
 		t.Errorf("inspect exits with %d: %s", status, out)
 	}
 
@@ -188,7 +191,7 @@ func TestABackupIsRestored(t *testing.T) {
 	const counted = "the incarnation is counted from the file alone"
 	m.typed = []string{"no\n"}
 	empty := []string{"snapshot", "restore", file, "--node-id", "m1", "--data-dir", filepath.Join(t.TempDir(), "empty"), "--raft-advertise", "10.0.0.1:9010"}
-	refused(t, m.session, exitFailed, counted, empty...)
+	refused(t, m.session, exit.Failed, counted, empty...)
 	m.typed = []string{"no\n"}
 	if _, _, errs := m.lancemaster(t, append(empty, "--incarnation", "4")...); strings.Contains(errs, counted) || !strings.Contains(errs, "incarnation 4") {
 		t.Errorf("with an incarnation given it says %s", errs)
@@ -198,13 +201,13 @@ func TestABackupIsRestored(t *testing.T) {
 	at := func(dir string, more ...string) []string {
 		return append(append(append([]string{}, target...), dir), more...)
 	}
-	refused(t, m.session, exitFailed, "another process (pid ", at(dir, "--expect-cluster-id", id, "--replace")...)
+	refused(t, m.session, exit.Failed, "another process (pid ", at(dir, "--expect-cluster-id", id, "--replace")...)
 	m.stop(t)
-	refused(t, m.session, exitFailed, `belongs to node "m1"; with --replace its content is kept`, at(dir, "--expect-cluster-id", id)...)
-	refused(t, m.session, exitFailed, "expected is cluster", at(dir, "--expect-cluster-id", fmt.Sprint(saved.ClusterID^1), "--replace")...)
-	refused(t, m.session, exitUsage, "There is no terminal to ask at", at(dir, "--replace")...)
+	refused(t, m.session, exit.Failed, `belongs to node "m1"; with --replace its content is kept`, at(dir, "--expect-cluster-id", id)...)
+	refused(t, m.session, exit.Failed, "expected is cluster", at(dir, "--expect-cluster-id", fmt.Sprint(saved.ClusterID^1), "--replace")...)
+	refused(t, m.session, exit.WrongUsage, "There is no terminal to ask at", at(dir, "--replace")...)
 	m.typed = []string{"no\n"}
-	refused(t, m.session, exitFailed, "the answer was not the cluster's id", at(dir, "--replace")...)
+	refused(t, m.session, exit.Failed, "the answer was not ", at(dir, "--replace")...)
 	m.typed = []string{id + "\n"}
 	var result backup.Plan
 	run(t, m.session, &result, at(dir, "--replace")...)
@@ -217,7 +220,7 @@ func TestABackupIsRestored(t *testing.T) {
 
 	m = serve(t, dir)
 	wantQuarantine(t, m.session, 2, first)
-	refused(t, m.session, exitFailed, "NOT_FOUND", "job", "show", fmt.Sprint(first+1))
+	refused(t, m.session, exit.Failed, "NOT_FOUND", "job", "show", fmt.Sprint(first+1))
 	m.stop(t)
 	// Its start is no second restore.
 	m = serve(t, dir)
@@ -226,17 +229,17 @@ func TestABackupIsRestored(t *testing.T) {
 
 	// The same node, as the only one that is left of its cluster.
 	recovery := []string{"cluster", "recover", "--data-dir", dir, "--node-id", "m1", "--raft-advertise", "127.0.0.1:9010"}
-	refused(t, m.session, exitUsage, "all there is of cluster "+id+". The other masters are given up", recovery...)
+	refused(t, m.session, exit.WrongUsage, "all there is of cluster "+id+". The other masters are given up", recovery...)
 	run(t, m.session, &result, append(recovery, "--yes-i-know", id)...)
 	if result.Incarnation != 3 || result.ClusterID != saved.ClusterID {
 		t.Errorf("the result is %+v", result)
 	}
 	status, out, _ := m.lancemaster(t, append(recovery, "--yes-i-know", id)...)
-	if status != exitOK || !strings.HasPrefix(out, "done already") {
+	if status != exit.OK || !strings.HasPrefix(out, "done already") {
 		t.Errorf("run again it exits with %d: %s", status, out)
 	}
 	// What is asked for besides is not passed over.
-	refused(t, m.session, exitFailed, "incarnation 2 has been", append(recovery, "--yes-i-know", id, "--incarnation", "2")...)
+	refused(t, m.session, exit.Failed, "incarnation 2 has been", append(recovery, "--yes-i-know", id, "--incarnation", "2")...)
 	// The next steps can be run as they stand.
 	for _, command := range []string{"lancemaster serve --data-dir " + dir + " --node-id m1 --raft-advertise 127.0.0.1:9010\n", "lancemaster cluster reopen --note \"what happened\"\n"} {
 		if !strings.Contains(out, command) {
@@ -251,7 +254,7 @@ func TestABackupIsRestored(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "other")
 	run(t, m.session, &result, at(other, "--expect-cluster-id", id)...)
 	later := at(other, "--incarnation", "5", "--expect-cluster-id", id)
-	refused(t, m.session, exitFailed, "with --replace its content is kept", later...)
+	refused(t, m.session, exit.Failed, "with --replace its content is kept", later...)
 	run(t, m.session, &result, append(later, "--replace")...)
 	if result.Incarnation != 5 || result.Already || result.KeptIn == "" {
 		t.Errorf("the result is %+v", result)

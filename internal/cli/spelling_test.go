@@ -16,6 +16,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -136,7 +138,7 @@ func TestEverySpellingThroughEveryDoor(t *testing.T) {
 	}
 	flag := func(name string, command ...string) door {
 		return door{"--" + name, func(v string) string {
-			cmd, _, _ := (&cli{}).root().Find(command)
+			cmd, _, _ := Command().Find(command)
 			if err := cmd.ParseFlags([]string{"--" + name + "=" + v}); err != nil {
 				return err.Error()
 			}
@@ -233,7 +235,7 @@ func utf16File(text string) string {
 
 func TestFormsOfARulesFile(t *testing.T) {
 	const plain = "rules:\n  - tables: local/docs\n    rows: 100000\n    indexes:\n      - {column: v, type: IVF_PQ, set: [m=8, metric=cosine]}\n      - {column: t}\n"
-	want, err := rulesOf([]byte(plain))
+	want, err := local.RulesOf([]byte(plain))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,12 +245,12 @@ func TestFormsOfARulesFile(t *testing.T) {
 		"rules:\n- <<: {rows: 100k, tables: other}\n  tables: local/docs\n  indexes:\n  - {column: v, type: ivf-pq, set: 'm=8, metric=cosine'}\n  - t\n---\n",
 		"{\n\t\"rules\": [{\"tables\": \"local\\/docs\", \"rows\": 1e5, \"indexes\": [{\"column\": \"v\", \"type\": \"IVF_PQ\", \"set\": [{\"m\": 8}, \"metric=cosine\"]}, \"t\"]}]}",
 	} {
-		if got, err := rulesOf([]byte(file)); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := local.RulesOf([]byte(file)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q gives %+v, %v", file, got, err)
 		}
 	}
 	for _, words := range []string{"[2024, no:btree]", "2024, no:BTree", "[2024, no: btree]"} {
-		got, err := rulesOf([]byte("rules:\n- tables: a/b\n  indexes: " + words))
+		got, err := local.RulesOf([]byte("rules:\n- tables: a/b\n  indexes: " + words))
 		if err != nil || len(got[0].Indexes) != 2 || got[0].Indexes[0].Word() != "2024" || got[0].Indexes[1].Word() != "no:btree" {
 			t.Errorf("%s gives %+v, %v", words, got, err)
 		}
@@ -334,10 +336,10 @@ func TestURLAsAddress(t *testing.T) {
 	s := newSession(t)
 	at := s.addr
 	for address, want := range map[string]int{
-		"http://" + at: exitOK, "HTTP://" + at + "/": exitOK, at + "/": exitOK, "http://" + at + "/jobs?state=a,b#top": exitOK,
-		"http://me:canary@" + at + "/": exitOK, "http://me:x,canary@" + at: exitUsage, "http://me:canary/x@" + at: exitUsage,
-		"me:canary@" + at: exitUsage, "ftp://me:canary@" + at: exitUsage,
-		"https://me:canary@" + at: exitFailed, // the master speaks no TLS
+		"http://" + at: exit.OK, "HTTP://" + at + "/": exit.OK, at + "/": exit.OK, "http://" + at + "/jobs?state=a,b#top": exit.OK,
+		"http://me:canary@" + at + "/": exit.OK, "http://me:x,canary@" + at: exit.WrongUsage, "http://me:canary/x@" + at: exit.WrongUsage,
+		"me:canary@" + at: exit.WrongUsage, "ftp://me:canary@" + at: exit.WrongUsage,
+		"https://me:canary@" + at: exit.Failed, // the master speaks no TLS
 	} {
 		s.addr = address
 		status, out, errs := s.lancemaster(t, "catalog", "list")

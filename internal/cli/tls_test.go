@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 )
 
 var anyDay = regexp.MustCompile(`\d{4}-\d\d-\d\d`)
@@ -21,7 +22,7 @@ var anyDay = regexp.MustCompile(`\d{4}-\d\d-\d\d`)
 func (s *session) must(t *testing.T, line string) string {
 	t.Helper()
 	status, out, errs := s.lancemaster(t, strings.Fields(line)...)
-	if status != exitOK || errs != "" {
+	if status != exit.OK || errs != "" {
 		t.Fatalf("%s exits with %d: %s", line, status, errs)
 	}
 	return anyDay.ReplaceAllString(s.normal(out), "WHEN")
@@ -160,7 +161,7 @@ func TestTLSTrustThatCannotBeReadIsLeft(t *testing.T) {
 			before := filesIn(t, at(""))
 			for _, line := range []string{again, "tls cert --ca DIR/pki --out DIR/ada --name bob --role read"} {
 				status, out, errs := s.lancemaster(t, strings.Fields(line)...)
-				if status != exitFailed || out != "" || !strings.Contains(errs, tc.says) || !strings.Contains(errs, "next: ") {
+				if status != exit.Failed || out != "" || !strings.Contains(errs, tc.says) || !strings.Contains(errs, "next: ") {
 					t.Errorf("%s exits with %d: %s%s", line, status, out, errs)
 				}
 			}
@@ -225,7 +226,7 @@ func TestTLSNothingIsReplacedUnasked(t *testing.T) {
 		"tls cert --ca DIR/other --out DIR/ada --name bob --role admin", // another CA's certificate is there
 	} {
 		status, out, errs := s.lancemaster(t, strings.Fields(line)...)
-		if status != exitFailed || out != "" || !strings.Contains(errs, "is there already") || !strings.Contains(errs, "next: ") {
+		if status != exit.Failed || out != "" || !strings.Contains(errs, "is there already") || !strings.Contains(errs, "next: ") {
 			t.Errorf("%s exits with %d: %s%s", line, status, out, errs)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
@@ -26,8 +26,8 @@ func TestUpSaysWhichTablesAreMaintained(t *testing.T) {
 		}))
 		t.Cleanup(master.Close)
 		var out bytes.Buffer
-		a := &cli{Streams: Streams{Out: &out, Err: &screen{}}, now: time.Now}
-		ok(t, a.ready(t.Context(), master.Listener.Addr().String(), folder("file:///lake"), t.TempDir()))
+		a := newCLI(Streams{Out: &out, Err: &screen{}}, nil)
+		ok(t, a.ready(t.Context(), master.Listener.Addr().String(), local.Folder("file:///lake"), t.TempDir()))
 		if said := out.String(); !strings.Contains(said, want) || strings.Contains(said, "lancemaster keep") != (want == noneMaintained) {
 			t.Errorf("with a rule for %q it says:\n%s", pattern, said)
 		}

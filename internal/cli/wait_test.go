@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/test/programs"
 )
@@ -24,22 +26,22 @@ func TestExitStatusOfWaits(t *testing.T) {
 		steps   []string // what happens at each line that the command writes
 		want    int
 	}{
-		{wait, []string{"run 1", "end 1 NATIVE_OK", "refresh 1"}, exitOK},
-		{wait, []string{"run 1", "end 1 PRE_INVOCATION_STALE_ADMISSION"}, exitNotCommitted},
-		{wait, []string{"run 1", "end 1 NATIVE_IO"}, exitUnknown},
-		{wait + " --timeout 50ms", []string{"run 1"}, exitTimedOut},
-		{wait + " --timeout 50ms", []string{"both run 1, end 1 NATIVE_OK"}, exitTimedOut}, // its name is not free
-		{"job wait 99", nil, exitFailed},
-		{"job wait x", nil, exitUsage},
-		{drop + " --wait --if-exists", []string{"run 2", "end 2 NATIVE_NOT_FOUND", "refresh 2"}, exitOK}, // nothing to do
-		{drop + " --wait", []string{"run 2", "end 2 NATIVE_IO"}, exitUnknown},
-		{drop + " --wait --timeout 50ms", nil, exitTimedOut},
-		{drop, nil, exitOK},
+		{wait, []string{"run 1", "end 1 NATIVE_OK", "refresh 1"}, exit.OK},
+		{wait, []string{"run 1", "end 1 PRE_INVOCATION_STALE_ADMISSION"}, exit.NotCommitted},
+		{wait, []string{"run 1", "end 1 NATIVE_IO"}, exit.Unknown},
+		{wait + " --timeout 50ms", []string{"run 1"}, exit.TimedOut},
+		{wait + " --timeout 50ms", []string{"both run 1, end 1 NATIVE_OK"}, exit.TimedOut}, // its name is not free
+		{"job wait 99", nil, exit.Failed},
+		{"job wait x", nil, exit.WrongUsage},
+		{drop + " --wait --if-exists", []string{"run 2", "end 2 NATIVE_NOT_FOUND", "refresh 2"}, exit.OK}, // nothing to do
+		{drop + " --wait", []string{"run 2", "end 2 NATIVE_IO"}, exit.Unknown},
+		{drop + " --wait --timeout 50ms", nil, exit.TimedOut},
+		{drop, nil, exit.OK},
 	} {
 		s := newSession(t)
 		s.happen(t, "backend")
 		s.lancemaster(t, "catalog", "create", "lake")
-		if status, _, errs := s.lancemaster(t, words(strings.Replace(drop, " x ", " y ", 1))...); status != exitOK {
+		if status, _, errs := s.lancemaster(t, words(strings.Replace(drop, " x ", " y ", 1))...); status != exit.OK {
 			t.Fatal(errs)
 		}
 		s.then = tt.steps
@@ -100,8 +102,8 @@ func TestAWaitOutlivesAnOutage(t *testing.T) {
 		},
 	}}
 	defer func() { master.Close() }()
-	status := Run(t.Context(), []string{"job", "wait", "1"}, []string{"LANCEMASTER_ADDR=" + address}, Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: errs})
-	if status != exitOK || !strings.Contains(errs.String(), "no master answers for now; still waiting") {
+	status := Run(t.Context(), []string{"job", "wait", "1"}, []string{"LANCEMASTER_ADDR=" + address}, output.Streams{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: errs})
+	if status != exit.OK || !strings.Contains(errs.String(), "no master answers for now; still waiting") {
 		t.Errorf("exit %d\n%s", status, errs.String())
 	}
 }
@@ -120,18 +122,18 @@ func TestWatch(t *testing.T) {
 			do = func() error { cancel(); return nil }
 		}
 		out, errs := &onLines{steps: []func() error{do}}, &bytes.Buffer{}
-		status := Run(ctx, append([]string{"job", "watch"}, args...), []string{"LANCEMASTER_ADDR=" + s.addr}, Streams{In: strings.NewReader(""), Out: out, Err: errs})
+		status := Run(ctx, append([]string{"job", "watch"}, args...), []string{"LANCEMASTER_ADDR=" + s.addr}, output.Streams{In: strings.NewReader(""), Out: out, Err: errs})
 		return status, out.String(), errs.String()
 	}
-	if status, out, errs := watch(nil, "1"); status != exitOK || !strings.Contains(out, "job 1: PENDING, by anonymous") || errs != "" {
+	if status, out, errs := watch(nil, "1"); status != exit.OK || !strings.Contains(out, "job 1: PENDING, by anonymous") || errs != "" {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 	status, out, _ := watch(nil, "--after", "0", "-o", "json")
 	var e job.Event
-	if err := json.Unmarshal([]byte(strings.SplitAfter(out, "\n")[0]), &e); status != exitOK || err != nil || e.Job != 1 || e.Index == 0 {
+	if err := json.Unmarshal([]byte(strings.SplitAfter(out, "\n")[0]), &e); status != exit.OK || err != nil || e.Job != 1 || e.Index == 0 {
 		t.Errorf("exit %d, %v\n%s", status, err, out)
 	}
-	if status, _, errs := watch(func() error { return errors.New("broken pipe") }, "1"); status != exitFailed || !strings.Contains(errs, "broken pipe") {
+	if status, _, errs := watch(func() error { return errors.New("broken pipe") }, "1"); status != exit.Failed || !strings.Contains(errs, "broken pipe") {
 		t.Errorf("exit %d\n%s", status, errs)
 	}
 }

@@ -185,3 +185,13 @@ func Expiry(e lance.Expiry) string {
 	}
 	return text
 }
+
+// clusterLine says which cluster it is, and what it bears.
+// Cluster says in one line which it is, and how many failures it tolerates.
+func Cluster(k api.Cluster) string {
+	lost := "none"
+	if k.Tolerated > 0 {
+		lost = fmt.Sprint(k.Tolerated)
+	}
+	return fmt.Sprintf("cluster %d, incarnation %d: %s; %s may be lost now", k.Node.ClusterID, k.Node.Incarnation, Counted(k.Voters, "voter"), lost)
+}

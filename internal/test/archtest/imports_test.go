@@ -30,6 +30,12 @@ func floorOf(dir string) int {
 	return slices.IndexFunc(floors, func(folders []string) bool { return within(dir, folders) })
 }
 
+// mayEnter tells whether the order of the rooms allows an import.
+func mayEnter(dir, target string) bool {
+	allowed, isRoom := rooms[strings.TrimPrefix(dir, "internal/")]
+	return !isRoom || !within(target, []string{"cli"}) || within(target, allowed)
+}
+
 // forTests tells whether only tests may use a package.
 func forTests(dir string) bool {
 	return within(dir, []string{"test"}) || strings.HasSuffix(dir, "test")
@@ -58,6 +64,8 @@ func checkImports(s source) []string {
 			refuse("imports %s, which is only for tests", target)
 		case floorOf(target) > floorOf(s.dir):
 			refuse("imports %s, which is on a floor above", target)
+		case !mayEnter(s.dir, target):
+			refuse("imports %s, which comes after it in the order of the command line", target)
 		}
 	}
 	return faults
@@ -69,6 +77,15 @@ func TestImportDirections(t *testing.T) {
 			for _, fault := range checkImports(s) {
 				t.Error(fault)
 			}
+		}
+	}
+}
+
+func TestPackagesAreSmall(t *testing.T) {
+	for _, p := range packages(t) {
+		files := slices.DeleteFunc(p.sources(t), func(s source) bool { return strings.HasSuffix(s.name, "_test.go") })
+		if within(p.rel, []string{"cli"}) && len(files) > mostFiles {
+			t.Errorf("%s has %d source files; split it", p.rel, len(files))
 		}
 	}
 }
@@ -97,6 +114,7 @@ func TestCheckImports(t *testing.T) {
 		{"down", "internal/state/store/a.go", "internal/job", ""},
 		{"beside", "internal/state/store/a.go", "internal/state/journal", ""},
 		{"up", "internal/job/a.go", "internal/state/journal", "on a floor above"},
+		{"a flow that prints", "internal/cli/flow/a.go", "internal/cli/output", "comes after it"},
 		{"a test may", "internal/job/a_test.go", "internal/app", ""},
 		{"for tests only", "internal/app/a.go", "internal/test/oracle", "only for tests"},
 		{"a fake", "internal/cli/a.go", "internal/job/jobtest", "only for tests"},

@@ -21,6 +21,20 @@ var floors = [][]string{
 	{"test"}, // clusters, oracles and faults; imported by tests alone
 }
 
+// rooms are the packages of the command line, each with those of the others that it may import.
+var rooms = map[string][]string{
+	"cli/exit":    {},
+	"cli/learn":   {},
+	"cli/service": {},
+	"cli/output":  {"cli/exit"},
+	"cli/local":   {"cli/exit", "cli/service"},
+	"cli/flow":    {"cli/exit", "cli/learn", "cli/local"}, // it prints nothing
+	"cli/view":    {"cli/exit", "cli/learn", "cli/local", "cli/output", "cli/flow"},
+}
+
+// mostFiles bounds the source files of a package of the command line.
+const mostFiles = 45
+
 // deterministic are the folders that decide what each command does to the state. They may use no clock, randomness,
 // goroutines or map order.
 var deterministic = []string{"value", "job", "state"}

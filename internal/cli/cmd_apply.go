@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+func (a *cli) planCmd() *cobra.Command {
+	var prune bool
+	cmd := a.leaf(&cobra.Command{
+		Use:   "plan FILE",
+		Short: "Say what the rules in a file would change, and which jobs would follow",
+		Long: `Say what the rules in a file would change, and which jobs would follow at once, the most expensive first. Nothing is
+changed.
+
+` + ruleFileHelp(),
+		Example: `  lancemaster plan rules.yaml`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.applyFile(ctx, args[0], prune, true)
+	})
+	cmd.Flags().BoolVar(&prune, "prune", false, "also say which indexes apply --prune would drop")
+	return cmd
+}
+
+func (a *cli) applyCmd() *cobra.Command {
+	var prune bool
+	cmd := a.leaf(&cobra.Command{
+		Use:   "apply FILE",
+		Short: "Apply the rules in a file, all of them or none",
+		Long: `Apply the rules in a file, all of them or none, and show which jobs follow. It is idempotent. See first
+what will happen with: lancemaster plan FILE
+
+` + ruleFileHelp(),
+		Example: `  lancemaster apply rules.yaml`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.applyFile(ctx, args[0], prune, false)
+	})
+	cmd.Flags().BoolVar(&prune, "prune", false, "once, drop the indexes that a rule with indexes does not name")
+	return cmd
+}
+
+// applyFile applies the rules of a file, and shows what follows. With prune it also drops what no rule names.
+func (a *cli) applyFile(ctx context.Context, path string, prune, dryRun bool) error {
+	rules, err := a.readRules(path)
+	if err != nil {
+		return err
+	}
+	return a.withClient(func(c *client.Client) error {
+		body := api.EditRulesBody{Prune: prune}
+		names := flow.Namer(c)
+		for _, r := range rules {
+			if r.Tables, err = names.RulePattern(ctx, r.Tables); err != nil {
+				return err
+			}
+			body.Rules = append(body.Rules, rule.Edit{Rule: r, Replace: true})
+		}
+		edited, err := c.EditRules(ctx, body, dryRun)
+		if err == nil && !dryRun {
+			err = flow.SubmitDrops(ctx, c, edited.Plan)
+		}
+		if err != nil {
+			return err
+		}
+		return view.PrintPlan(a.Console, flow.NewPlanResult(edited, body.Rules, a.keepCommand), dryRun)
+	})
+}
+
+// readRules reads a file of rules. A word that means nothing is an error.
+func (a *cli) readRules(path string) ([]rule.Rule, error) {
+	var data []byte
+	var err error
+	if path == "-" {
+		data, err = io.ReadAll(io.LimitReader(a.In, local.MaxRuleFile+1))
+	} else {
+		data, err = local.ReadFile("FILE", path, local.MaxRuleFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > local.MaxRuleFile {
+		return nil, exit.Usagef("%s has more than %d bytes; split it", path, local.MaxRuleFile)
+	}
+	rules, err := local.RulesOf(data)
+	switch {
+	case err != nil:
+		return nil, exit.Usagef("%s: %v", path, err)
+	case len(rules) == 0:
+		return nil, exit.Usagef("%s has no rules", path)
+	}
+	return rules, nil
+}

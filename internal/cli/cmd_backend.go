@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+func (a *cli) backendCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "backend",
+		Short: "Register and manage third-party backends that run index jobs",
+		Long: `Register and manage third-party backends, which run index jobs through the Thrift protocol. A backend serves one
+cluster of masters. lancemaster's own workers register themselves and are listed here too; see lancemaster worker.`,
+		Example: `  lancemaster backend add 10.0.0.7
+  lancemaster backend list`,
+	}, append(a.backendVerbCmds("backend"), a.backendAddCmd(), a.backendListCmd())...)
+}
+
+// backendVerbCmds are the commands that workers and backends share. noun is what they call one.
+func (a *cli) backendVerbCmds(noun string) []*cobra.Command {
+	type action func(*client.Client, context.Context, job.BackendID) (api.Backend, error)
+	drain := func(on bool) action {
+		return func(c *client.Client, ctx context.Context, id job.BackendID) (api.Backend, error) {
+			return c.DrainBackend(ctx, id, on)
+		}
+	}
+	verb := func(name, done, short string, do action) *cobra.Command {
+		return a.leaf(&cobra.Command{
+			Use: name + " " + strings.ToUpper(noun), Short: fmt.Sprintf(short, noun), Example: fmt.Sprintf("  lancemaster %s %s 2", noun, name),
+		}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+			id, err := parseID[job.BackendID](noun, args[0])
+			if err != nil {
+				return err
+			}
+			return show(a, func(c *client.Client) (api.Backend, error) { return do(c, ctx, id) }, func(out *output.Page, b api.Backend) {
+				out.Printf("%s %s %d, %s\n", done, noun, b.ID, view.BackendAddress(b))
+			})
+		})
+	}
+	remove := "Remove a %s that runs no job"
+	if noun == "worker" {
+		remove = "Remove a %s; its jobs go to others, and it registers again unless it is stopped"
+	}
+	return []*cobra.Command{
+		verb("drain", "drained", "Send no new jobs to a %s; those that it has go on", drain(true)),
+		verb("undrain", "undrained", "Send new jobs to a drained %s again", drain(false)),
+		verb("remove", "removed", remove, (*client.Client).RemoveBackend),
+	}
+}
+
+func (a *cli) backendAddCmd() *cobra.Command {
+	var b api.NewBackend
+	var labels []string
+	cmd := a.leaf(&cobra.Command{
+		Use:        "add HOST",
+		SuggestFor: []string{"create", "register"},
+		Short:      "Register a backend",
+		Long:       "Register a backend. Jobs are sent to it once it answers the leader's heartbeats.",
+		Example: `  lancemaster backend add 10.0.0.7
+  lancemaster backend add worker-3.example.com --be-port 9061 --heartbeat-port 9051 --label zone=a`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
+		b.Host = args[0]
+		if b.Labels, err = parsePairs("--label", labels); err != nil {
+			return err
+		}
+		return show(a, func(c *client.Client) (api.Backend, error) { return c.AddBackend(ctx, b) }, func(out *output.Page, b api.Backend) {
+			view.Backends(out, api.Backends{Backends: []api.Backend{b}})
+		})
+	})
+	f := cmd.Flags()
+	f.Int32Var(&b.BePort, "be-port", 9060, "port that takes jobs")
+	f.Int32Var(&b.HeartbeatPort, "heartbeat-port", 9050, "port that answers heartbeats")
+	f.StringArrayVar(&labels, "label", nil, "KEY=VALUE, a note on the backend; may be repeated")
+	return cmd
+}
+
+func (a *cli) backendListCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:   "list",
+		Short: "List backends: those that do not answer first",
+		Long: `List backends: those that do not answer first. ALIVE says whether one answered a heartbeat lately, and SLOTS how many
+jobs may still run there. Jobs go to backends that are active and alive, the one with the fewest slots first.`,
+		Example: `  lancemaster backend list`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (api.Backends, error) { return c.Backends(ctx) }, view.Backends)
+	}))
+}
+
+func (a *cli) workerListCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:   "list",
+		Short: "List workers, the offline ones first",
+		Long: `List workers and third-party backends, the offline ones first. A worker is online while it answers the leader's
+heartbeats. JOBS is how many it runs now. New jobs go to the least busy worker that is online and not draining.`,
+		Example: `  lancemaster worker list`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (api.Backends, error) { return c.Backends(ctx) }, view.Workers)
+	}))
+}

@@ -1,0 +1,254 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+)
+
+func (a *cli) catalogCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "catalog",
+		Short: "Manage catalogs: where tables are and how to reach them",
+		Example: `  lancemaster catalog create local /srv/tables
+  lancemaster catalog list`,
+	}, a.catalogCreateCmd(), a.catalogListCmd(), a.catalogShowCmd(), a.catalogTablesCmd(), a.catalogUpdateCmd(), a.catalogRemoveCmd())
+}
+
+const catalogHelp = `--option says how the store is reached. A secret is given as a reference, file:/absolute/path or env:NAME, which
+each master resolves when it needs it; secrets themselves are never stored. The master then tries the access, and
+warns if that fails or an option is unknown. The catalog is stored all the same.
+
+If your writers commit through DynamoDB (s3+ddb://), give --option ddbTableName=TABLE, or their address as the root.
+Such writers cannot be detected, and without the option maintenance corrupts their tables.
+
+--refresher says who is notified of a changed table: nobody (none), --refresh-url (http: a POST), or the frontends of a
+Doris cluster (doris: REFRESH TABLE).`
+
+func (a *cli) catalogCreateCmd() *cobra.Command {
+	var k catalog.Catalog
+	var options []string
+	cmd := a.leaf(&cobra.Command{
+		Use:        "create NAME [ROOT]",
+		SuggestFor: []string{"add", "register"},
+		Short:      "Create a catalog",
+		Long: `Create a catalog. ROOT is the folder or the address that its tables are below: with the root s3://lake/db, the
+table s3://lake/db/items.lance is called NAME/items.
+
+ROOT may also be the URL of a Lance REST namespace, which then names the tables. Give its key as --option
+rest.header.NAME=env:VARIABLE. The URL is stored as the option rest.uri, and the folder that holds all its tables as
+the root. If the namespace is empty or cannot be asked now, give those two yourself.
+
+` + catalogHelp,
+		Example: `  lancemaster catalog create local /srv/tables
+  lancemaster catalog create lake s3://lake/db --option region=eu --option aws_secret_access_key=file:/etc/lake.key
+  lancemaster catalog create shop https://catalog.example.com --option rest.header.x-api-key=env:CATALOG_KEY`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
+		k.Name = args[0]
+		if len(args) > 1 {
+			if k.Root, err = api.LocalPath(args[1]); err != nil {
+				return err
+			}
+		}
+		if err := setOptions(&k, options); err != nil {
+			return err
+		}
+		return show(a, func(c *client.Client) (api.Catalog, error) {
+			made, err := c.PutCatalog(ctx, k)
+			if err == nil && uri.Scheme(made.Root) == "s3" && !made.UsesDynamoDB() {
+				a.Note("writers that commit through DynamoDB (s3+ddb://) cannot be detected, and maintenance would corrupt their tables;"+
+					" if you have any, first run: %v", remedy.Lancemaster("catalog", "update", made.Name, "--option", catalog.OptionDynamoDB+"=TABLE"))
+			}
+			if err == nil {
+				a.warnOfCatalog(ctx, c, made.Name)
+			}
+			return made, err
+		}, view.Catalog)
+	})
+	a.catalogFlags(cmd, &k, &options)
+	return cmd
+}
+
+func (a *cli) catalogUpdateCmd() *cobra.Command {
+	var given catalog.Catalog
+	var options []string
+	cmd := a.leaf(&cobra.Command{
+		Use:   "update NAME",
+		Short: "Change a catalog",
+		Long: `Change a catalog: what the flags say is changed, the rest stays. An option without a value, as in --option region=,
+is removed.
+
+` + catalogHelp,
+		Example: `  lancemaster catalog update lake --option region=us
+  lancemaster catalog update lake --refresher none`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		return show(a, func(c *client.Client) (api.Catalog, error) {
+			present, err := c.Catalog(ctx, args[0])
+			if err != nil {
+				return present, err
+			}
+			k := present.Catalog
+			if cmd.Flags().Changed("refresher") && given.Refresher.Kind != k.Refresher.Kind {
+				k.Refresher = catalog.Refresher{} // what another kind needed means nothing to this one
+			}
+			if err := overlay(cmd.Flags(), &k); err != nil {
+				return present, err
+			}
+			if err := setOptions(&k, options); err != nil {
+				return present, err
+			}
+			changed, err := c.PutCatalog(ctx, k)
+			if err == nil {
+				a.warnOfCatalog(ctx, c, changed.Name)
+			}
+			return changed, err
+		}, view.Catalog)
+	})
+	a.catalogFlags(cmd, &given, &options)
+	return cmd
+}
+
+func (a *cli) warnOfCatalog(ctx context.Context, c *client.Client, name string) {
+	for _, w := range flow.CatalogWarnings(ctx, c, name).Warnings {
+		a.Note("warning: %s", w.Message)
+		a.Note("next: %s", w.Next)
+	}
+}
+
+func (a *cli) catalogFlags(cmd *cobra.Command, k *catalog.Catalog, options *[]string) {
+	cmd.Flags().StringArrayVar(options, "option", nil, "KEY=VALUE, a storage option; may be repeated")
+	bindCatalog(cmd.Flags(), k)
+	a.complete(cmd, "refresher", "none", "http", "doris")
+}
+
+// bindCatalog makes flags that change a catalog.
+func bindCatalog(f *pflag.FlagSet, k *catalog.Catalog) {
+	r := &k.Refresher
+	f.StringVar(&k.Root, "root", k.Root, "the folder or address that the catalog's tables are below")
+	f.StringVar(&k.Store, "store", k.Store, "the store's identity, which catalogs may share; default: the endpoint option, else the address's scheme")
+	f.StringVar((*string)(&r.Kind), "refresher", string(r.Kind), "none, http or doris")
+	f.StringVar(&r.URL, "refresh-url", r.URL, "where http posts to")
+	f.StringSliceVar(&r.Frontends, "refresh-frontend", r.Frontends, "host:port of a doris frontend; may be repeated")
+	f.StringVar(&r.User, "refresh-user", r.User, "the user at doris")
+	f.StringVar(&r.PasswordRef, "refresh-password", r.PasswordRef, "reference of the user's password, or of the token for http")
+	f.StringVar(&r.CARef, "refresh-ca", r.CARef, "reference of the CA certificates to trust")
+	f.BoolVar(&r.TLS, "refresh-tls", r.TLS, "speak TLS to doris")
+	f.DurationVar((*time.Duration)(&r.Timeout), "refresh-timeout", time.Duration(r.Timeout), "bound of one refresh; default: 30s")
+}
+
+// overlay changes a catalog as the flags that were given say, and leaves the rest.
+func overlay(given *pflag.FlagSet, k *catalog.Catalog) error {
+	var err error
+	fields := pflag.NewFlagSet("", pflag.ContinueOnError)
+	bindCatalog(fields, k)
+	given.Visit(func(f *pflag.Flag) {
+		field := fields.Lookup(f.Name)
+		if field == nil || err != nil {
+			return
+		}
+		from, isList := f.Value.(pflag.SliceValue)
+		if to, ok := field.Value.(pflag.SliceValue); ok && isList {
+			err = to.Replace(from.GetSlice())
+		} else {
+			err = field.Value.Set(f.Value.String())
+		}
+	})
+	return err
+}
+
+// setOptions sets storage options. A value that is written as a reference is one.
+func setOptions(k *catalog.Catalog, list []string) error {
+	pairs, err := parsePairs("--option", list)
+	if err != nil {
+		return err
+	}
+	k.Options = slices.DeleteFunc(k.Options, func(o catalog.Option) bool {
+		_, given := pairs[o.Key]
+		return given
+	})
+	for key, value := range pairs {
+		switch {
+		case strings.HasPrefix(value, "file:/"), strings.HasPrefix(value, "env:"):
+			k.Options = append(k.Options, catalog.Option{Key: key, Ref: value})
+		case value != "":
+			k.Options = append(k.Options, catalog.Option{Key: key, Value: value})
+		}
+	}
+	return nil
+}
+
+func (a *cli) catalogListCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:     "list",
+		Short:   "List catalogs",
+		Example: `  lancemaster catalog list`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (api.Catalogs, error) { return c.Catalogs(ctx) }, func(out *output.Page, list api.Catalogs) {
+			t := out.Table("CATALOG", "OPEN-JOBS", "REFRESHER", "CHANGED", "ROOT").Wide("REVISION", "BY")
+			for _, k := range list.Catalogs {
+				t.Row(k.Name, k.OpenJobs, k.Refresher.Kind, out.Age(k.UpdatedAt), k.Root, k.Revision, k.UpdatedBy)
+			}
+			t.End()
+		})
+	}))
+}
+
+func (a *cli) catalogShowCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:        "show NAME",
+		SuggestFor: []string{"get", "describe", "inspect"},
+		Short:      "Show a catalog: its options, its refresher, and how many jobs use it",
+		Example:    `  lancemaster catalog show lake`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return show(a, func(c *client.Client) (api.Catalog, error) { return c.Catalog(ctx, args[0]) }, view.Catalog)
+	}))
+}
+
+func (a *cli) catalogTablesCmd() *cobra.Command {
+	var limit int
+	cmd := a.leaf(&cobra.Command{
+		Use:     "tables NAME",
+		Short:   "List the tables in a catalog, also those under no rule",
+		Example: `  lancemaster catalog tables lake`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return show(a, func(c *client.Client) (api.TableNames, error) { return c.CatalogTables(ctx, args[0], limit) }, func(out *output.Page, list api.TableNames) {
+			for _, name := range list.Tables {
+				out.Printf("%s/%s\n", args[0], name)
+			}
+			if list.Next != "" {
+				out.Line("There are more: raise --limit.")
+			}
+			for _, s := range list.Skipped { // on standard error, so that a script reads only names
+				a.Note("skipped %s: %s", s.Table, s.Reason)
+			}
+		})
+	})
+	cmd.Flags().IntVar(&limit, "limit", 1000, "tables at most, 1 to 10000")
+	return cmd
+}
+
+func (a *cli) catalogRemoveCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:        "remove NAME",
+		SuggestFor: []string{"delete", "drop"},
+		Short:      "Remove a catalog that no open job uses; tables are not touched",
+		Example:    `  lancemaster catalog remove lake`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return show(a, func(c *client.Client) (api.Catalog, error) { return c.RemoveCatalog(ctx, args[0]) }, func(out *output.Page, k api.Catalog) {
+			out.Printf("removed catalog %s\n", k.Name)
+		})
+	})
+}

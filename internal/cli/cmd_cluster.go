@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+)
+
+func (a *cli) clusterCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "cluster",
+		Short: "See and change the masters that form the cluster",
+		Long: `See and change the masters that form the cluster. A cluster works while more than half of its voters
+do: three masters bear the loss of one, five of two.`,
+		Example: `  lancemaster cluster status
+  lancemaster cluster add master-4 10.0.0.4:9010`,
+	}, a.clusterStatusCmd(), a.clusterAddCmd(), a.clusterRemoveCmd(), a.clusterReplaceCmd(), a.clusterTransferLeaderCmd(),
+		a.clusterReopenCmd(), a.clusterRecoverCmd())
+}
+
+func (a *cli) clusterStatusCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:   "status",
+		Short: "Show what is wrong, and the members",
+		Long: `Show what is wrong, and the members as the leader knows them. BEHIND is how many entries of the log
+a member has yet to apply, HEARD how long ago it answered. With --stale a master says what it knows
+by itself, which works without a leader.`,
+		Example: `  lancemaster cluster status
+  lancemaster cluster status --stale --addr 10.0.0.2:8030`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (api.Cluster, error) { return c.Cluster(ctx) }, view.Cluster)
+	}))
+}
+
+func (a *cli) clusterAddCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:        "add NODE ADDRESS",
+		SuggestFor: []string{"join"},
+		Short:      "Let a master join the cluster",
+		Long: `Let a master join the cluster. NODE is its node_id, ADDRESS the host:port of its Raft port as the
+other members reach it. It must run with cluster.join and the cluster's id, on an empty data
+directory. It votes once it has caught up.`,
+		Example: `  lancemaster cluster add master-4 10.0.0.4:9010`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.addMember(ctx, api.NewMember{NodeID: args[0], Address: args[1]}, "list it in cluster.members of every master: docs/operate.md#members")
+	})
+}
+
+func (a *cli) clusterReplaceCmd() *cobra.Command {
+	var yes bool
+	cmd := a.leaf(&cobra.Command{
+		Use:   "replace NODE [ADDRESS]",
+		Short: "Let an empty master take the place of a member that lost its data",
+		Long: `Let an empty master take the place of a member that lost its data. Start it first, with the
+configuration that the member had and an empty data directory. Give ADDRESS if it has another one
+now. The old data is refused from then on.`,
+		Example: `  lancemaster cluster replace master-2
+  lancemaster cluster replace master-2 10.0.0.12:9010 --yes`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		err := a.Confirm(ctx, yes, fmt.Sprintf("What %s has on its old disk is given up for good", args[0]))
+		if err != nil {
+			return err
+		}
+		return a.addMember(ctx, api.NewMember{NodeID: args[0], Address: strings.Join(args[1:], ""), Replace: true}, "")
+	})
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func (a *cli) addMember(ctx context.Context, m api.NewMember, next string) error {
+	return show(a, func(c *client.Client) (members.MemberStatus, error) { return c.AddMember(ctx, m) }, func(out *output.Page, m members.MemberStatus) {
+		out.Printf("%s at %s is a member, and votes once it has caught up: %v\n", m.NodeID, m.Address, remedy.Lancemaster("cluster", "status"))
+		if next != "" {
+			out.Printf("next: %s\n", next)
+		}
+	})
+}
+
+func (a *cli) clusterRemoveCmd() *cobra.Command {
+	var yes bool
+	cmd := a.leaf(&cobra.Command{
+		Use:        "remove NODE",
+		SuggestFor: []string{"delete", "leave"},
+		Short:      "Take a master out of the cluster",
+		Long: `Take a master out of the cluster. It is refused if too few voters would be left. The leader hands
+over first. The master may come back with an empty data directory only: lancemaster cluster add.`,
+		Example: `  lancemaster cluster remove master-2`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		err := a.Confirm(ctx, yes, fmt.Sprintf("%s is taken out of the cluster, and cannot come back with the data that it has", args[0]))
+		if err != nil {
+			return err
+		}
+		return a.withClient(func(c *client.Client) error {
+			if err := c.RemoveMember(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.Done(map[string]string{"removed": args[0]}, "removed %s\nnext: stop it, and take it out of cluster.members of every other master", args[0])
+		})
+	})
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func (a *cli) clusterTransferLeaderCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:   "transfer-leader [NODE]",
+		Short: "Hand the leadership to another master",
+		Long: `Hand the leadership to another voter; without NODE to the one whose log is the most complete.
+Running jobs go on.`,
+		Example: `  lancemaster cluster transfer-leader
+  lancemaster cluster transfer-leader master-2`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.withClient(func(c *client.Client) error {
+			leader, err := c.Transfer(ctx, strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			return a.Done(api.Transfer{NodeID: leader}, "%s leads now", leader)
+		})
+	})
+}
+
+func (a *cli) clusterReopenCmd() *cobra.Command {
+	var r api.Reopening
+	cmd := a.leaf(&cobra.Command{
+		Use:   "reopen",
+		Short: "End the quarantine after a restore or a recovery, on your word",
+		Long: `End the quarantine of a restored or recovered cluster. Two things must be true first, and no program
+can find them out:
+
+  1. Every master of the older incarnation is stopped for good.
+     One that still runs sends jobs that this cluster knows nothing of.
+  2. After that, at least 10 seconds later, every backend was restarted.
+     One that was not may still change tables for the old masters.
+
+You are asked for both; a script confirms them with the two flags. Admission stays closed and
+dispatch paused: look at the UNKNOWN jobs first.`,
+		Example: `  lancemaster cluster reopen --note "restored the backup of 03:00 after the fire"`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		if strings.TrimSpace(r.Note) == "" {
+			return exit.Usagef("--note is missing: say what happened and how you know that the cluster may be reopened")
+		}
+		return a.withClient(func(c *client.Client) error { return a.reopen(ctx, c, r) })
+	})
+	f := cmd.Flags()
+	f.StringVar(&r.Note, "note", "", "why it may be reopened, for the record (required)")
+	f.BoolVar(&r.MastersStopped, "masters-stopped", false, "confirm that every master of the older incarnation is stopped")
+	f.BoolVar(&r.BackendsRestarted, "backends-restarted", false, "confirm that every backend was restarted, 10 seconds or more after that")
+	return cmd
+}
+
+func (a *cli) reopen(ctx context.Context, c *client.Client, r api.Reopening) error {
+	k, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	for _, w := range k.Warnings {
+		if w.Code == api.WarnNotRestarted {
+			a.Note("warning: %s", w.Message)
+		}
+	}
+	var flags, facts []string
+	if !r.MastersStopped {
+		flags = append(flags, "--masters-stopped")
+		facts = append(facts, "Every master of the older incarnation is stopped for good")
+	}
+	if !r.BackendsRestarted {
+		flags = append(flags, "--backends-restarted")
+		facts = append(facts, "After that, at least 10 seconds later, every backend was restarted")
+	}
+	if len(facts) > 0 {
+		if err := a.ConfirmWith(ctx, "yes", strings.Join(flags, " and "), facts...); err != nil {
+			return err
+		}
+	}
+	r.MastersStopped = true
+	r.BackendsRestarted = true
+	n, err := c.Reopen(ctx, r)
+	if err != nil {
+		return err
+	}
+	return a.Done(n, "cluster %d is open again in incarnation %d\nnext: look at what the lost masters left: %v\nthen: %v", n.ClusterID, n.Incarnation,
+		remedy.Lancemaster("job", "list", "--state", "UNKNOWN"), remedy.Lancemaster("settings", "set", "admission.enabled=true", "dispatch.paused=false"))
+}

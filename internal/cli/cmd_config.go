@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/config"
+)
+
+func (a *cli) configCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "config",
+		Short: "Check and show a node's own configuration",
+		Long: `Check and show a node's own configuration, as "serve" would read it here. No master is called. What
+all masters share is in the settings instead.`,
+		Example: `  lancemaster config check --config /etc/lancemaster/lancemaster.yaml
+  lancemaster config show`,
+	}, a.configCheckCmd(), a.configShowCmd())
+}
+
+// configuration adds the flags that say where the configuration comes from, and returns what reads it.
+func (a *cli) configuration(cmd *cobra.Command) func() (config.Config, error) {
+	var file string
+	values := map[string]*string{}
+	f := cmd.Flags()
+	f.StringVar(&file, "config", a.Getenv("LANCEMASTER_CONFIG", ""), "YAML file; LANCEMASTER_CONFIG gives the default")
+	for _, flag := range config.Flags() {
+		values[flag.Name] = f.String(flag.Name, flag.Default, strings.ReplaceAll(flag.Usage, "`", `"`))
+	}
+	for _, flag := range config.FormerFlags() {
+		values[flag.Name] = f.String(flag.Name, flag.Default, flag.Usage)
+		f.Lookup(flag.Name).Hidden = true
+	}
+	return func() (config.Config, error) {
+		overrides := map[string]string{}
+		for _, flag := range append(config.Flags(), config.FormerFlags()...) {
+			if cmd.Flags().Changed(flag.Name) {
+				overrides[flag.Key] = *values[flag.Name]
+			}
+		}
+		cfg, err := config.Load(file, a.Env, overrides)
+		a.warnOfVariables(cfg)
+		return cfg, err
+	}
+}
+
+func (a *cli) configCheckCmd() *cobra.Command {
+	var load func() (config.Config, error)
+	cmd := a.leaf(&cobra.Command{
+		Use:   "check",
+		Short: "Check a configuration as a start and a reload do",
+		Long: `Check a configuration as a start and a reload do, and tell every fault. The certificates, tokens and
+secrets that it names are read too, so run it on the node's machine, as the node's user and with its
+environment. Nothing is written.`,
+		Example: `  lancemaster config check --config /etc/lancemaster/lancemaster.yaml`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		cfg, err := load()
+		if err != nil {
+			return err
+		}
+		if err := app.CheckFiles(ctx, cfg, a.Logger(slog.LevelWarn)); err != nil {
+			return errors.Join(errors.New("the configuration itself is valid, but what it names cannot be used here"), err)
+		}
+		if cfg.File != "" && !cfg.Sets(config.SourceFile) {
+			a.Note("warning: %s sets no key", cfg.File)
+		}
+		fmt.Fprintln(a.Out, "the configuration is valid")
+		return nil
+	})
+	load = a.configuration(cmd)
+	return cmd
+}
+
+// configEntry is one key of config show.
+type configEntry struct {
+	Key    string        `json:"key"`
+	Value  string        `json:"value"`
+	Source config.Source `json:"source"`
+	Reload bool          `json:"reload"`
+}
+
+func (a *cli) configShowCmd() *cobra.Command {
+	var load func() (config.Config, error)
+	cmd := a.leaf(&cobra.Command{
+		Use:   "show",
+		Short: "Show what is configured, and where each value comes from",
+		Long: `Show what is configured as a file that would give the same, each value with where it comes from:
+default, file, environment or flag. "reload" marks what SIGHUP changes in a running node. Secrets
+are given by reference and are not read.`,
+		Example: `  lancemaster config show --config /etc/lancemaster/lancemaster.yaml`,
+	}, func(context.Context, *cobra.Command, []string) error {
+		cfg, err := load()
+		if err != nil {
+			return err
+		}
+		entries := func(flags []config.Flag) (all []configEntry) {
+			for _, f := range flags {
+				all = append(all, configEntry{f.Key, cfg.Values[f.Key], cfg.Sources[f.Key], f.Reload})
+			}
+			return all
+		}
+		return a.Print(entries(append(config.Flags(), config.FormerFlags()...)), func(out *output.Page) { annotated(out, entries(cfg.Shown())) })
+	})
+	load = a.configuration(cmd)
+	return cmd
+}
+
+// annotated writes keys as the file that gives them, each line with its source.
+func annotated(out *output.Page, entries []configEntry) {
+	section := ""
+	for _, e := range entries {
+		parent, key, nested := strings.Cut(e.Key, ".")
+		indent := ""
+		if nested {
+			if parent != section {
+				out.Printf("%s:\n", parent)
+			}
+			section, indent = parent, "  "
+		} else {
+			key, section = e.Key, ""
+		}
+		note := string(e.Source)
+		if e.Reload {
+			note += ", reload"
+		}
+		out.Line(output.Unbroken(fmt.Sprintf("%-50s # %s", indent+key+": "+scalar(e.Value), note)))
+	}
+}
+
+// scalar writes a value so that YAML reads it back as that text.
+func scalar(value string) string {
+	if value == "" || strings.ContainsAny(value, "#'\"\\{}[]&*!|>%@`,=") || strings.Contains(value, ": ") || strings.TrimSpace(value) != value || output.Clean(value) != value {
+		return fmt.Sprintf("%q", value)
+	}
+	return value
+}
+
+// warnOfVariables warns of the variables that a master's configuration does not know. A value may be a secret, and is
+// never shown.
+func (a *cli) warnOfVariables(cfg config.Config) {
+	log := a.warningLog(cfg.LogFormat)
+	read := append(slices.Clone(variables), strings.TrimPrefix(cfg.BackendTokenRef, "env:"))
+	for _, f := range config.Flags() {
+		read = append(read, f.Env)
+	}
+	for _, name := range config.Unread(a.Env, read) {
+		if slices.ContainsFunc(config.FormerFlags(), func(f config.Flag) bool { return f.Env == name }) {
+			log.Warn("deprecated environment variable; see its effect with: lancemaster config show", "variable", name)
+		} else {
+			log.Warn("unknown environment variable; it configures nothing", "variable", name)
+		}
+	}
+	if cfg.ProbesOnly {
+		log.Warn("http.listen serves only health and metrics, as in release 0.1.0; to serve the API there, set http.auth, and http.tls if other machines reach it",
+			"http.listen", cfg.HTTPListen, "api", cfg.AdminListen)
+	}
+}
+
+// warnOfIgnoredVariables is warnOfVariables for the daemons that take only flags.
+func (a *cli) warnOfIgnoredVariables(cmd *cobra.Command) {
+	if cmd.Name() != "up" && cmd.Name() != "worker" {
+		return
+	}
+	format, _ := cmd.Flags().GetString("log-format") // text, where there is no such flag
+	for _, name := range config.Unread(a.Env, variables) {
+		a.warningLog(format).Warn(cmd.CommandPath()+" ignores this environment variable", "variable", name)
+	}
+}
+
+func (a *cli) warningLog(format string) *slog.Logger {
+	if format == "json" {
+		return config.NewLogger(a.Err, slog.LevelWarn, format)
+	}
+	return a.Logger(slog.LevelWarn)
+}

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+)
+
+func (a *cli) indexCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "index",
+		Short: "Create, replace, check, drop and list the indexes of a table",
+		Long: `Create, replace, check, drop and list the indexes of a table. A change is a job: a worker makes it, and
+you can follow it to its end.
+
+` + tableHelp + ".",
+		Example: `  lancemaster index create lake/items vec --wait
+  lancemaster index check lake/items
+  lancemaster index list lake/items
+  lancemaster index drop lake/items vec_idx`,
+	}, a.indexCreateCmd(), a.indexCheckCmd(), a.indexDropCmd(), a.indexListCmd())
+}
+
+func (a *cli) indexCreateCmd() *cobra.Command {
+	var (
+		s       submission
+		set     []string
+		replace bool
+		goal    rule.IndexGoal
+	)
+	cmd := a.leaf(&cobra.Command{
+		Use:        "create TABLE COLUMN",
+		SuggestFor: []string{"add", "build"},
+		Short:      "Create or replace an index",
+		Long: `Create an index on a column. A worker queries it before the commit, and one that gives wrong rows is not committed.
+
+Without --type and --set, the worker chooses by a sample of the column. For vectors it aims at a recall@10 of 0.95 for
+a query without options. With them you get exactly what you name, and a warning if its recall is low. Either way, an
+index that misses --recall or --max-size is not committed. --dry-run estimates time, memory and size.
+
+Recall is also measured under filters. With --filter, an index that misses the target under them is not committed.
+
+A query that names no metric adopts the index's, and uses l2 without an index. So give --metric only for one that your
+queries really send: some libraries have a cosine setting that they never send, and then their scores would change.
+
+--replace rebuilds an existing index. It keeps the type and all parameters of the old one, unless you give others, or
+--recall, --filter or --max-size for a vector index. Only the number of partitions follows the size of the table. An
+index with a recall target must meet it again, under its filters unless you give --filter ''. One that the worker chose
+is chosen again if it has filters, or for another --metric.
+
+` + tableHelp + `.
+
+` + waitHelp + `
+
+` + exitWait,
+		Example: `  lancemaster index create lake/items vec --filter tenant --wait
+  lancemaster index create lake/items vec --recall 0.99 --max-size 2GiB --replace
+  lancemaster index create ./items.lance title --type bitmap --name by_title --wait
+  lancemaster index create lake/items vec --type ivf_pq --set num_partitions=64`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) (err error) {
+		s.Column = args[1]
+		s.Mutation = mutation.Create
+		if replace {
+			s.Mutation = mutation.Replace
+		}
+		if replace && s.IfNotExists {
+			return exit.Usagef("--replace and --if-not-exists exclude each other")
+		}
+		if s.Properties, err = parsePairs("--set", set); err != nil {
+			return err
+		}
+		if err := s.aim(goal); err != nil {
+			return err
+		}
+		return a.submit(ctx, &s, args[0])
+	})
+	a.goalFlags(cmd, &goal)
+	f := cmd.Flags()
+	f.StringVar(&s.IndexName, "name", "", "the index's name; default: COLUMN_idx")
+	f.StringVar(&s.IndexType, "type", "", "the index's type, such as btree; default: the worker chooses")
+	f.StringArrayVar(&set, "set", nil, "KEY=VALUE, a parameter of the index; may be repeated")
+	f.StringVar(&s.Engine, "engine", "", "ray: only on a worker that spreads builds over a Ray cluster; default: any worker")
+	a.complete(cmd, "engine", job.EngineRay)
+	s.readerFlag(cmd)
+	f.BoolVar(&replace, "replace", false, "replace the index if it exists")
+	f.BoolVar(&s.IfNotExists, "if-not-exists", false, "do nothing if the index exists")
+	a.submissionFlags(cmd, &s)
+	f.StringVar(&s.SchemaContract, "schema-contract", "", "the column at that version, as JSON or @FILE")
+	return cmd
+}
+
+func (a *cli) indexDropCmd() *cobra.Command {
+	var s submission
+	cmd := a.leaf(&cobra.Command{
+		Use:   "drop TABLE NAME",
+		Short: "Drop an index",
+		Long: `Drop an index, by its name in any spelling.
+
+` + tableHelp + `.
+
+` + waitHelp + `
+
+` + exitWait,
+		Example: `  lancemaster index drop lake/items vec_idx
+  lancemaster index drop lake/items vec_idx --if-exists --wait`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		s.Mutation, s.IndexName = mutation.Drop, args[1]
+		return a.submit(ctx, &s, args[0])
+	})
+	cmd.Flags().BoolVar(&s.IfExists, "if-exists", false, "do nothing if the index is missing")
+	a.submissionFlags(cmd, &s)
+	return cmd
+}
+
+func (a *cli) indexListCmd() *cobra.Command {
+	var in api.Inspect
+	cmd := a.leaf(&cobra.Command{
+		Use:   "list TABLE",
+		Short: "List a table's indexes, and which jobs hold which names",
+		Long: `List a table's indexes as its newest version has them, and the jobs that lock them. An index that is
+locked but not there yet is listed without a type.
+
+RECALL is from the index's build or its last check; "filtered" is that under the worst filter. EARLIER has the
+measurements before that, the oldest first.
+
+` + tableHelp + ".",
+		Example: `  lancemaster index list lake/items`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		in.Table = args[0]
+		return a.inspect(ctx, in, view.Indexes)
+	})
+	catalogFlag(cmd, &in.Catalog)
+	return a.staleRead(cmd)
+}
+
+func (a *cli) inspect(ctx context.Context, in api.Inspect, people func(*output.Page, api.Table)) (err error) {
+	if in.Table, err = a.table(ctx, in.Table); err != nil {
+		return err
+	}
+	return show(a, func(c *client.Client) (api.Table, error) { return c.Inspect(ctx, in) }, people)
+}

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+)
+
+// verb is something that a person does to a job.
+type verb struct {
+	do   func(*client.Client, context.Context, job.ID, api.Verb) (api.Job, error)
+	done func(api.Job) remedy.Step
+	// applies and means are set for verbs that need the caller's confirmation. applies says whether there is anything
+	// to confirm, means what follows from it.
+	applies func(api.Job) bool
+	means   []string
+}
+
+func (a *cli) jobCancelCmd() *cobra.Command {
+	return a.verbCmd(&cobra.Command{
+		Use:   "cancel JOB",
+		Short: "Cancel a job",
+		Long: `Cancel a job. A PENDING job ends NOT_COMMITTED at once. The worker of a RUNNING job is asked to stop, which
+it does unless it has begun to commit. A DROP that was sent, and a job on a third-party backend, cannot be cancelled.`,
+		Example: `  lancemaster job cancel 7 --note "wrong column"`,
+	}, verb{do: (*client.Client).Cancel, done: func(j api.Job) remedy.Step {
+		if j.Settling != "" {
+			return remedy.Run("a worker is checking whether it changed the table; see how it ends", view.JobCommand("wait", j.ID))
+		}
+		if !j.State.Terminal() {
+			return remedy.Run("its worker is asked to stop; see how it ends", view.JobCommand("wait", j.ID))
+		}
+		return remedy.Do("cancelled")
+	}})
+}
+
+func (a *cli) jobReleaseSlotCmd() *cobra.Command {
+	return a.verbCmd(&cobra.Command{
+		Use:   "release-slot JOB",
+		Short: "Give a third-party backend its slot back, once an ended job's process is gone",
+		Long: `Give a third-party backend its slot back, once you know that an ended job's process is gone. The job's outcome and
+its lock stay as they are. You are asked whether to go on; a script gives --yes.`,
+		Example: `  lancemaster job release-slot 7 --note "host 10.0.0.7 was scrapped"`,
+	}, verb{
+		do:      (*client.Client).ReleaseSlot,
+		done:    func(api.Job) remedy.Step { return remedy.Do("holds no slot") },
+		applies: func(j api.Job) bool { return j.SlotHeld && j.State.Terminal() },
+		means:   []string{"Its backend may then get another job beside a process that still runs; releasing stops no process"},
+	})
+}
+
+func (a *cli) jobForceReleaseCmd() *cobra.Command {
+	return a.verbCmd(&cobra.Command{
+		Use:   "force-release JOB",
+		Short: "Release the lock of an UNKNOWN job, once you know that its process is gone",
+		Long: `Release the lock of an UNKNOWN job and all else that it holds, once you know that its process is gone. This is
+for third-party backends: lancemaster workers find out by themselves how a job ended. It also ends a job whose
+table no worker reaches any more, and a RUNNING one whose backend was seen to restart.
+
+Releasing stops no process. One that still runs may overwrite, remove or bring back the index, even after a
+new job has changed it. So restart the backend first, or see that its machine is off; lancemaster job explain
+says what is known. The catalog's metadata is refreshed first, and nothing is released if that fails.
+
+You are asked whether to go on; a script gives --yes. The note and your name are kept.`,
+		Example: `  lancemaster job force-release 7 --note "backend 2 was restarted at 10:40"`,
+	}, verb{
+		do: (*client.Client).ForceRelease,
+		done: func(j api.Job) remedy.Step {
+			return remedy.Do(fmt.Sprintf("released by %s; warning: %s", j.ForceRelease.Actor, j.ForceRelease.Warning))
+		},
+		applies: func(j api.Job) bool { return j.Orphaned() || j.ForceRelease == nil && job.Releasable(&j.Record) == nil },
+		means: []string{
+			"Its process may still overwrite, remove or bring back the index; releasing stops no process",
+			"Its outcome stays UNKNOWN, and what is released is not taken back",
+		},
+	})
+}
+
+// verbCmd does something to a job. Where the caller has to agree at a terminal, it is done to the job as they saw it.
+func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
+	var body api.Verb
+	var yes bool
+	cmd = a.leaf(cmd, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		id, err := parseID[job.ID]("job", args[0])
+		if err != nil {
+			return err
+		}
+		if v.means != nil && body.Note == "" {
+			return exit.Usagef("--note is missing: say why the job's process is known to be gone")
+		}
+		body.Revision = a.line.ExpectedRevision()
+		return a.withClient(func(c *client.Client) error {
+			if v.means != nil && !yes {
+				j, err := c.Job(ctx, id)
+				if err != nil {
+					return err
+				}
+				body.Revision = cmp.Or(body.Revision, &j.Revision)
+				states := append([]string{fmt.Sprintf("Job %d (%s) is %s", id, text.Change(j), text.Standing(j))}, v.means...)
+				if err := a.Confirm(ctx, !v.applies(j), states...); err != nil {
+					return err
+				}
+			}
+			j, err := v.do(c, ctx, id, body)
+			if err != nil {
+				return err
+			}
+			return a.Done(j, "job %d: %v", id, v.done(j))
+		})
+	})
+	cmd.Flags().StringVar(&body.Note, "note", "", "why, for the history")
+	if v.means != nil {
+		yesFlag(cmd, &yes)
+	}
+	return cmd
+}

@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+)
+
+const (
+	// defaultWait is the longest that a job may run by default (the setting dispatch.max_execute_deadline).
+	defaultWait = 24 * time.Hour
+
+	waitHelp = `The wait ends when the job has ended and the next job for its index can start, or when it needs an operator.
+It shows the job's progress on stderr, and goes on across restarts of masters. Ctrl-C ends the wait, not the job.`
+)
+
+func (a *cli) jobWaitCmd() *cobra.Command {
+	var timeout time.Duration
+	cmd := a.leaf(&cobra.Command{
+		Use:   "wait JOB",
+		Short: "Wait for a job, and exit by its outcome",
+		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.\nAfter a verify or a repair: 6 the table is damaged.",
+		Example: `  lancemaster job wait 7
+  lancemaster job wait 7 --timeout 30m`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		id, err := parseID[job.ID]("job", args[0])
+		if err != nil {
+			return err
+		}
+		return a.withClient(func(c *client.Client) error {
+			j, err := c.Job(ctx, id)
+			if err != nil {
+				return err
+			}
+			return a.wait(ctx, c, j, timeout)
+		})
+	})
+	timeoutFlag(cmd, &timeout)
+	return cmd
+}
+
+// wait waits for a job, shows how it ended and makes that the exit status.
+func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout time.Duration) error {
+	if !flow.Settled(j) {
+		interruptible, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer end()
+		bounded, cancel := context.WithTimeout(interruptible, timeout)
+		defer cancel()
+		err := a.waiter(view.EachStage).Follow(bounded, c, &j)
+		if err != nil && bounded.Err() == nil {
+			return err
+		}
+		if err != nil {
+			stopped := exit.With(exit.TimedOut, "job %d goes on: after %s it is still %s", j.ID, times.Duration(timeout), text.Standing(j))
+			if interruptible.Err() != nil {
+				stopped = exit.With(exit.Failed, "the wait was ended; job %d goes on", j.ID)
+			}
+			stopped.Also = []reason.Reason{{Step: remedy.Run("or wait on", view.JobCommand("wait", j.ID))}}
+			return stopped.Next("see what it waits for", view.JobCommand("explain", j.ID)...)
+		}
+	}
+	if err := a.Print(j, func(out *output.Page) {
+		out.Printf("job %d: %s\n", j.ID, text.Standing(j))
+		view.Measurements(out, j)
+		view.JobReport(out, j)
+	}); err != nil {
+		return err
+	}
+	next := view.AfterFailure(j)
+	switch wrong := text.WrongIndexes(j); {
+	case j.LeftDamage():
+		return exit.Silently(exit.Damaged)
+	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
+		return exit.With(exit.Damaged, "distances of another scale with %s", strings.Join(wrong, ", ")).
+			Next(planner.ScaleAdvice + "run: " + strings.Join(text.Rebuilds(j), " && "))
+	case text.Checked(j) && len(wrong) > 0:
+		return exit.With(exit.Damaged, "wrong rows or failed queries with %s", strings.Join(wrong, ", ")).
+			Next("rebuild with: " + strings.Join(text.Rebuilds(j), " && "))
+	case j.State == job.StateCommitted || text.Noop(j):
+		return nil
+	case j.WasCancelled():
+		return exit.Silently(exit.NotCommitted)
+	case j.State == job.StateNotCommitted:
+		return exit.With(exit.NotCommitted, "%s", j.Result.Cause()).Next(next.Words(), next.Command...)
+	}
+	return exit.With(exit.Unknown, "%s", j.Result.Cause()).Next(next.Words(), next.Command...)
+}
+
+func (a *cli) jobWatchCmd() *cobra.Command {
+	var after int64
+	cmd := a.leaf(&cobra.Command{
+		Use:   "watch [JOB]",
+		Short: "Print each step of a job, or of all jobs, as it happens",
+		Long: `Print each step of one job from its beginning, or of all jobs from now on, until Ctrl-C. With -o json a line is one
+step; its raft_index is where --after goes on without a gap. To wait for a job's end use lancemaster job wait.`,
+		Example: `  lancemaster job watch
+  lancemaster job watch --after 0 -o json`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		var id job.ID
+		if len(args) > 0 {
+			var err error
+			if id, err = parseID[job.ID]("job", args[0]); err != nil {
+				return err
+			}
+		}
+		if id != 0 && !cmd.Flags().Changed("after") {
+			after = 0
+		}
+		ctx, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer end()
+		return a.withClient(func(c *client.Client) error {
+			var broken error
+			err := c.Events(ctx, after, id, func(e job.Event) bool {
+				broken = a.printEvent(e)
+				return broken == nil
+			})
+			if ctx.Err() == nil {
+				broken = errors.Join(broken, err)
+			}
+			return broken
+		})
+	})
+	cmd.Flags().Int64Var(&after, "after", -1, "begin after this raft_index; 0: with all that is kept")
+	return cmd
+}
+
+func (a *cli) printEvent(e job.Event) error {
+	if a.line.Old() {
+		return a.Print(e, nil)
+	}
+	if a.JSON() {
+		return json.NewEncoder(a.Out).Encode(e)
+	}
+	state, refresh := e.To.String(), ""
+	if e.From.Valid() && e.From != e.To {
+		state = e.From.String() + " -> " + state
+	}
+	if e.ToRefresh != job.RefreshNotRequired {
+		refresh = ", refresh " + e.ToRefresh.String()
+	}
+	if a.Format != "wide" {
+		return a.Done(nil, "%s job %d: %s, by %s: %s", output.Moment(e.At), e.Job, state, text.Actor(e.Actor), text.Step(e, nil))
+	}
+	return a.Done(nil, "%s job %d: %s%s, by %s %s", output.Moment(e.At), e.Job, state, refresh, e.Actor, e.Reason)
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+)
+
+func (a *cli) reclaimCmd() *cobra.Command {
+	var session localFlags
+	r := &view.Reclaim{Console: a.Console}
+	o := &r.Options
+	var olderThan, orphanAge string
+	cmd := a.leaf(&cobra.Command{
+		Use:        "reclaim TABLES",
+		SuggestFor: []string{"free", "vacuum", "gc", "prune", "shrink", "cleanup", "clean"},
+		Short:      "Free disk space now: delete old versions and orphaned files, and compact",
+		Long: `Free disk space now, once: delete all old versions and the files that no version names, compact, and delete what that
+has replaced. It shows what would go and asks; a script gives --yes. It changes no rule, and works on a full disk.
+
+The deleted versions cannot be restored, and no earlier job can be undone. A program that has a table open can get
+"Not found" or a commit conflict, until it reopens it or calls checkout_latest(). With --keep-handles, only a handle
+that has missed another writer's commit can get "Not found", unless the table's rule says --fresh-handles.
+
+It keeps what tags, branches, clones and unfinished jobs need. It also follows the --never, --hours and --keep-versions
+that a rule was given, but not the default retention. It compacts only where that frees space at once.
+
+` + tablesHelp + `
+
+Exit status: 0 done or nothing to free, 1 failed or declined, 2 wrong usage or no terminal to ask at, 3 a table could
+not be cleaned up, or work was left so that it has shrunk clearly less than planned, 5 timed out.`,
+		Example: `  lancemaster reclaim ~/tables --dry-run
+  lancemaster reclaim ~/tables/items.lance
+  lancemaster reclaim s3://lake/db --older-than 1h --keep-handles --yes`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		o.OrphanAge = flow.DefaultOrphanAge
+		o.Confirm = r.Confirm
+		s, err := a.session(cmd, &session)
+		err = cmp.Or(err, filled(cmd, "older-than", "orphan-age"),
+			readSpan("--older-than", olderThan, &o.OlderThan), readSpan("--orphan-age", orphanAge, &o.OrphanAge))
+		if err != nil {
+			return err
+		}
+		if time.Duration(o.OrphanAge) < time.Second {
+			return exit.Usagef("--orphan-age must be at least 1s")
+		}
+		result, err := flow.Reclaim(ctx, s, args[0], *o)
+		return cmp.Or(r.Result(result), err)
+	})
+	a.addSessionFlags(cmd, &session, "the time limit")
+	f := cmd.Flags()
+	f.StringVar(&olderThan, "older-than", "", "delete only versions older than this, such as 1h; default: all but the newest")
+	f.StringVar(&orphanAge, "orphan-age", "", "delete uncommitted files once none was written for this long; it must exceed your longest write; default: 1d")
+	f.BoolVar(&o.KeepHandles, "keep-handles", false, "keep the last version that an application wrote and all later ones, for the handles that have seen that write")
+	f.BoolVar(&o.IgnoreRules, "ignore-rules", false, "this once, override the --never, --hours and --keep-versions of rules")
+	f.BoolVar(&o.DryRun, "dry-run", false, "show what would be deleted, but change nothing")
+	yesFlag(cmd, &r.Yes)
+	return cmd
+}

@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+)
+
+func (a *cli) runCmd() *cobra.Command {
+	var o flow.RunOptions
+	var session localFlags
+	var rules ruleFlags
+	var ruleFlagNames, forget []string
+	var dryRun, quiet bool
+	cmd := a.leaf(&cobra.Command{
+		Use:   "run DIR|URI",
+		Short: "Do what the tables in a folder need now, and exit",
+		Long: `Do what the tables in a folder need now, and exit. It builds the indexes that you ask for, indexes new rows, compacts,
+and removes versions older than 7 days, from a day after its first run on.
+
+The flags make or change a rule, which later runs follow. --never adds to what it forbids, and --never '' ends that.
+If a master serves the folder, that one does the work. A second run waits for the first.
+
+Each job gets a line with its number, by which lancemaster undo takes back a build or a repair. Advice comes once, and
+-o wide adds the details. To look back, use: lancemaster status DIR
+
+Exit status: 0 done, 1 failed, 2 wrong usage, 3 a job failed or a table needs attention, 5 timed out.`,
+		Example: `  lancemaster run ~/tables --index vector
+  lancemaster run ~/tables --dry-run
+  lancemaster run s3://lake/db --rules rules.yaml --timeout 50m --quiet`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		s, err := a.session(cmd, &session)
+		if err != nil {
+			return err
+		}
+		s.Quiet = quiet
+		o.Flagged = slices.ContainsFunc(ruleFlagNames, cmd.Flags().Changed)
+		if o.Edit, err = rules.read(cmd.Flags()); err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("rules") {
+			if o.Rules, err = a.readRules(o.File); err != nil {
+				return err
+			}
+		}
+		if s.Folder, err = a.ParseFolder(args[0]); err != nil {
+			return err
+		}
+		return a.runOn(ctx, s, o, forget, dryRun)
+	})
+	a.addRuleFlags(cmd, &rules)
+	f := cmd.Flags()
+	f.VisitAll(func(flag *pflag.Flag) { ruleFlagNames = append(ruleFlagNames, flag.Name) })
+	f.StringArrayVar(&o.Tables, "tables", nil, "the tables in the folder that the flags are for, as items or 'logs/*'; may be repeated; default: all")
+	f.StringArrayVar(&forget, "forget", nil, "remove the rule for these tables, and do nothing else")
+	f.StringVarP(&o.File, "rules", "f", "", "a file of rules, as for lancemaster apply")
+	f.BoolVar(&dryRun, "dry-run", false, "show what would be done, but change no table and no rule")
+	f.BoolVarP(&quiet, "quiet", "q", false, "print only what needs a person, and each warning once")
+	a.addSessionFlags(cmd, &session, "the time limit; the next run goes on where this one stopped")
+	f.DurationVar(&session.limit, "time-limit", sessionLimit, "the same as --timeout")
+	_ = f.MarkHidden("time-limit") // it is there
+	for _, other := range append(ruleFlagNames, "tables", "rules", "dry-run") {
+		cmd.MarkFlagsMutuallyExclusive("forget", other)
+	}
+	return cmd
+}
+
+func (a *cli) runOn(ctx context.Context, s *flow.Session, o flow.RunOptions, forget []string, dryRun bool) error {
+	shown := &view.Run{Console: a.Console, Session: s.Session}
+	switch {
+	case len(forget) > 0:
+		removed, err := flow.Forget(ctx, s, forget)
+		if err != nil {
+			return err
+		}
+		shown.ServedBy()
+		return a.Print(removed.After, func(out *output.Page) {
+			out.Printf("removed the rule for %s\n", strings.Join(removed.Patterns, ", "))
+			view.TakenOver(out, removed.Before, removed.After)
+		})
+	case dryRun:
+		plan, err := flow.Preview(ctx, s, o)
+		if plan == nil {
+			return err
+		}
+		shown.ServedBy()
+		return cmp.Or(view.PrintPlan(a.Console, *plan, true), err)
+	case s.Quiet:
+		s.Waiter = a.waiter(view.NoProgress)
+	default:
+		s.Waiter = a.waiter(view.OnlyBars)
+	}
+	result, err := flow.Run(ctx, s, o, shown)
+	return cmp.Or(shown.Result(result), err)
+}

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/app/backup"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+)
+
+func (a *cli) snapshotCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "snapshot",
+		Short: "Back up and restore the state of the cluster",
+		Long: `Back up and restore the state that the masters replicate: jobs and their history, catalogs, rules,
+each table's maintenance record and measurements, workers, settings, members and the hashes of tokens.
+
+A snapshot does not hold your tables, the masters' configuration files and certificates, or the secrets
+that file: and env: references name. See docs/operate.md#backup and docs/runbooks/restore.md.`,
+		Example: `  lancemaster snapshot save backup.lms
+  lancemaster snapshot inspect backup.lms`,
+	}, a.snapshotSaveCmd(), a.snapshotInspectCmd(), a.snapshotRestoreCmd())
+}
+
+func (a *cli) snapshotSaveCmd() *cobra.Command {
+	var force bool
+	cmd := a.staleRead(a.leaf(&cobra.Command{
+		Use:   "save FILE",
+		Short: "Save the state of the cluster to a file",
+		Long: `Save the state of the cluster to a file, with every change that was acknowledged before. The file
+appears only when it is complete, with mode 0600: it holds names, URIs, catalog options, the hashes of
+tokens and the query vectors of unfinished checks. With --stale it is one master's own state, which
+spares the leader.`,
+		Example: `  lancemaster snapshot save backup.lms`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.withClient(func(c *client.Client) error {
+			saved := struct {
+				File string `json:"file"`
+				Size int64  `json:"size_bytes"`
+			}{File: args[0]}
+			err := local.WriteFile(saved.File, 0o600, force, func(f *os.File) (err error) {
+				saved.Size, err = c.Snapshot(ctx, f)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return a.Done(saved, "saved %s, %d bytes; see what it holds: %v", saved.File, saved.Size, remedy.Lancemaster("snapshot", "inspect", saved.File))
+		})
+	}))
+	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it is there")
+	return cmd
+}
+
+func (a *cli) snapshotInspectCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:   "inspect FILE",
+		Short: "Check a snapshot file to its last byte, and show what it holds",
+		Long: `Check a snapshot file to its last byte, and show what it holds. No master is asked. It is unpacked
+in the directory for temporary files, which TMPDIR names. With -o json all members, catalogs,
+rules, workers and changed settings are listed.`,
+		Example: `  lancemaster snapshot inspect backup.lms`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		v, err := backup.Inspect(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return a.Print(v, func(out *output.Page) {
+			out.Printf("%s is whole\n", v.File)
+			c := out.Card()
+			c.Addf("made", "%s, by %s", out.At(v.CreatedAt), v.CreatedBy)
+			c.Addf("cluster", "%d, incarnation %d", v.ClusterID, v.Incarnation)
+			c.Addf("ends at", "entry %d of term %d", v.RaftIndex, v.RaftTerm)
+			if v.Quarantined {
+				c.Add("quarantined", "yes: it was restored or recovered, and not reopened since")
+			}
+			jobs, members := []string{fmt.Sprintf("%d open", v.OpenJobs)}, []string(nil)
+			for _, n := range v.Jobs {
+				jobs = append(jobs, fmt.Sprintf("%d %s", n.Jobs, n.State))
+			}
+			for _, m := range v.Members {
+				members = append(members, m.NodeID+" at "+m.Address)
+			}
+			c.Add("jobs", strings.Join(jobs, ", "))
+			c.Add("members", strings.Join(members, ", "))
+			c.Addf("also", "%d catalogs, %d rules, %d workers, %d tokens, %d changed settings",
+				len(v.Catalogs), len(v.Rules), len(v.Backends), v.Tokens, len(v.Settings))
+			c.Addf("sha256", "%s", v.FileSHA256)
+			c.End()
+		})
+	})
+}
+
+func (a *cli) snapshotRestoreCmd() *cobra.Command {
+	var expect int32
+	var replace bool
+	var v *offlineFlags
+	cmd := a.leaf(&cobra.Command{
+		Use:   "restore FILE",
+		Short: "Make a stopped node's data directory of a snapshot file",
+		Long: `Make a stopped node's data directory of a snapshot file. First stop every master of the cluster, for
+good.
+
+  - The node is then a cluster of its own, to which other masters are added with empty data directories.
+  - What was journaled after the snapshot is lost, but may have been sent. Workers stop it, and find out how
+    unfinished jobs ended. With third-party backends, unfinished jobs become UNKNOWN, and no job is taken
+    or sent until you run: lancemaster cluster reopen
+  - Rules, settings and tokens are those of the snapshot: a token that was revoked since is valid again,
+    and maintenance resumes under the older rules. Keep the workers stopped until you have checked them.
+  - All older data directories are refused from then on.
+
+A directory with content is refused, unless it is this node's of this cluster and --replace is
+given: then the content is kept in a directory inside it. The command may be ended at any moment and
+run again.
+
+If the directory is empty and the cluster was restored or recovered after the snapshot was made,
+give an --incarnation above all that have been. A master's node.json, "lancemaster cluster status"
+and newer snapshots tell them.`,
+		Example: `  lancemaster snapshot restore backup.lms --config /etc/lancemaster.yaml
+  lancemaster snapshot restore backup.lms --data-dir /var/lib/lancemaster --node-id m1 \
+    --raft-advertise 10.0.0.1:9010 --expect-cluster-id 271828`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		return a.renew(cmd, v, "expect-cluster-id", expect, func(o backup.Options, confirm func(backup.Plan, ...string) error) (backup.Plan, error) {
+			o.Confirm = func(p backup.Plan) error {
+				lines := []string{fmt.Sprintf("%s becomes the data of %s, alone in cluster %d, incarnation %d: %s", p.DataDir, p.NodeID, p.ClusterID, p.Incarnation, p.Cause)}
+				if p.KeptIn == "" && v.incarnation == 0 {
+					lines = append(lines, "The directory is empty, so the incarnation is counted from the file alone. If this cluster was restored or recovered since, answer no and give --incarnation")
+				}
+				return confirm(p, lines...)
+			}
+			return backup.Restore(ctx, o, args[0], replace)
+		})
+	})
+	v = a.addOfflineFlags(cmd)
+	f := cmd.Flags()
+	f.Int32Var(&expect, "expect-cluster-id", 0, "the id of the cluster that the file must be of; confirms the restore without asking")
+	f.BoolVar(&replace, "replace", false, "replace this node's own content, which is kept in a directory inside the data directory")
+	return cmd
+}

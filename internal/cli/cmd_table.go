@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+	"github.com/lancemaster/lancemaster/internal/value"
+)
+
+func (a *cli) tableCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use: "table", Aliases: []string{"dataset"}, Short: "Look at a Lance table, and keep it healthy",
+		Long: `Look at a Lance table as a master sees it, and keep it healthy. Maintenance is a job for a lancemaster worker, and is
+idempotent.
+
+` + tableHelp + ".",
+		Example: `  lancemaster table list
+  lancemaster table show lake/items
+  lancemaster table optimize lake/items --wait`,
+	}, a.tableListCmd(), a.tableShowCmd(), a.tableInspectCmd(), a.optimizeCmd(), a.compactCmd(), a.cleanupCmd())
+}
+
+func (a *cli) optimizeCmd() *cobra.Command {
+	return a.upkeepCmd(mutation.Optimize, &cobra.Command{
+		Use:   "optimize TABLE [INDEX]",
+		Short: "Add new rows to an index, or to all indexes of a table",
+		Long: `Add the unindexed rows to an index, or to all indexes of the table, one after the other. This costs
+far less than a rebuild. Small segments, and the newest of similar size, are merged.`,
+		Example: `  lancemaster table optimize lake/items --wait
+  lancemaster table optimize lake/items vec_idx`,
+	})
+}
+
+func (a *cli) compactCmd() *cobra.Command {
+	return a.upkeepCmd(mutation.Compact, &cobra.Command{
+		Use:   "compact TABLE",
+		Short: "Rewrite small fragments into large ones, and drop deleted rows for good",
+		Long: `Rewrite small fragments into large ones, and those with more than 10 % deleted rows. It runs alone: no index of the
+table is changed meanwhile. Fragments that others keep changing are left out. One job merges one size tier, and may
+reorder rows.`,
+		Example: `  lancemaster table compact lake/items --wait
+  lancemaster table compact 'lake/**' --wait`,
+	})
+}
+
+func (a *cli) cleanupCmd() *cobra.Command {
+	return a.upkeepCmd(mutation.Cleanup, &cobra.Command{
+		Use:   "cleanup TABLE",
+		Short: "Remove old versions of a table, and files that no version needs",
+		Long: `Remove old versions of a table, and files that no version needs. Readers of a removed version fail. Versions with a
+tag stay, and so do those that a branch, a clone in any catalog, or a job needs. --dry-run counts what would go.`,
+		Example: `  lancemaster table cleanup lake/items --older-than 14d
+  lancemaster table cleanup 'lake/**' --dry-run`,
+	})
+}
+
+// upkeepCmd submits a job that keeps a table healthy.
+func (a *cli) upkeepCmd(do mutation.Kind, cmd *cobra.Command) *cobra.Command {
+	s, olderThan := submission{Submission: job.Submission{Mutation: do}}, ""
+	cmd.Long += "\n\n" + manyHelp + "\n\n" + waitHelp + "\n\n" + exitWait
+	cmd = a.leaf(cmd, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			s.IndexName = args[1]
+		}
+		if err := readSpan("--older-than", olderThan, &s.OlderThan); err != nil {
+			return err
+		}
+		return a.submitSome(ctx, &s, args[0])
+	})
+	a.jobFlags(cmd, &s)
+	if do == mutation.Cleanup {
+		cmd.Flags().StringVar(&olderThan, "older-than", "", "the age of the versions to remove, such as 14d; default: 7d")
+		cmd.Flags().BoolVar(&s.FreshHandles, "fresh-handles", false, "no application has an old version open, so the last one that it wrote may go, too; default: what the table's rule says")
+	} else {
+		s.readerFlag(cmd)
+	}
+	return cmd
+}
+
+func (a *cli) tableInspectCmd() *cobra.Command {
+	var in api.Inspect
+	cmd := a.leaf(&cobra.Command{
+		Use:   "inspect TABLE",
+		Short: "Show a table's version, columns and indexes",
+		Long: `Show a table's version, columns and indexes, as the leader reads them. With --column also that column's schema
+contract, as an index job carries it.
+
+` + tableHelp + ".",
+		Example: `  lancemaster table inspect lake/items
+  lancemaster table inspect ./items.lance --column vec`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		in.Table = args[0]
+		return a.inspect(ctx, in, view.Table)
+	})
+	cmd.Flags().StringVar(&in.Column, "column", "", "show this column's schema contract")
+	catalogFlag(cmd, &in.Catalog)
+	return a.staleRead(cmd)
+}
+
+// readSpan reads a flag that is a length of time. Nothing stands for the default.
+func readSpan(flag, text string, to *times.Duration) error {
+	if text == "" {
+		return nil
+	}
+	if err := to.UnmarshalText([]byte(text)); err != nil {
+		return exit.Usagef("%s: %v", flag, err)
+	}
+	if *to == 0 {
+		return exit.Usagef("%s cannot be 0; leave it out for the default", flag)
+	}
+	return nil
+}
+
+const manyHelp = `TABLE may be a pattern in quotes, as 'lake/**'. Each table that fits gets a job, as far as the quotas allow; with --wait
+the others follow as jobs end. A pattern keeps to the rules: a table is skipped if its rule forbids the work, or is
+outside of its hours, and a cleanup keeps versions at least as long as the rule does. Name one table to override that.`
+
+func (a *cli) tableListCmd() *cobra.Command {
+	var q report.Query
+	var state string
+	cmd := a.leaf(&cobra.Command{
+		Use:   "list",
+		Short: "List tables with their state, size and recall, the worst first",
+		Long: `List tables with their state, size and recall, the worst first. Once there is a rule, only the tables under rules
+are listed; --state no-rule lists the others.`,
+		Example: `  lancemaster table list
+  lancemaster table list --search items
+  lancemaster table list --sort reclaimable --limit 10`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		if err := readTableQuery(&q, state); err != nil {
+			return err
+		}
+		return show(a, func(c *client.Client) (report.Listing, error) {
+			l, err := c.Tables(ctx, q)
+			if err == nil && l.Summary.Rules == 0 && q.Condition == "" {
+				q.Condition = report.NoRule
+				return c.Tables(ctx, q)
+			}
+			return l, err
+		}, func(out *output.Page, l report.Listing) { view.Tables(out, l, q) })
+	})
+	f := cmd.Flags()
+	f.StringVar(&q.Search, "search", "", "only tables with this text in their name")
+	f.StringVar(&state, "state", "", "only tables in this state: "+strings.Join(tableStates, ", "))
+	f.StringVar(&q.Sort, "sort", "worst", strings.Join(report.Sorts, ", ")+"; the largest first, and the lowest recall")
+	f.IntVar(&q.Limit, "limit", 100, "tables at most, 1 to 10000")
+	a.complete(cmd, "state", tableStates...)
+	a.complete(cmd, "sort", report.Sorts...)
+	return cmd
+}
+
+var tableStates = []string{"attention", "behind", "degraded", "due", "healthy", "no-rule"}
+
+func readTableQuery(q *report.Query, state string) error {
+	sort, known := value.Word(q.Sort, report.Sorts...)
+	if !known {
+		return exit.Usagef("--sort %q is none of %s", q.Sort, strings.Join(report.Sorts, ", "))
+	}
+	q.Sort, q.Descending = sort, !slices.Contains([]string{"worst", "name", "recall"}, sort)
+	for _, c := range report.Conditions {
+		if _, is := value.Word(state, string(c), c.Words()); is {
+			q.Condition = c
+		}
+	}
+	if state != "" && q.Condition == "" {
+		return exit.Usagef("--state %q is none of %s", state, strings.Join(tableStates, ", "))
+	}
+	return nil
+}
+
+func (a *cli) tableShowCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:   "show TABLE",
+		Short: "Say how healthy a table is, what will be done next, and why nothing is done",
+		Long: `Say how healthy a table is, what will be done for it next and when, and why nothing is done. The table is read for it.
+
+` + tableHelp + ".",
+		Example: `  lancemaster table show lake/items`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		table, err := a.table(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return show(a, func(c *client.Client) (report.TableHealth, error) { return c.TableHealth(ctx, table) }, view.TableHealth)
+	})
+}

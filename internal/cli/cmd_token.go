@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+func (a *cli) tokenCmd() *cobra.Command {
+	return a.group(&cobra.Command{
+		Use:   "token",
+		Short: "Manage the access tokens of callers",
+		Long: `Manage the access tokens of callers. A token has a name, which stands in the history as who did it, and a role:
+
+  read      sees everything
+  notify    only sends change notices
+  maintain  both, and builds and maintains; it cannot lose rows or override a protection
+  submit    also repairs, undoes jobs, and overrides rules, which can destroy data
+  operate   also acts on all jobs, rules, catalogs, workers and settings
+  admin     also changes the cluster, takes snapshots and manages tokens
+  worker    only registers a worker`,
+		Example: `  (umask 077; lancemaster token create ci --role maintain > ci.token)
+  lancemaster job list --token-file ci.token`,
+	}, a.tokenCreateCmd(), a.tokenListCmd(), a.tokenRevokeCmd())
+}
+
+func (a *cli) tokenCreateCmd() *cobra.Command {
+	var role, tables, expires string
+	cmd := a.leaf(&cobra.Command{
+		Use:        "create NAME",
+		SuggestFor: []string{"add"},
+		Short:      "Make an access token and print it, once",
+		Long: `Make an access token and print it. The masters keep only its hash, so this is the one time that it is shown: send
+the output to a file that only its holder can read.`,
+		Example: `  (umask 077; lancemaster token create ci --role maintain --tables 'lake/shop/**' --expires 90d > ci.token)`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		t := api.NewToken{Name: args[0], Tables: tables}
+		if err := t.Role.UnmarshalText([]byte(role)); err != nil {
+			return exit.Usagef("--role %q is not %s", role, job.RoleNames)
+		}
+		if err := readSpan("--expires", expires, &t.ExpiresIn); err != nil {
+			return err
+		}
+		err := show(a, func(c *client.Client) (api.CreatedToken, error) { return c.CreateToken(ctx, t) }, func(out *output.Page, t api.CreatedToken) {
+			out.Line(t.Text)
+		})
+		if err == nil && t.Role == job.RoleSubmit {
+			a.Note("warning: %s\nnext: %s", flow.SubmitRisk, flow.SubmitCure)
+		}
+		return err
+	})
+	cmd.Flags().StringVar(&role, "role", "", job.RoleNames+" (required)")
+	cmd.Flags().StringVar(&tables, "tables", "", "limit it to the tables that fit a pattern, such as 'lake/shop/**'; not for operate, admin and worker")
+	cmd.Flags().StringVar(&expires, "expires", "", "how long it is valid, such as 90d; default: until it is revoked")
+	a.complete(cmd, "role", "read", "notify", "maintain", "submit", "operate", "admin", "worker")
+	return cmd
+}
+
+func (a *cli) tokenListCmd() *cobra.Command {
+	return a.staleRead(a.leaf(&cobra.Command{
+		Use:     "list",
+		Short:   "List the access tokens, without what they are",
+		Example: `  lancemaster token list`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (api.Tokens, error) { return c.Tokens(ctx) }, func(out *output.Page, list api.Tokens) {
+			t := out.Table("TOKEN", "ROLE", "AGE", "BY", "TABLES", "EXPIRES")
+			for _, k := range list.Tokens {
+				expires := "never"
+				if k.ExpiresAt != 0 {
+					expires = out.At(k.ExpiresAt)
+				}
+				t.Row(k.Name, k.Role, out.Age(k.CreatedAt), k.CreatedBy, cmp.Or(string(k.Tables), "all"), expires)
+			}
+			t.End()
+		})
+	}))
+}
+
+func (a *cli) tokenRevokeCmd() *cobra.Command {
+	var yes bool
+	cmd := a.leaf(&cobra.Command{
+		Use:        "revoke NAME",
+		SuggestFor: []string{"remove", "delete"},
+		Short:      "Make an access token worthless",
+		Long: `Make an access token worthless, at once and for good. Before one of the role admin you are asked, and a script gives
+--yes: it may be the one that you call with. A token in a master's http.tokens_file is not listed; take it out there.
+
+Workers that registered with the token are removed, and their jobs go to other workers.`,
+		Example: `  lancemaster token revoke ci`,
+	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.withClient(func(c *client.Client) error {
+			list, err := c.Tokens(ctx)
+			if err != nil {
+				return err
+			}
+			admin := slices.ContainsFunc(list.Tokens, func(t job.Token) bool { return t.Name == args[0] && t.Role == job.RoleAdmin })
+			if err := a.Confirm(ctx, yes || !admin, fmt.Sprintf("The token %s has the role admin; if you call with it, this is the last thing that is done with it", args[0])); err != nil {
+				return err
+			}
+			t, err := c.RevokeToken(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return a.Done(t, "revoked the token %s", t.Name)
+		})
+	})
+	yesFlag(cmd, &yes)
+	return cmd
+}

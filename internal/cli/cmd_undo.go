@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/job"
+)
+
+func (a *cli) undoCmd() *cobra.Command {
+	var session localFlags
+	var dryRun, yes bool
+	cmd := a.leaf(&cobra.Command{
+		Use:        "undo JOB [DIR|URI]",
+		SuggestFor: []string{"revert", "rollback"},
+		Short:      "Take back a build, a rebuild or a drop of an index, or a repair",
+		Long: `Take back a build, a rebuild or a drop of an index, or a repair. The rows that were written since stay. It needs the old
+files, so it works until a cleanup removes them. A rule does not redo what was undone. To undo a repair brings the
+damage back. What cannot be undone is refused with the reason.
+
+JOB is the number that run or repair prints, or one from lancemaster job list. At a terminal, undo shows the job and
+what it will do, and asks. Without a terminal it does not ask. --dry-run shows the same; whether the table still allows
+the undo is checked only when it runs.
+
+DIR or URI is where the job ran, as for lancemaster run or repair. Without it, the job is one of the master that other
+commands call, or if there is none, of the journal of the current folder.
+
+Exit status: 0 undone, now or before, 1 failed or declined, 2 wrong usage, 3 refused or not finished, 5 timed out.`,
+		Example: `  lancemaster undo JOB
+  lancemaster undo JOB ~/tables --dry-run`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		id, err := parseID[job.ID]("job", args[0])
+		if err != nil {
+			return err
+		}
+		s, err := a.session(cmd, &session)
+		if err != nil {
+			return err
+		}
+		o := flow.UndoOptions{Job: id, Folder: args[1:], DryRun: dryRun}
+		if !yes && a.Interactive() {
+			o.Confirm = a.confirmUndo
+		}
+		plan, undo, err := flow.Undo(ctx, s, o)
+		switch {
+		case undo != nil:
+			return cmp.Or(a.Print(undo, func(out *output.Page) { view.Undone(out, plan, *undo, s.Flags) }), err)
+		case err != nil:
+			return err
+		}
+		return a.Print(plan, func(out *output.Page) {
+			view.UndoPlan(out, plan)
+			out.Printf("Nothing was changed. To do it: %v\n", s.UndoCommand(id))
+		})
+	})
+	a.addSessionFlags(cmd, &session, "the time limit")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be undone, but change nothing")
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func (a *cli) confirmUndo(ctx context.Context, plan *flow.UndoPlan) error {
+	if err := a.Show(func(out *output.Page) { view.UndoPlan(out, plan) }); err != nil {
+		return err
+	}
+	return a.Confirm(ctx, false, fmt.Sprintf("This undoes job %d on %s", plan.Undoes.ID, plan.Table))
+}

@@ -1,0 +1,210 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/service"
+	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/worker/stub"
+)
+
+func (a *cli) upCmd() *cobra.Command {
+	var flags localFlags
+	var u local.Up
+	cmd := a.leaf(&cobra.Command{
+		Use:   "up [DIR|URI]",
+		Short: "Run a master and a worker on this machine, for the tables in a folder",
+		Long: `Run a master and a worker on this machine. DIR is the folder with your tables, by default this one:
+DIR/items.lance is the table local/items. Only this machine can call the master. For a URI such as s3://lake/db, the
+credentials and the endpoint are those of the environment, as AWS_PROFILE and AWS_ENDPOINT_URL.
+
+It maintains only tables that have a rule, from lancemaster keep or from an earlier lancemaster run.
+
+The worker needs Python 3.10 or newer. If that has no pylance, or one that does not fit, a private one is installed into
+your cache folder, once. Your own packages stay as they are.
+
+The journal is in DIR/.lancemaster, and for a URI in ~/.local/state/lancemaster. Ctrl-C stops both; the next start
+goes on where this one ended, also after DIR was moved or copied.
+
+Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
+		Example: `  lancemaster up
+  lancemaster up ~/tables
+  lancemaster up s3://lake/db`,
+	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		if err := callsNobody(cmd); err != nil {
+			return err
+		}
+		var err error
+		if u.Tables, err = a.ParseFolder(append(args, ".")[0]); err != nil {
+			return err
+		}
+		if u.Tables.IsTable() {
+			return exit.Usagef("%s is a table; name the folder that it is in", u.Tables)
+		}
+		if u.Options, err = a.localOptions(&flags); err != nil {
+			return err
+		}
+		u.Ready = func(address, data string) error { return a.ready(ctx, address, u.Tables, data) }
+		return a.Serve(ctx, u)
+	})
+	a.addLocalFlags(cmd, &flags)
+	f := cmd.Flags()
+	f.StringVar(&u.Listen, "listen", local.DefaultAddress, "host:port of the API, which the other commands call")
+	f.BoolVar(&u.Stub, "stub", false, "run a stub in place of the worker: it builds nothing, and every job ends NOT_COMMITTED")
+	cmd.MarkFlagsMutuallyExclusive("python", "stub")
+	return cmd
+}
+
+// ready says where the master is. If it cannot read its store it goes on, so that the catalog can be given options.
+func (a *cli) ready(ctx context.Context, address string, tables local.Folder, data string) error {
+	at := struct {
+		Address     string `json:"address"`
+		Tables      string `json:"tables"`
+		Data        string `json:"data"`
+		remedy.Step        // the command that starts maintenance, if no rule does it
+	}{Address: address, Tables: tables.String(), Data: data}
+	maintained := someMaintained
+	if c, err := client.New(client.Config{Addresses: []string{address}}); err == nil {
+		defer c.Close()
+		if !tables.OnDisk() {
+			if err := local.CheckStore(ctx, c, "local"); err != nil {
+				a.Report(err)
+			}
+		}
+		if all, err := c.Rules(ctx); err == nil {
+			maintained = maintenanceUnder(all.Rules)
+		}
+	}
+	if maintained == noneMaintained {
+		command := remedy.Lancemaster("keep", "local/**")
+		if address != local.DefaultAddress {
+			command = command.With("--addr", address)
+		}
+		at.Step = remedy.Run("", command)
+	}
+	return a.Print(at, func(out *output.Page) {
+		out.Printf("Ready: the tables in %s are the catalog local.\n\n", at.Tables)
+		if at.Next != "" {
+			out.Printf("%s To start, run this in another terminal:\n\n  %s\n\n", maintained, at.Step)
+			out.Printf("New rows are then indexed, small fragments compacted, and versions older than 7 days deleted. Also try:\n\n")
+		} else {
+			out.Printf("%s Try, in another terminal:\n\n", maintained)
+		}
+		if at.Address != local.DefaultAddress {
+			out.Printf("  export LANCEMASTER_ADDR=%s\n", at.Address)
+		}
+		out.Printf("  lancemaster table list\n  lancemaster index create local/TABLE COLUMN --wait\n  lancemaster status\n\n")
+		out.Printf("In a browser:  http://%s/\nIn LanceDB:    lancedb.connect(\"db://local\", api_key=\"any\", host_override=\"http://%s\")\n\nCtrl-C stops it.\n", at.Address, at.Address)
+	})
+}
+
+// What up says of its tables. someMaintained is true of any rules, so it also stands for those that could not be read.
+const (
+	noneMaintained = "Nothing is maintained yet, as they have no rule."
+	someMaintained = "Only those that a rule matches are maintained; table list --state no-rule shows the others."
+	allMaintained  = "They are maintained as their rules say."
+)
+
+// maintenanceUnder says which tables of the catalog local are maintained.
+func maintenanceUnder(rules []rule.Rule) string {
+	switch {
+	case slices.ContainsFunc(rules, func(r rule.Rule) bool { return r.Tables == "local/**" }):
+		return allMaintained
+	case slices.ContainsFunc(rules, func(r rule.Rule) bool { return strings.HasPrefix(r.Tables, "local/") }):
+		return someMaintained
+	}
+	return noneMaintained
+}
+
+// devAddresses are where dev listens, and its data folder.
+type devAddresses struct {
+	Admin  string `json:"admin"`
+	Report string `json:"report"`
+	HTTP   string `json:"http"`
+	Raft   string `json:"raft"`
+	Stub   string `json:"stub"`
+	Data   string `json:"data"`
+
+	heartbeat string
+}
+
+// devCmd is what release 0.1.0 had in place of up --stub.
+func (a *cli) devCmd() *cobra.Command {
+	var at devAddresses
+	var o localFlags
+	cmd := a.leaf(&cobra.Command{
+		Use:     "dev",
+		Short:   "Run a master and a stub as release 0.1.0 did; lancemaster up replaces it",
+		Example: "  lancemaster dev --data /tmp/try --admin-listen 127.0.0.1:0",
+		Hidden:  true,
+	}, func(ctx context.Context, cmd *cobra.Command, _ []string) error {
+		if err := callsNobody(cmd); err != nil {
+			return err
+		}
+		return a.dev(ctx, o, at)
+	})
+	f := cmd.Flags()
+	f.StringVar(&at.Data, "data", "./lancemaster-data", "folder of the journal and the state")
+	f.StringVar(&at.Admin, "admin-listen", config.FormerAdminListen, "host:port of the Thrift admin service and the API")
+	f.StringVar(&at.Report, "report-listen", "127.0.0.1:9020", "host:port on which backends report")
+	f.StringVar(&at.HTTP, "http-listen", local.DefaultAddress, "host:port of /livez, /readyz and /metrics")
+	f.StringVar(&at.Raft, "raft-listen", "127.0.0.1:9010", "host:port of Raft")
+	f.StringVar(&at.Stub, "stub-listen", "127.0.0.1:9060", "host:port on which the stub takes jobs")
+	f.StringVar(&at.heartbeat, "stub-heartbeat-listen", "127.0.0.1:9050", "host:port on which the stub answers heartbeats")
+	a.logLevelFlag(cmd, &o.level, "warn")
+	return cmd
+}
+
+func (a *cli) dev(ctx context.Context, flags localFlags, at devAddresses) error {
+	o, err := a.localOptions(&flags)
+	if err != nil {
+		return err
+	}
+	listen := local.Endpoint(o.Log)
+	listen.Listen, listen.HeartbeatListen = at.Stub, at.heartbeat
+	backend, err := stub.New(listen)
+	if err != nil {
+		return err
+	}
+	signals, end := service.StopSignals()
+	defer end()
+	var s *app.Single
+	return service.Run(ctx, service.Lifecycle{
+		Signals:     signals,
+		StopTimeout: func() time.Duration { return local.StopTimeout },
+		Start: func(ctx context.Context) (_ service.Node, err error) {
+			s, err = app.StartSingle(ctx, app.SingleOptions{Backend: backend, Stub: true, Logger: o.Log, Config: map[string]string{
+				"node_id": "dev", "data_dir": at.Data,
+				"admin.listen": at.Admin, "report.listen": at.Report, "http.listen": at.HTTP, "raft.listen": at.Raft,
+			}})
+			return s, err
+		},
+		Started: func() error {
+			bound := s.Addrs()
+			at.Admin, at.Report, at.HTTP, at.Raft, at.Stub = bound.Admin, bound.Report, bound.HTTP, bound.Raft, backend.Addr().String()
+			return a.Print(at, at.text)
+		},
+	})
+}
+
+func (at devAddresses) text(out *output.Page) {
+	out.Printf("One master and a stub backend, for trying things on; data in %s.\n\n", at.Data)
+	out.Printf("  admin   %s\n  report  %s\n  http    http://%s\n  raft    %s\n  stub    %s\n", at.Admin, at.Report, at.HTTP, at.Raft, at.Stub)
+	out.Printf("\nThe stub builds nothing, so every job ends NOT_COMMITTED. To build indexes, use: lancemaster up\n\n")
+	if at.Admin != config.FormerAdminListen {
+		out.Printf("  export LANCEMASTER_ADDR=%s\n\n", at.Admin)
+	}
+	out.Printf("Ctrl-C stops it.\n")
+}

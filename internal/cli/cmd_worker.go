@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/service"
+	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/worker"
+)
+
+// workerStop is how long a worker may take to stop: a commit that has begun is waited for.
+const workerStop = time.Minute
+
+// What builds indexes.
+const enginePylance, engineRay = "pylance", job.EngineRay
+
+// workerOptions are what the command worker is told.
+type workerOptions struct {
+	worker.Config
+	advertise, level, format string
+	engine                   string
+	port, heartbeatPort      uint16
+	memory                   int64 // MiB
+}
+
+func (a *cli) workerCmd() *cobra.Command {
+	var o workerOptions
+	cmd := a.leaf(&cobra.Command{
+		Use:   "worker",
+		Short: "Run a worker, which builds indexes and maintains tables; or list, drain and remove workers",
+		Long: `Run a worker. It registers itself with the masters and runs the jobs that they send. Start as many as you like, each
+on a machine of its own. "worker list" shows them. One that is offline for an hour leaves the list.
+
+The worker needs Python 3.10 or newer with pylance 15. With another pylance it only checks indexes. Its token has the
+role worker, which may do nothing else: lancemaster token create NAME --role worker.
+
+Masters must reach the two ports of the worker. It listens on this machine only if the master is on it too,
+else on all addresses. Then it wants TLS (--tls-cert, --tls-key and --tls-ca, with a certificate of role
+worker), or --trusted-network.
+
+Ctrl-C or SIGTERM stop it. Jobs have the time of --grace to finish, and then go to other workers.
+
+Exit status: 0 stopped on request, 1 failed or could not start, 2 wrong usage.`,
+		Example: `  lancemaster worker
+  lancemaster worker --master 10.0.0.1:8030 --token-file worker.token --trusted-network
+  lancemaster worker list`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error { return a.worker(ctx, o) })
+	cmd.AddCommand(append(a.backendVerbCmds("worker"), a.workerListCmd())...)
+	cmd.SuggestionsMinimumDistance = 2
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return unknownCommand(cmd, args[0])
+		}
+		return nil
+	}
+	f := cmd.Flags()
+	f.StringVar(&a.addr, "master", a.addr, "a master's host:port, or several with commas; the same as --addr")
+	f.StringVar(&o.advertise, "advertise", "", "the host under which masters reach this worker; default: the address that it calls them from")
+	f.Uint16Var(&o.port, "port", 9060, "where jobs are taken; 0 picks a free port")
+	f.Uint16Var(&o.heartbeatPort, "heartbeat-port", 9050, "where heartbeats are answered; 0 picks a free port")
+	f.BoolVar(&a.trusted, "trusted-network", false, "only machines that you trust reach this one: speak without TLS")
+	f.StringVar(&o.Python, "python", "", "the Python to build indexes with; default: python3 beside this program, else in PATH")
+	f.StringVar(&o.engine, "engine", enginePylance, "pylance, or ray: spread large builds over the Ray cluster at RAY_ADDRESS")
+	a.complete(cmd, "engine", enginePylance, engineRay)
+	f.StringVar(&o.Folder, "folder", "", "where temporary files go, which can be as large as an index; default: TMPDIR, else /tmp")
+	slotFlags(cmd, &o.Slots, &o.ShortSlots)
+	f.Int64Var(&o.memory, "job-memory", 0, "MiB of memory that a job may use; default: 80 % of what there is, divided by the slots")
+	f.Float64Var(&o.JobCPUs, "job-cpus", 0, "processors that a job may use, with cgroup v2; default: all")
+	f.DurationVar(&o.Grace, "grace", 10*time.Second, "time that jobs have to finish once the worker is asked to stop")
+	f.BoolVar(&o.LocalFiles, "shares-files", false, "a path names the same file here as on the masters; default: whether the master is on this machine")
+	a.logLevelFlag(cmd, &o.level, "info")
+	f.StringVar(&o.format, "log-format", "text", "text or json")
+	a.complete(cmd, "log-format", "text", "json")
+	return cmd
+}
+
+func (a *cli) worker(ctx context.Context, o workerOptions) error {
+	level, err := logLevel(o.level)
+	if err != nil {
+		return err
+	}
+	if o.format != "text" && o.format != "json" {
+		return exit.Usagef("--log-format %q is not text or json", o.format)
+	}
+	switch {
+	case o.engine != enginePylance && o.engine != engineRay:
+		return exit.Usagef("--engine %q is not pylance or ray", o.engine)
+	case o.engine == engineRay && os.Getenv("RAY_ADDRESS") == "":
+		return exit.Usagef("--engine ray wants the cluster's address in RAY_ADDRESS, as 127.0.0.1:6379")
+	}
+	if o.JobMemory, err = jobMemory(o.memory); err != nil {
+		return err
+	}
+	o.Ray = o.engine == engineRay
+	own, near, err := a.place(ctx)
+	if err != nil {
+		return err
+	}
+	files := tlsconf.Files{Cert: a.access.cert, Key: a.access.key, CA: a.access.ca}
+	if near {
+		o.LocalFiles = true
+	} else if (files.Cert == "" || files.CA == "") && !a.trusted { // without a CA it would take jobs from anybody
+		return exit.Usagef("the masters are on other machines, so this worker wants TLS: give --tls-cert, --tls-key and --tls-ca, or --trusted-network")
+	}
+	log := config.NewLogger(a.Err, level, o.format)
+	host := ""
+	if near {
+		host = own
+	}
+	o.Endpoint.Logger, o.Endpoint.Version = log, config.BuildInfo().Version
+	o.Endpoint.Listen = net.JoinHostPort(host, strconv.Itoa(int(o.port)))
+	o.Endpoint.HeartbeatListen = net.JoinHostPort(host, strconv.Itoa(int(o.heartbeatPort)))
+	if files.Cert != "" {
+		done, err := o.Endpoint.Secure(files)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+	if o.advertise != "" {
+		own = o.advertise
+	}
+	err = a.withClient(func(c *client.Client) error { return runWorker(ctx, o.Config, c, own, log) })
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; for another worker on this machine give: --port 0 --heartbeat-port 0", err)
+	}
+	return err
+}
+
+// place returns the address from which this machine calls the masters, and whether one is on this machine.
+func (a *cli) place(ctx context.Context) (own string, near bool, err error) {
+	addresses, err := client.ParseAddresses(a.addr)
+	if err != nil {
+		return "", false, exit.Usagef("%s: %v", a.access.source("addr"), err)
+	}
+	for _, address := range addresses {
+		if client.OwnMachine(address) {
+			return "127.0.0.1", true, nil
+		}
+		var d net.Dialer
+		c, failed := d.DialContext(ctx, "udp", address) // sends nothing, and tells the way
+		if failed != nil {
+			err = errors.Join(err, failed)
+			continue
+		}
+		own, _, _ = net.SplitHostPort(c.LocalAddr().String())
+		return own, false, c.Close()
+	}
+	return "", false, fmt.Errorf("cannot tell how masters reach this worker: %w", err)
+}
+
+// registered is a worker that keeps itself registered.
+type registered struct {
+	*worker.Worker
+	end  context.CancelFunc
+	done chan struct{}
+}
+
+func (r registered) Done() <-chan error { return nil }
+
+func (r registered) Disconnect() {} // for Done only
+
+func (r registered) Stop(ctx context.Context) error {
+	r.end()
+	err := r.Worker.Stop(ctx)
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
+	return err
+}
+
+// announceStop tells the masters that the worker's silence will be no failure. It waits long enough for an election.
+func announceStop(ctx context.Context, c *client.Client, at job.Address, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	if _, err := c.WorkerStopped(ctx, at); err != nil {
+		log.Info("the masters were not notified of the stop, so they will report this worker as down", "error", err.Error())
+	}
+}
+
+func runWorker(ctx context.Context, cfg worker.Config, c *client.Client, host string, log *slog.Logger) error {
+	signals, end := service.StopSignals(syscall.SIGHUP) // the terminal was closed
+	defer end()
+	return service.Run(ctx, service.Lifecycle{
+		Signals:     signals,
+		StopTimeout: func() time.Duration { return workerStop },
+		Start: func(ctx context.Context) (service.Node, error) {
+			w, err := worker.New(cfg)
+			if err != nil {
+				return nil, err
+			}
+			if err := w.Start(ctx); err != nil {
+				return nil, err
+			}
+			at := job.Address{Host: host, BePort: portOf(w.Addr()), HeartbeatPort: portOf(w.HeartbeatAddr())}
+			log.Info("the worker registers itself", "host", at.Host, "port", at.BePort, "heartbeat_port", at.HeartbeatPort)
+			life, end := context.WithCancel(context.WithoutCancel(ctx))
+			r := registered{Worker: w, end: end, done: make(chan struct{})}
+			go func() {
+				defer close(r.done)
+				w.KeepRegistered(life, func(ctx context.Context) error {
+					_, err := c.RegisterWorker(ctx, at)
+					return err
+				})
+				announceStop(ctx, c, at, log)
+			}()
+			return r, nil
+		},
+		Started: func() error { return nil },
+	})
+}
+
+func portOf(a net.Addr) int32 {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return int32(tcp.Port) //nolint:gosec // a port
+	}
+	return 0
+}

@@ -1,0 +1,194 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// What became of a table, beside the outcomes of a submission.
+const (
+	outcomeSkipped    job.SubmissionKind = "skipped"     // on purpose
+	outcomeRefused    job.SubmissionKind = "refused"     // by the master
+	outcomeNotStarted job.SubmissionKind = "not_started" // a quota was full, or the command ended first
+)
+
+// TableOutcome is what became of one table of a pattern. After a wait, its job is as it ended.
+type TableOutcome struct {
+	Table string `json:"table"`
+	api.Submitted
+	Code refuse.Code `json:"code,omitzero"` // of a refusal
+}
+
+// Text is what there is to say of it.
+func (t TableOutcome) Text() string {
+	switch {
+	case len(t.Advice) > 0:
+		return t.Advice[0].Message
+	case t.Removes != nil:
+		return Joined("deletes "+text.Expiry(*t.Removes), t.Detail)
+	case t.Job != nil && t.Job.State.Terminal():
+		return Joined(text.Happened(*t.Job), t.Detail)
+	}
+	return t.Detail
+}
+
+// BatchResult is what became of the tables of a pattern.
+type BatchResult struct {
+	Pattern string         `json:"pattern"`
+	Tables  []TableOutcome `json:"tables"`
+}
+
+// Batch is one kind of job for all tables of a pattern.
+type Batch struct {
+	Waiter
+	Master  *client.Client
+	Request job.Submission
+	Wait    bool
+	Timeout time.Duration
+
+	rules  ruleSet
+	readAt time.Time
+}
+
+// rulesTTL is for how long the rules are cached. A batch may take hours.
+const rulesTTL = 5 * time.Second
+
+// Run starts the jobs, and waits for them if it is asked to.
+func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error) {
+	var result BatchResult
+	if result.Pattern, err = Namer(b.Master).Wildcard(ctx, arg); err != nil {
+		return nil, err
+	}
+	if result.Tables, err = matchingTables(ctx, b.Master, result.Pattern, arg); err != nil {
+		return nil, err
+	}
+	var tasks []*task
+	for _, t := range result.Tables {
+		tasks = append(tasks, &task{request: b.requestFor(t.Table), Submitted: t.Submitted})
+	}
+	interruptible, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer end()
+	bounded, cancel := context.WithTimeout(interruptible, b.Timeout)
+	defer cancel()
+	q := &queue{Waiter: b.Waiter, master: b.Master, limit: len(tasks), detach: !b.Wait, submit: b.submit, retries: b.retries}
+	err = q.run(bounded, only(tasks, func(t *task) bool { return t.Outcome == outcomeNotStarted }))
+	for i, t := range tasks {
+		result.Tables[i].Submitted = t.Submitted
+		if t.refusal != nil {
+			result.Tables[i].Submitted = api.Submitted{Outcome: outcomeRefused, Detail: t.refusal.Detail}
+			result.Tables[i].Code = t.refusal.Code
+		}
+	}
+	switch {
+	case err == nil:
+		err = b.verdict(result.Tables)
+	case interruptible.Err() != nil:
+		err = exit.With(exit.Failed, "the command was ended; the jobs that it has started go on")
+	case bounded.Err() != nil:
+		err = exit.With(exit.TimedOut, "%s have passed; the jobs that were started go on", times.Duration(b.Timeout)).
+			Next("", remedy.Lancemaster("job", "list")...)
+	}
+	return &result, Resumable(err, b.Request.RequestID)
+}
+
+// requestFor gives each table a request id of its own, the same in each run.
+func (b *Batch) requestFor(table string) job.Submission {
+	request := b.Request
+	request.Table = table
+	if request.RequestID != "" {
+		sum := sha256.Sum256([]byte(request.RequestID + "\x00" + table))
+		request.RequestID = job.UUID([16]byte(sum[:]))
+	}
+	return request
+}
+
+// retries waits for a full quota, whoever has filled it.
+func (b *Batch) retries(_ context.Context, _ *task, p *api.Problem) (bool, error) {
+	if isSharedQuota(p) && !b.Wait {
+		p.Step = remedy.Do("run it again with --wait, which starts the others as jobs end, and with --request-id " + b.Request.RequestID)
+		return false, p
+	}
+	return isSharedQuota(p), nil
+}
+
+// submit asks for a table's job, unless its rule stands against that.
+func (b *Batch) submit(ctx context.Context, t *task) error {
+	health, err := b.Master.TableHealth(ctx, t.request.Table)
+	if err != nil {
+		return err
+	}
+	if b.readAt.IsZero() || b.Now().Sub(b.readAt) > rulesTTL {
+		if b.rules, err = readRuleSet(ctx, b.Master); err != nil {
+			return err
+		}
+		b.readAt = b.Now()
+	}
+	protecting := b.rules.protecting(health)
+	request := t.request
+	skip := forbids(protecting, request.Mutation, b.Now())
+	if request.Mutation != mutation.Check {
+		skip = cmp.Or(health.Blocked, skip)
+	}
+	if skip != "" {
+		t.Submitted = api.Submitted{Outcome: outcomeSkipped, Detail: skip}
+		return nil
+	}
+	var retention string
+	asked := (&rule.Rule{KeepVersions: request.OlderThan}).Keeps()
+	if request.Mutation == mutation.Cleanup && protecting != nil && protecting.Keeps() > asked {
+		request.OlderThan = protecting.Keeps()
+		retention = fmt.Sprintf("the rule for %s keeps versions for %s", protecting.Tables, protecting.Keeps().InDays())
+	}
+	answer, err := b.Master.Submit(ctx, request)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == refuse.CodeIndexMissing {
+		t.Submitted = api.Submitted{Outcome: outcomeSkipped, Detail: p.Detail}
+		return nil
+	}
+	if err == nil {
+		t.Submitted = answer
+		t.Detail = Joined(answer.Detail, retention)
+	}
+	return err
+}
+
+// verdict is the exit status of the worst outcome. A table that was skipped is no failure.
+func (b *Batch) verdict(tables []TableOutcome) error {
+	ended := func(state job.State) func(TableOutcome) bool {
+		return func(t TableOutcome) bool { return b.Wait && t.Job != nil && t.Job.State == state && !text.Noop(*t.Job) }
+	}
+	for _, bad := range []struct {
+		status int
+		what   string
+		is     func(TableOutcome) bool
+	}{
+		{exit.Damaged, "an index gives wrong rows or distances", func(t TableOutcome) bool {
+			return t.Job != nil && text.Checked(*t.Job) && len(text.WrongIndexes(*t.Job)) > 0
+		}},
+		{exit.Unknown, "the outcome is unknown", ended(job.StateUnknown)},
+		{exit.NotCommitted, "the job was not committed", ended(job.StateNotCommitted)},
+		{exit.Failed, "no job was started", func(t TableOutcome) bool { return t.Outcome == outcomeRefused }},
+	} {
+		if found := only(tables, bad.is); len(found) > 0 {
+			return exit.With(bad.status, "%s for %s; %s: %s", bad.what, text.Counted(len(found), "table"), found[0].Table, found[0].Text())
+		}
+	}
+	return nil
+}

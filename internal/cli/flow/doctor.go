@@ -1,0 +1,139 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+)
+
+// Diagnosis is what the doctor found.
+type Diagnosis struct {
+	Warnings []members.Warning `json:"warnings"`
+	Healthy  []string          `json:"well"`
+}
+
+func (d *Diagnosis) add(code members.WarningCode, message string, next remedy.Step) {
+	d.Warnings = append(d.Warnings, members.Warning{Code: code, Urgent: true, Message: message, Step: next})
+}
+
+// leaderTime is how long the doctor waits for what the leader knows.
+const leaderTime = 3 * time.Second
+
+// Diagnose examines a cluster. stale reads from any one master, for when there is no leader.
+func Diagnose(ctx context.Context, c, stale *client.Client, now time.Time) (d Diagnosis, err error) {
+	masters := c.Masters(ctx)
+	var answer, clusters []string
+	for _, m := range masters {
+		if m.Problem != nil {
+			d.add(members.WarnUnreachable, m.Problem.Detail, m.Problem.Step)
+			continue
+		}
+		answer = append(answer, m.Node.NodeID)
+		if which := fmt.Sprintf("%d in incarnation %d", m.Node.ClusterID, m.Node.Incarnation); m.Node.ClusterID != 0 && !slices.Contains(clusters, which) {
+			clusters = append(clusters, which)
+		}
+	}
+	if len(answer) == 0 {
+		return d, nil // each has a reason
+	}
+	d.Healthy = append(d.Healthy, fmt.Sprintf("%d of %d masters answer: %s", len(answer), len(masters), strings.Join(answer, ", ")))
+	if len(clusters) > 1 {
+		d.add("CLUSTERS", "these masters are not of one cluster: "+strings.Join(clusters, "; "),
+			remedy.Do("leave out those of other clusters; stop those of an older incarnation for good"))
+	}
+	soon, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	k, err := c.Cluster(soon)
+	if failed, ok := errors.AsType[*api.Problem](err); ok {
+		d.add("NO_LEADER", failed.Detail, failed.Step)
+		k, err = stale.Cluster(context.WithoutCancel(ctx))
+	} else if err == nil {
+		d.Healthy = append(d.Healthy, k.Node.LeaderID+" leads "+text.Cluster(k))
+		defer d.examineTokens(ctx, c, now)
+		defer d.examineCatalogs(ctx, c) // their warnings are not urgent, so they come last
+	}
+	d.Warnings = append(d.Warnings, k.Warnings...)
+	return d, err
+}
+
+// examineCatalogs has many catalogs checked at once, so that stores that hang do not add up.
+func (d *Diagnosis) examineCatalogs(ctx context.Context, c *client.Client) {
+	const atOnce = 32
+	ctx, cancel := context.WithTimeout(ctx, 2*checkTime)
+	defer cancel()
+	list, err := c.Catalogs(ctx)
+	if err != nil {
+		d.Warnings = append(d.Warnings, members.Warning{Code: api.WarnCatalog, Message: "the catalogs were not checked: " + err.Error()})
+		return
+	}
+	checks := make([]api.CatalogCheck, len(list.Catalogs))
+	inParallel(len(checks), atOnce, func(i int) { checks[i] = CatalogWarnings(ctx, c, list.Catalogs[i].Name) })
+	listed := 0
+	for _, check := range checks {
+		d.Warnings = append(d.Warnings, check.Warnings...)
+		if check.Listed {
+			listed++
+		}
+	}
+	if listed > 0 {
+		d.Healthy = append(d.Healthy, fmt.Sprintf("the leader can list %d of %d catalogs", listed, len(checks)))
+	}
+}
+
+// checkTime is how long a command waits for the check of a catalog, which the master ends sooner.
+const checkTime = 12 * time.Second
+
+// CatalogWarnings has a catalog checked. A master of an older release cannot, which is no fault of the catalog.
+func CatalogWarnings(ctx context.Context, c *client.Client, name string) (check api.CatalogCheck) {
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	check, err := c.CheckCatalog(ctx, name)
+	if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != refuse.CodeNotFound) {
+		check.Warnings = []members.Warning{{
+			Code: api.WarnCatalog, Message: fmt.Sprintf("catalog %s was not checked: %v", name, err), Step: remedy.Run("", remedy.Lancemaster("doctor")),
+		}}
+	}
+	return check
+}
+
+// What token create and the doctor say of the role submit.
+const (
+	SubmitRisk = "the role submit can roll a table back and delete its versions, which loses rows for good"
+	SubmitCure = "give programs a token with --role maintain, or --role notify if they only send notices"
+)
+
+// expiresSoon is how long before its end the doctor warns of a token.
+const expiresSoon = 14 * 24 * time.Hour
+
+// examineTokens warns of tokens that may do too much, or are about to expire. Only an admin gets to see them.
+func (d *Diagnosis) examineTokens(ctx context.Context, c *client.Client, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	list, _ := c.Tokens(ctx)
+	for _, t := range list.Tokens {
+		warn := func(code members.WarningCode, first, format string, args ...any) {
+			next := remedy.Run(first+", then", remedy.Lancemaster("token", "revoke", t.Name))
+			d.Warnings = append(d.Warnings, members.Warning{Code: code, Message: fmt.Sprintf(format, args...), Step: next})
+		}
+		switch {
+		case t.Expired(times.MillisOf(now)):
+			warn("TOKEN_EXPIRY", "create a new one if it is still needed", "the token %s expired at %s", t.Name, t.ExpiresAt)
+		case t.Expired(times.MillisOf(now.Add(expiresSoon))) && t.CreatedAt.Time().Add(expiresSoon).Before(now):
+			warn("TOKEN_EXPIRY", "give its holder a new one", "the token %s expires at %s", t.Name, t.ExpiresAt)
+		case t.Role == job.RoleSubmit:
+			warn("TOKEN_ROLE", SubmitCure, "the token %s is too strong for a program: %s", t.Name, SubmitRisk)
+		}
+	}
+}

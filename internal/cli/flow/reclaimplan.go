@@ -1,0 +1,226 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+// ReclaimState is what reclaim has to say of a table.
+type ReclaimState string
+
+// The states.
+const (
+	ReclaimPlanned ReclaimState = "planned"
+	ReclaimDone    ReclaimState = "reclaimed"
+	ReclaimNothing ReclaimState = "nothing_to_free"
+	ReclaimSkipped ReclaimState = "skipped"
+	ReclaimFailed  ReclaimState = "failed"
+)
+
+// ReclaimedTable is one table of a reclaim.
+type ReclaimedTable struct {
+	Table    string         `json:"table"`
+	State    ReclaimState   `json:"state"`
+	Before   *lance.Space   `json:"before,omitzero"`
+	After    *lance.Space   `json:"after,omitzero"`
+	Freed    int64          `json:"freed_bytes"`
+	Keeps    times.Duration `json:"keep_versions,omitzero"`
+	Compacts bool           `json:"compacts"`
+	Jobs     []job.ID       `json:"job_ids,omitzero"` // unless the journal was temporary
+	Remark
+	Protected bool `json:"-"` // its rule has held something back
+
+	cleanup   job.Submission
+	cleaned   string // what its last cleanup has said
+	compacted bool   // at least once
+	futile    bool   // the worker has found nothing more to compact
+}
+
+// ReclaimResult is the plan of a reclaim, and what became of it.
+type ReclaimResult struct {
+	Tables    []*ReclaimedTable `json:"tables"`
+	Planned   int64             `json:"planned_bytes"` // an estimate
+	Freed     int64             `json:"freed_bytes"`
+	DryRun    bool              `json:"dry_run,omitzero"`
+	Seconds   float64           `json:"seconds"`
+	Confirmed bool              `json:"-"`
+}
+
+// InState returns the tables that have a state.
+func (res *ReclaimResult) InState(state ReclaimState) []*ReclaimedTable {
+	return only(res.Tables, func(t *ReclaimedTable) bool { return t.State == state })
+}
+
+// FellShort reports whether less was freed than planned, and clearly so in some table.
+func (res *ReclaimResult) FellShort() bool {
+	return res.Freed < res.Planned && slices.ContainsFunc(res.Tables, func(t *ReclaimedTable) bool {
+		return t.Before != nil && clearlyLess(t.Freed, t.planned(), t.Before.Stored)
+	})
+}
+
+// Space is that of the table as it was last counted.
+func (t *ReclaimedTable) Space() lance.Space { return *cmp.Or(t.After, t.Before, &lance.Space{}) }
+
+func (t *ReclaimedTable) fail(why *exit.Error) {
+	t.State = ReclaimFailed
+	t.Remark = remarkOf(why)
+}
+
+func (t *ReclaimedTable) notCompacted(why reason.Reason) {
+	t.Remark = Remark{Code: why.Code, Message: "not compacted: " + why.Text(), Step: why.Step}
+	if t.compacted {
+		t.Message = "not compacted further: " + why.Text()
+	}
+}
+
+// planned is what the table will lose.
+func (t *ReclaimedTable) planned() int64 {
+	switch {
+	case t.Before == nil:
+		return 0
+	case t.Compacts:
+		return t.Before.Removable() + t.Before.Compactable()
+	}
+	return t.Before.Removable()
+}
+
+// clearlyLess reports whether freed falls short of planned by more than a tenth, and by a part of stored that matters.
+func clearlyLess(freed, planned, stored int64) bool {
+	missing := planned - max(freed, 0)
+	return 10*missing > planned && Matters(missing, stored)
+}
+
+// space asks what would hold a table's files after a cleanup.
+func (s *Session) space(ctx context.Context, cleanup job.Submission) (lance.Space, error) {
+	cleanup.DryRun = true
+	answer, err := s.Master.Submit(ctx, cleanup)
+	switch {
+	case err != nil:
+		return lance.Space{}, err
+	case answer.Space == nil:
+		return lance.Space{}, errors.New(cmp.Or(answer.Detail, "the master does not count space; upgrade it"))
+	}
+	return *answer.Space, nil
+}
+
+// plan finds the tables, and works out what each may lose. The largest gain comes first.
+func (r *reclaimer) plan(ctx context.Context) error {
+	found, _, err := r.tables(ctx)
+	if err != nil {
+		return err
+	}
+	rules, err := readRuleSet(ctx, r.Master)
+	if err != nil {
+		return err
+	}
+	tables := make([]*ReclaimedTable, len(found))
+	inParallel(len(found), readsAtOnce, func(i int) {
+		t := &ReclaimedTable{Table: local.Folder(found[i].Table).String(), State: ReclaimSkipped, Remark: Remark{Message: found[i].Detail}}
+		tables[i] = t
+		switch found[i].Outcome {
+		case outcomeSkipped:
+		case outcomeRefused:
+			t.fail(exit.With(exit.Failed, "%s", t.Message))
+		default:
+			err := r.planTable(ctx, t, found[i].Table, rules)
+			if p, refused := errors.AsType[*api.Problem](err); refused {
+				t.fail(refusalError(p))
+			} else if err != nil {
+				t.fail(exit.With(exit.NotCommitted, "%v", err))
+			}
+		}
+	})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	slices.SortStableFunc(tables, func(a, b *ReclaimedTable) int { return cmp.Compare(b.planned(), a.planned()) })
+	for _, t := range tables {
+		r.result.Planned += t.planned()
+	}
+	r.result.Tables = tables
+	return nil
+}
+
+func (r *reclaimer) planTable(ctx context.Context, t *ReclaimedTable, name string, rules ruleSet) error {
+	health, err := r.Master.TableHealth(ctx, name)
+	if err != nil {
+		return err
+	}
+	if r.FindsByFolder() {
+		t.Table = local.Folder(health.Locator).String()
+	}
+	if health.Blocked != "" {
+		t.fail(&exit.Error{Status: exit.NotCommitted, Why: r.Locate(health.Blocker(), health.Name, health.Locator)})
+		return nil
+	}
+	protecting := rules.protecting(health)
+	if protecting == nil || r.IgnoreRules {
+		protecting = &rule.Rule{}
+	}
+	if forbidden := forbids(protecting, mutation.Cleanup, r.Now()); forbidden != "" {
+		t.Remark = Remark{Code: reason.RuleForbids, Message: forbidden}
+		t.Protected = true
+		return nil
+	}
+	t.Keeps = max(r.OlderThan, protecting.KeepVersions)
+	t.cleanup = job.Submission{
+		Mutation: mutation.Cleanup, Table: name, Reclaim: true, OlderThan: t.Keeps, OrphanAge: r.OrphanAge, FreshHandles: !r.KeepHandles,
+	}
+	space, err := r.space(ctx, t.cleanup)
+	if err != nil {
+		return err
+	}
+	t.Before = &space
+	t.Protected = t.Keeps > r.OlderThan && space.Retention > 0
+	r.planCompaction(ctx, t, protecting)
+	t.State = ReclaimNothing
+	if space.Removable() > 0 || t.Compacts {
+		t.State = ReclaimPlanned
+	}
+	return nil
+}
+
+// planCompaction leaves out one whose old files would stay, as the table would only grow, and one that would be refused.
+func (r *reclaimer) planCompaction(ctx context.Context, t *ReclaimedTable, protecting *rule.Rule) {
+	forbidden := forbids(protecting, mutation.Compact, r.Now())
+	if forbidden == "" && t.Keeps > 0 {
+		forbidden = fmt.Sprintf("the rule for %s would keep the old files for %s", protecting.Tables, t.Keeps.InDays())
+	}
+	switch space := t.Before; {
+	case r.KeepHandles, r.OlderThan > 0:
+	case space.ForeignIndex != "" && (space.DeletedRows+space.Overhead > 0 || space.DroppedColumns):
+		t.notCompacted(reason.ForeignFiles.With(space.ForeignIndex + " is not an index of Lance, and would point to wrong rows afterwards").
+			Then(remedy.Do("if it is one of Tantivy, create it with use_tantivy=False and remove that folder")))
+	case !space.CompactionSaves:
+	case forbidden != "":
+		t.notCompacted(reason.Reason{Code: reason.RuleForbids, Detail: forbidden})
+		t.Protected = true
+	default:
+		request := t.compaction()
+		request.DryRun = true
+		_, err := r.Master.Submit(ctx, request)
+		if p, refused := tableRefusal(err); refused && !isBusy(p) { // what may pass is left to the real submission
+			t.notCompacted(p.Reason())
+		} else {
+			t.Compacts = true
+		}
+	}
+}
+
+func (t *ReclaimedTable) compaction() job.Submission {
+	return job.Submission{Mutation: mutation.Compact, Table: t.cleanup.Table, Reclaim: true}
+}

@@ -1,0 +1,239 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+const (
+	// askEvery is the time between two questions for how far a run is.
+	askEvery = 200 * time.Millisecond
+	// workerPatience is how long a session waits for a worker to come online.
+	workerPatience = time.Minute
+	// reportTime bounds the last question, which is asked after the time limit.
+	reportTime = 5 * time.Second
+)
+
+// RunOptions are the flags of run.
+type RunOptions struct {
+	Edit    rule.Edit // that the flags make
+	Flagged bool      // one of them was given
+	Tables  []string
+	File    string
+	Rules   []rule.Rule // of the file
+}
+
+// RunObserver is notified of what a run does.
+type RunObserver interface {
+	Applied(rules []rule.Rule, follows PlanResult) error
+	Finished(api.Job) error
+	// Wants reports whether some advice, which costs reads, would be shown.
+	Wants(reason.Code) bool
+}
+
+// RunResult is what a run has done.
+type RunResult struct {
+	Folder  string       `json:"folder"`
+	Master  string       `json:"master,omitzero"` // the address of the one that did the work, if it is not the run's own
+	Rules   []rule.Rule  `json:"rules"`
+	Tables  int          `json:"tables"`
+	Unruled int          `json:"tables_without_rule"`
+	Jobs    []api.Job    `json:"jobs"` // that have ended, in that order
+	Failed  int          `json:"failed_jobs"`
+	Gains   report.Gains `json:"gains"`
+	report.Remainder
+	Finished bool      `json:"finished"`
+	Left     int       `json:"tables_left"`
+	Open     []api.Job `json:"open_jobs,omitzero"` // that were at work when the run was cut short
+	Seconds  float64   `json:"seconds"`
+	Advice   string    `json:"advice,omitzero"` // what only the application can do
+
+	Unprotected   []Unprotected `json:"unprotected,omitzero"`
+	IndexWarnings []string      `json:"index_warnings,omitzero"` // of the workers that built or checked them
+	Prose         []ProseColumn `json:"full_text_columns,omitzero"`
+	Next          []string      `json:"next,omitzero"` // runs that build the indexes that the tables would gain from
+	Space         *DeadSpace    `json:"space,omitzero"`
+	Writes        *WriteAdvice  `json:"scanning_writes,omitzero"`
+
+	Notices reason.Notices `json:"notices,omitzero"` // those of the remainder, and the advice
+}
+
+type runner struct {
+	*Session
+	RunOptions
+	observer RunObserver
+
+	edits     []rule.Edit // that the flags and the file ask for
+	allTables string      // the pattern of the folder
+	first     bool        // no rule was about the folder before
+	ask       report.CatchUp
+	ended     map[job.ID]bool
+	result    RunResult
+}
+
+// Run applies the rules that the options ask for, and does what the tables of the session's folder need now.
+func Run(ctx context.Context, s *Session, o RunOptions, observer RunObserver) (result *RunResult, _ error) {
+	if !s.Remote.Named() && s.Folder.IsEmptyTable() {
+		return nil, s.Folder.NoTables() // a journal in it would make it a database
+	}
+	s.Need = local.NewJournal
+	s.Resumes = "the next run goes on from here"
+	r := &runner{Session: s, RunOptions: o, observer: observer, ended: map[job.ID]bool{}}
+	began := s.Now()
+	err := s.Run(ctx, s.FindMaster, func(ctx context.Context) error {
+		r.result = RunResult{Folder: s.Folder.String(), Master: s.Address, Jobs: []api.Job{}}
+		if err := r.applyEdits(ctx); err != nil {
+			return err
+		}
+		result = &r.result
+		err := r.catchUp(ctx)
+		err = cmp.Or(err, r.complete(ctx))
+		result.Seconds = s.secondsSince(began)
+		return err
+	})
+	switch {
+	case err != nil:
+		return result, err
+	case result.Failed > 0, len(result.Attention) > 0:
+		return result, exit.Silently(exit.NeedsAttention)
+	case result.Tables+result.Unruled+len(result.Jobs) == 0: // a repair may have set the only table aside
+		return result, s.Folder.NoTables()
+	}
+	return result, nil
+}
+
+// catchUp has the master do what is pending.
+func (r *runner) catchUp(ctx context.Context) error {
+	r.ask = report.CatchUp{Folder: string(r.Folder)}
+	defer r.Open()
+	moving := r.Now()
+	for {
+		b, err := r.Master.CatchUp(ctx, r.ask)
+		if err != nil {
+			return err
+		}
+		if err := r.record(b); err != nil || b.Done {
+			return err
+		}
+		if b.Work && (b.Paused || b.Halted != "" && r.Now().Sub(moving) > workerPatience) {
+			why := b.HaltedWhy.Or(reason.Reason{Detail: b.Halted})
+			why.Detail = "no work begins: " + why.Text()
+			return &exit.Error{Status: exit.Failed, Why: why}
+		}
+		var started bool
+		if b.Work {
+			if started, err = r.StartWorker(ctx); err != nil {
+				return err
+			}
+		}
+		if started || !b.Work || b.Halted == "" {
+			moving = r.Now()
+		}
+		r.Open(b.OpenJobs...)
+		if err := sleep(ctx, askEvery+time.Duration(b.Tables)*20*time.Microsecond); err != nil { // each question goes through all tables
+			return err
+		}
+	}
+}
+
+// record notes an answer, and reports the jobs that have ended.
+func (r *runner) record(b api.Backlog) error {
+	r.ask.Since = b.Since
+	r.ask.Seen = nil
+	r.result.Tables = b.Tables
+	r.result.Left = b.Left
+	r.result.Finished = b.Done
+	if b.Report != nil {
+		r.result.Remainder = *b.Report
+	}
+	for _, j := range b.EndedJobs {
+		r.ask.Seen = append(r.ask.Seen, j.ID)
+		if r.ended[j.ID] {
+			continue
+		}
+		r.ended[j.ID] = true
+		j.Why = r.whyOf(j)
+		r.result.Jobs = append(r.result.Jobs, j)
+		if err := r.observer.Finished(j); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete adds what is left, and the advice, to the result. That is also done for a run that was cut short.
+func (r *runner) complete(ctx context.Context) (err error) {
+	res := &r.result
+	finished := res.Finished
+	if finished {
+		res.Space = r.findDeadSpace(ctx)
+		res.Writes = r.findScanningWrites(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
+	defer cancel()
+	r.ask.Last = true
+	if b, unanswered := r.Master.CatchUp(ctx, r.ask); unanswered == nil {
+		err = r.record(b)
+		res.Open = only(b.OpenJobs, func(j api.Job) bool { return !finished && j.Progress != nil })
+	}
+	res.Finished = finished
+	if finished {
+		res.Left = 0
+	}
+	res.Unruled = r.countUnruled(ctx)
+	r.summarize()
+	return err
+}
+
+// countUnruled lists the folder once more, unless a rule is about all of it.
+func (r *runner) countUnruled(ctx context.Context) int {
+	name := r.Name() + "/"
+	if r.Folder.IsTable() || slices.ContainsFunc(r.result.Rules, func(rule rule.Rule) bool {
+		above, all := strings.CutSuffix(rule.Tables, "**")
+		return all && strings.HasPrefix(name, above)
+	}) {
+		return 0
+	}
+	list, _ := r.Master.Tables(ctx, report.Query{Condition: report.NoRule, Search: name, Limit: 1}) // it is only advice
+	return len(list.Tables) + list.More
+}
+
+// FailsRun reports whether a job makes a run fail. A compaction that lost against the application's own writes does not.
+func FailsRun(j api.Job) bool {
+	return j.Failed() && !FoundNoSafeType(j) && (j.Spec.Mutation != mutation.Compact || j.Result.Outcome != job.OutcomeConflict)
+}
+
+// FoundNoSafeType reports whether a worker has refused every type of a new index. The run lists that with the refused work.
+func FoundNoSafeType(j api.Job) bool {
+	return j.Failed() && j.Spec.Mutation == mutation.Create && j.Spec.Goal.Choose && j.Why.Code == reason.ReaderTooOld
+}
+
+// countFailed leaves out the jobs that met damage which a later one has repaired.
+func countFailed(jobs []api.Job) (failed int) {
+	repaired := map[string]bool{}
+	for _, j := range slices.Backward(jobs) {
+		table := j.Target.Locator
+		repaired[table] = repaired[table] || j.Spec.Mutation == mutation.Repair && j.WentWell()
+		if FailsRun(j) && (!repaired[table] || j.Result.Outcome != job.OutcomeDamaged) {
+			failed++
+		}
+	}
+	return failed
+}
+
+func changedTable(j api.Job) bool {
+	idle := j.Result != nil && j.Result.Outcome == job.OutcomeNothingToDo
+	return j.State == job.StateCommitted && !j.Spec.Mutation.Def().ReadOnly && !idle
+}

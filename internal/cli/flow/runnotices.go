@@ -1,0 +1,179 @@
+package flow
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// summarize derives the figures and the notices of a run from its jobs and from what it has left.
+func (r *runner) summarize() {
+	res := &r.result
+	var tally report.Tally
+	var measured reason.Notices
+	for _, j := range res.Jobs {
+		tally.Add(&j.Record)
+		measured = append(measured, r.indexWarnings(j)...)
+	}
+	res.Gains = tally.Gains()
+	res.Failed = countFailed(res.Jobs)
+	res.IndexWarnings = measured.Lines(reason.Warning)
+	r.locate(res.Attention)
+	built := slices.ContainsFunc(res.Jobs, func(j api.Job) bool { return j.Spec.Mutation.Builds() && j.State == job.StateCommitted })
+	if res.HasStaleHandles() && (r.first || built) {
+		res.Advice = text.OpenHandles
+	}
+	warnings := res.Remainder.Notices.OrTexts(reason.Warning, slices.Concat(res.Warnings, res.Guessed))
+	res.Notices = slices.Concat(r.advice(), r.indexAdvice(), res.Writes.Notices(), measured, warnings)
+	for _, s := range res.Skipped {
+		s.Why = r.Locate(s.Why, s.Table, s.Locator)
+		res.Notices = append(res.Notices, s.Notice())
+	}
+	for _, t := range res.Attention {
+		res.Notices = append(res.Notices, t.Notice())
+	}
+}
+
+// locate gives the commands for tables their paths.
+func (s *Session) locate(tables []report.UnreadTable) {
+	for i, t := range tables {
+		tables[i].Why = s.Locate(t.Why, t.Table, t.Locator)
+		if len(t.Why.Command) > 0 {
+			tables[i].Error = tables[i].Why.Line()
+		}
+	}
+}
+
+// HasStaleHandles reports whether an application may keep a table open without refreshing it.
+func (res *RunResult) HasStaleHandles() bool {
+	return !res.FreshHandles && res.Tables > res.Applications.FreshTables() && slices.ContainsFunc(res.Rules, func(rule rule.Rule) bool { return !rule.FreshHandles })
+}
+
+func (r *runner) advice() (list reason.Notices) {
+	res := &r.result
+	for _, app := range res.Applications {
+		detail := fmt.Sprintf("recognized %s, whose queries send %s", app.Name, app.Metric)
+		switch app.Metric {
+		case application.NoMetric:
+			detail = fmt.Sprintf("recognized %s, whose queries name no metric", app.Name)
+		case application.UnknownMetric:
+			detail = fmt.Sprintf("has the columns of %s, which do not tell its metric", app.Name)
+		}
+		list = append(list, reason.ApplicationFound.With(detail).As(reason.Note).About(andOthers(app.Tables[0], app.Count)))
+	}
+	list = append(list, r.buildAdvice()...)
+	if res.HasStaleHandles() && slices.ContainsFunc(res.Jobs, changedTable) {
+		list = append(list, reason.StaleHandles.With("").As(reason.Note))
+	}
+	if res.Unruled > 0 {
+		list = append(list, reason.NoRule.With("no rule matches "+text.Counted(res.Unruled, "table")).As(reason.Note))
+	}
+	if space := res.Space; space != nil && space.DiskFull {
+		list = append(list, reason.DiskFull.With("the disk is full").Then(space.Step).As(reason.Failure))
+	} else if space != nil && space.matters {
+		list = append(list, space.notice())
+	}
+	return list
+}
+
+// andOthers names the first of some tables.
+func andOthers(first string, count int) string {
+	if count > 1 {
+		return first + " and " + text.Counted(count-1, "other table")
+	}
+	return first
+}
+
+// buildAdvice says what queries must know of the new vector indexes. A rebuild warns of what it changes.
+func (r *runner) buildAdvice() (list reason.Notices) {
+	var tables [][]string // of each notice
+	for _, j := range r.result.Jobs {
+		if j.Spec.Mutation != mutation.Create || j.State != job.StateCommitted {
+			continue
+		}
+		for _, effect := range r.indexEffects(j) {
+			i := slices.IndexFunc(list, func(n reason.Notice) bool { return reflect.DeepEqual(n.Reason, effect) })
+			if i < 0 {
+				i = len(list)
+				list = append(list, effect.As(reason.Note))
+				tables = append(tables, nil)
+			}
+			tables[i] = append(tables[i], text.TableName(j.Target))
+		}
+	}
+	for i, names := range tables {
+		slices.Sort(names)
+		list[i].Subject = andOthers(names[0], len(slices.Compact(names)))
+	}
+	return list
+}
+
+func (r *runner) indexEffects(j api.Job) (effects []reason.Reason) {
+	switch metric, source := text.Metric(j), j.Spec.MetricSource; {
+	case metric == "", source.IsSent(metric):
+	case metric != "l2":
+		effects = append(effects, reason.MetricChosen.With("built for "+metric+", which queries without a metric adopt").Then(remedy.Step{}))
+	case source == indextype.MetricUnknown, source == "": // an older master keeps no source
+		learn := remedy.Run("", r.Command("learn").With("--", "COMMAND"))
+		effects = append(effects, reason.MetricUnknown.With("built for l2, which is a guess, so it may go unused").Then(learn))
+	}
+	if slices.ContainsFunc(text.Measurements(j), func(m job.Measurement) bool { return m.DistanceError != nil && *m.DistanceError > 0 }) {
+		effects = append(effects, reason.ScoresChange.With("distances are estimates, and exact with .refine_factor(1)").Then(remedy.Step{}))
+	}
+	return effects
+}
+
+// indexWarnings returns what a worker has said of the indexes that a job built or checked.
+func (r *runner) indexWarnings(j api.Job) (list reason.Notices) {
+	if j.Result == nil {
+		return nil
+	}
+	table := text.TableName(j.Target)
+	for _, m := range j.Result.Measurements {
+		prose := m.LongTexts && j.Spec.Origin.Rule != ""
+		if prose {
+			r.result.Prose = append(r.result.Prose, ProseColumn{Table: table, Column: j.Spec.Column, Rule: j.Spec.Origin.Rule})
+		}
+		for _, n := range m.Notices() {
+			if !prose || n.Code != reason.LongTexts { // the worker's command needs a master that stays, so a run gives its own
+				n.Reason = n.For(table)
+				list = append(list, n.About(table+", index "+m.Index))
+			}
+		}
+	}
+	return list
+}
+
+// indexAdvice gives each column that should get another index the step that changes its rule.
+func (r *runner) indexAdvice() reason.Notices {
+	res := &r.result
+	steps := map[string]remedy.Step{}
+	for _, one := range res.Rules {
+		flags := AdvisedFlags(one, res.IndexAdvice, res.Prose)
+		if flags == nil {
+			continue
+		}
+		if isInFile(r.edits, one.Tables) { // the next run would undo a command
+			steps[one.Tables] = remedy.Do(fmt.Sprintf("change the rule for %s in %s, as these flags would: %s", one.Tables, r.File, flags))
+			continue
+		}
+		command := r.Command("run")
+		if one.Tables != r.allTables {
+			command = command.With("--tables", one.Tables)
+		}
+		steps[one.Tables] = remedy.Run("", command.With(flags...))
+		res.Next = append(res.Next, steps[one.Tables].Next)
+	}
+	return AdvisedColumns(res.IndexAdvice, res.Prose, func(rule string) remedy.Step { return steps[rule] })
+}

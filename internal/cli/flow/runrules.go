@@ -1,0 +1,180 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// pattern returns what --tables or the tables of a rule stand for. Without a catalog or a path, they are in the run's folder.
+func (s *Session) pattern(ctx context.Context, given string) (string, error) {
+	names := Namer(s.Master)
+	name, short, err := names.Short(ctx, given)
+	switch {
+	case err != nil:
+		return "", err
+	case uri.IsAddress(name):
+		return names.Pattern(ctx, given)
+	case name != "" && !short:
+		return name, nil
+	case s.Folder.IsTable() && name != "":
+		return "", exit.Usagef("%s is one table, so %q cannot be in it", s.Folder, given)
+	case s.Folder.IsTable():
+		return rule.OnlyTable(strings.TrimSuffix(s.Name(), lance.Suffix)), nil
+	}
+	return rule.OnlyTable(s.Name()+"/") + cmp.Or(strings.TrimSuffix(name, lance.Suffix), "**"), nil
+}
+
+// chooseEdits notes the edits that the file and the flags ask for, and returns the stored rules that may count in the
+// run's folder. Without either it makes a rule only where there is none: tables that somebody has left out stay so.
+func (r *runner) chooseEdits(ctx context.Context) (standing []rule.Rule, err error) {
+	for _, whole := range r.Rules {
+		if whole.Tables != "" { // else the master refuses it
+			if whole.Tables, err = r.pattern(ctx, whole.Tables); err != nil {
+				return nil, err
+			}
+		}
+		r.edits = append(r.edits, rule.Edit{Rule: whole, Replace: true, ProtectNarrower: true})
+	}
+	r.allTables, err = r.pattern(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.Master.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	standing = slices.DeleteFunc(slices.Clone(all.Rules), func(stored rule.Rule) bool { return !rule.MayShareTables(stored.Tables, r.allTables) })
+	r.first = !slices.ContainsFunc(standing, func(stored rule.Rule) bool { return !stored.OnlyLearned() })
+
+	// Nobody reads a warning between a run's start and its cleanup, so its flags take no protection away by accident.
+	flags := r.Edit
+	flags.NeverMode = rule.NeverAdd
+	flags.ProtectNarrower = true
+	if len(r.Tables) == 0 && (r.Flagged || len(r.edits) == 0 && r.first) {
+		flags.Tables = r.allTables
+		r.edits = append(r.edits, flags)
+	}
+	for _, tables := range r.Tables {
+		flags.Tables, err = r.pattern(ctx, tables)
+		if err == nil && tables != "" && rule.Find(all.Rules, flags.Tables) == nil {
+			err = r.checkTables(ctx, flags.Tables)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.edits = append(r.edits, flags)
+	}
+	return standing, nil
+}
+
+// checkTables refuses a new rule that fits no table. It is most likely misspelled, and so protects nothing.
+func (r *runner) checkTables(ctx context.Context, pattern string) error {
+	plan, err := r.Master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{{Tables: pattern}}})
+	if err == nil && plan.Tables+plan.Others+len(plan.Failed) == 0 {
+		err = exit.Usagef("--tables: %s", cmp.Or(strings.Join(plan.Warnings, "; "), "no table fits "+pattern))
+	}
+	return err
+}
+
+// sendEdits has the master merge the edits, and notes the rules of the folder as they are then.
+func (r *runner) sendEdits(ctx context.Context, body api.EditRulesBody, dryRun bool) (edited api.EditedRules, _ error) {
+	standing, err := r.chooseEdits(ctx)
+	if err == nil && len(r.edits) > 0 {
+		body.Rules = r.edits
+		edited, err = r.Master.EditRules(ctx, body, dryRun)
+	}
+	untouched := only(standing, func(old rule.Rule) bool { return rule.Find(edited.Rules, old.Tables) == nil })
+	r.result.Rules = slices.Concat(edited.Rules, untouched)
+	return edited, err
+}
+
+// protectCommand changes a narrower rule. Only a master that stays can take a keep.
+func (r *runner) protectCommand(tables string) remedy.Command {
+	if r.Own == nil {
+		return remedy.Lancemaster("keep", tables).With(r.Remote.Flags...)
+	}
+	return r.Command("run").With("--tables", tables)
+}
+
+func (r *runner) applyEdits(ctx context.Context) error {
+	edited, err := r.sendEdits(ctx, api.EditRulesBody{Plan: api.PlanChanged, CatchUp: true}, false)
+	if err == nil && r.Own != nil { // an earlier run may have left jobs
+		err = r.Own.CancelOutdated(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	follows := NewPlanResult(edited, r.edits, r.protectCommand)
+	r.result.Unprotected = follows.Unprotected
+	return r.observer.Applied(r.result.Rules, follows)
+}
+
+// Preview plans what a run would do under all rules of the folder, also those that no edit touches.
+func Preview(ctx context.Context, s *Session, o RunOptions) (result *PlanResult, _ error) {
+	s.Need = local.PreviewJournal
+	r := &runner{Session: s, RunOptions: o}
+	err := s.Run(ctx, s.FindMaster, func(ctx context.Context) error {
+		edited, err := r.sendEdits(ctx, api.EditRulesBody{Plan: api.PlanNone}, true)
+		if err != nil {
+			return err
+		}
+		if edited.Plan, err = s.Master.Plan(ctx, api.PlanBody{Rules: r.result.Rules, CatchUp: true}); err != nil {
+			return err
+		}
+		s.adapt(&edited.Plan)
+		result = new(NewPlanResult(edited, r.edits, r.protectCommand))
+		if len(result.Failed) > 0 {
+			return exit.Silently(exit.Failed)
+		}
+		return nil
+	})
+	return result, err
+}
+
+// adapt makes a plan one for the next run.
+func (s *Session) adapt(plan *report.Plan) {
+	if s.Own != nil && plan.HaltedWhy.Code == reason.NoWorker { // a run starts one
+		plan.Halted = ""
+		plan.HaltedWhy = reason.Reason{}
+	}
+	s.locate(plan.Failed)
+	s.locate(plan.Blocked)
+}
+
+// RemovedRules are the rules before and after some were removed.
+type RemovedRules struct {
+	Patterns      []string
+	Before, After api.Rules
+}
+
+// Forget removes the rules for some tables. No work follows, so that a person can read what protections are lost.
+func Forget(ctx context.Context, s *Session, tables []string) (removed RemovedRules, _ error) {
+	s.Need = local.NewJournal
+	err := s.Run(ctx, s.FindMaster, func(ctx context.Context) (err error) {
+		if removed.Before, err = s.Master.Rules(ctx); err != nil {
+			return err
+		}
+		for _, given := range tables {
+			pattern, err := s.pattern(ctx, given)
+			if err != nil {
+				return err
+			}
+			removed.Patterns = append(removed.Patterns, pattern)
+		}
+		removed.After, err = s.Master.ChangeRules(ctx, api.RulesBody{Remove: removed.Patterns})
+		return err
+	})
+	return removed, err
+}

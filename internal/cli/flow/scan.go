@@ -1,0 +1,183 @@
+package flow
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// ScanResult is what a scan has found.
+type ScanResult struct {
+	Tables   []ScannedTable   `json:"tables"` // the worst first
+	Failures []ScanFailure    `json:"failures"`
+	Skipped  []report.Skipped `json:"skipped,omitzero"`
+	report.IndexAdvice
+	remedy.Step              // the run that does the maintenance, and builds the missing vector indexes
+	Space       *DeadSpace   `json:"space,omitzero"`
+	Writes      *WriteAdvice `json:"scanning_writes,omitzero"`
+
+	Ailing int `json:"-"` // tables that need maintenance
+}
+
+// Curable reports whether a command helps any table.
+func (r *ScanResult) Curable() bool {
+	return slices.ContainsFunc(r.Tables, func(t ScannedTable) bool { return len(t.Cures()) > 0 })
+}
+
+// ScanFailure is a table that could not be read.
+type ScanFailure struct {
+	Table string        `json:"table"`
+	Error string        `json:"error"`
+	Why   reason.Reason `json:"why"`
+}
+
+type scanner struct {
+	*Session
+	progress func(*ScanResult)
+
+	mu      sync.Mutex
+	bloated []lance.Found // tables that may be mostly dead space
+	large   []lance.Found // tables whose history is worth reading
+	result  ScanResult
+}
+
+// Scan reads the tables below the session's folder, without a master. With listing it also counts their files.
+func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResult)) (*ScanResult, error) {
+	scan := &scanner{Session: s, progress: progress, result: ScanResult{Tables: []ScannedTable{}, Failures: []ScanFailure{}}}
+	reader := lance.Reader{Whole: true, Audit: true}
+	if err := reader.Find(ctx, string(s.Folder), nil, listing, func(found lance.Found) { scan.add(ctx, found) }); err != nil {
+		return nil, err
+	}
+	result := &scan.result
+	result.Space = newDeadSpace(readDeadTables(ctx, s.Folder, s.Now(), scan.bloated), s.Command("reclaim"))
+	result.Writes = scan.findScanningWrites(ctx, &reader)
+	slices.SortFunc(result.Tables, func(a, b ScannedTable) int {
+		return cmp.Or(cmp.Compare(b.degree, a.degree), cmp.Compare(a.Table, b.Table))
+	})
+	slices.SortFunc(result.Failures, func(a, b ScanFailure) int { return cmp.Compare(a.Table, b.Table) })
+	slices.SortFunc(result.Skipped, func(a, b report.Skipped) int { return cmp.Compare(a.Table, b.Table) })
+	scan.advise(ctx)
+
+	var failed failures
+	for _, f := range result.Failures {
+		failed.status = exit.Failed
+		failed.list = append(failed.list, f.Why)
+	}
+	switch {
+	case len(result.Failures) > 0:
+		return result, failed.err()
+	case len(result.Tables) == 0:
+		return result, s.Folder.NoTables()
+	case result.Ailing > 0:
+		return result, exit.Silently(exit.NeedsAttention)
+	}
+	return result, nil
+}
+
+// add takes what was found; many call it at once.
+func (s *scanner) add(ctx context.Context, found lance.Found) {
+	address := local.Folder(found.Locator).String()
+	var skipped reason.Reason
+	if found.Aside != "" {
+		skipped = reason.TableSkipped.With(found.Aside)
+	}
+	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && lance.IsEmptyFolder(found.Locator)
+	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
+		found.Err = nil
+		skipped = lance.EmptyFolderAdvice(found.Locator)
+	}
+	var t ScannedTable
+	if found.Dataset != nil {
+		t = examine(address, found, s.Now())
+		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
+			found.Stored, _ = new(lance.Reader).Stored(ctx, found.Locator, nil)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if mayBeBloated(found) {
+		s.bloated = append(s.bloated, found)
+	}
+	switch {
+	case found.Err != nil:
+		why := report.ReasonOf(found.Err).For(address)
+		if empty {
+			advice := lance.EmptyFolderAdvice(found.Locator)
+			why.Detail = Joined(why.Detail, advice.Detail)
+			why.Step = advice.Step
+		} else if why.Code != reason.TableDamaged { // the usual steps are about a master's catalog
+			why = why.Then(remedy.Step{})
+		}
+		s.result.Failures = append(s.result.Failures, ScanFailure{Table: address, Error: why.Line(), Why: why})
+	case skipped.Code != "":
+		s.result.Skipped = append(s.result.Skipped, report.Skip(address, found.Locator, skipped))
+	default:
+		s.result.Tables = append(s.result.Tables, t)
+		s.noteLarge(found, t)
+		if len(t.Problems) > 0 {
+			s.result.Ailing++
+		}
+		s.progress(&s.result)
+	}
+}
+
+// advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.
+func (s *scanner) advise(ctx context.Context) {
+	result := &s.result
+	all := s.readJournal(ctx)
+	for _, t := range result.Tables {
+		if !t.blocked {
+			result.AddUnindexed(t.Table, cmp.Or(t.rule, &all), t.buildable())
+		}
+	}
+	result.GroupUnindexed()
+	flags := AdvisedFlags(all, result.IndexAdvice, nil)
+	if result.Curable() || len(result.Unindexed) > 0 {
+		result.Step = remedy.Run("", s.Command("run").With(flags...))
+	}
+}
+
+// readJournal has a master on a copy of the folder's journal, if it has one, say which work its rules are refused. It
+// returns the rule for the whole folder. Without an answer, the scan advises as for a first run.
+func (s *scanner) readJournal(ctx context.Context) rule.Rule {
+	all := rule.Rule{Tables: "local/**"}
+	var tables []*ScannedTable
+	for i := range s.result.Tables {
+		if t := &s.result.Tables[i]; len(t.Problems)+len(t.Unindexed) > 0 {
+			tables = append(tables, t)
+		}
+	}
+	if len(tables) == 0 {
+		return all
+	}
+	peek := &Session{Session: new(*s.Session.Session)}
+	_ = peek.Run(ctx, peek.StartOnCopy, func(ctx context.Context) error { // see above
+		rules, err := readRuleSet(ctx, peek.Master)
+		if err != nil {
+			return err
+		}
+		if all.Tables, err = peek.pattern(ctx, ""); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(rules.rules, func(r *rule.Rule) bool { return r.Tables == all.Tables }); i >= 0 {
+			all = *rules.rules[i]
+		}
+		inParallel(len(tables), readsAtOnce, func(i int) {
+			if health, err := peek.Master.TableHealth(ctx, tables[i].locator); err == nil && health.Rule != "" {
+				tables[i].rule = rules.protecting(health)
+				tables[i].refuse(health.Next)
+			}
+		})
+		return nil
+	})
+	return all
+}

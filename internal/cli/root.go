@@ -1,0 +1,262 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/app/backup"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/compat"
+	"github.com/lancemaster/lancemaster/internal/config"
+)
+
+// Run runs one command line and returns the exit status. The arguments are without
+// the program's name; env is as from os.Environ.
+func Run(ctx context.Context, args, env []string, s Streams) int {
+	return newCLI(s, env).run(ctx, args)
+}
+
+// Streams are what a command reads and writes.
+type Streams = output.Streams
+
+// cli is one run of the program.
+type cli struct {
+	*output.Console
+	*local.Host
+	access   access
+	line     compat.Line   // knows the forms of the first release
+	patience time.Duration // see [flow.Waiter]
+	started  bool          // the arguments were fine, and the command itself has begun
+
+	addr    string
+	stale   bool
+	trusted bool // the network to the masters is, so that a token may go without TLS
+}
+
+func newCLI(s Streams, env []string) *cli {
+	a := &cli{Host: &local.Host{Env: env, Stdin: s.In}, patience: 3 * time.Second}
+	a.Console = output.NewConsole(s, a.Getenv, &a.line)
+	a.Warn = a.Note
+	return a
+}
+
+func (a *cli) run(ctx context.Context, args []string) int {
+	root := a.root()
+	root.SetArgs(append([]string{}, args...)) // nil would mean those of the process
+	cmd, err := root.ExecuteContextC(ctx)
+	if err != nil && !a.started {
+		var u *exit.UsageError
+		if !errors.As(err, &u) || u.Command == "" {
+			err = &exit.UsageError{Message: err.Error(), Command: cmd.CommandPath()}
+		}
+	}
+	return a.Report(err)
+}
+
+const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and right, by itself. It builds each index to the recall
+that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
+
+Commands that take a folder need no master. The others call one, such as that of "up". Each command has a --help.
+
+Output is a table that fits the terminal; -o wide has more columns and cuts nothing; -o json is for
+programs. An error goes to stderr as "lancemaster: CODE: message", and below it "next: what to do".
+
+Exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also use
+3 not committed, 4 unknown, 5 timed out, 6 damage or wrong rows; their help says so.`
+
+func (a *cli) root() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "lancemaster",
+		Short: "Keep searches on Lance and LanceDB tables fast and right, automatically",
+		Long:  rootLong,
+		Example: `  lancemaster run ~/tables --index vector
+  lancemaster status ~/tables
+  lancemaster up ~/tables`,
+		Version:                    versionText(),
+		SilenceErrors:              true,
+		SilenceUsage:               true,
+		SuggestionsMinimumDistance: 2,
+		Args:                       cobra.ArbitraryArgs,
+		CompletionOptions:          cobra.CompletionOptions{DisableDefaultCmd: true},
+		PersistentPreRunE:          a.checkGlobals,
+	}
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return &exit.UsageError{Message: err.Error(), Command: cmd.CommandPath()}
+	})
+	f := root.PersistentFlags()
+	f.StringVar(&a.addr, "addr", a.Getenv("LANCEMASTER_ADDR", local.DefaultAddress),
+		"a master's host:port or unix:/path, or several with commas; LANCEMASTER_ADDR gives the default")
+	f.StringVarP(&a.Format, "output", "o", "table", "table, wide or json")
+	a.accessFlags(f)
+	a.complete(root, "output", forms...)
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		return unknownCommand(cmd, args[0])
+	}
+	root.AddCommand(a.commands()...)
+	root.SetHelpFunc(a.help)
+	root.SetHelpCommand(a.helpCmd())
+	root.InitDefaultHelpCmd()
+	a.line.Attach(root, a.program())
+	anySpelling(root)
+	return root
+}
+
+// explained completes a command's help.
+func explained(cmd *cobra.Command) {
+	if cmd.Long == "" {
+		cmd.Long = cmd.Short + "."
+	}
+	if !strings.Contains(cmd.Long, "Exit status: ") {
+		cmd.Long = strings.TrimSpace(cmd.Long) + "\n\n" + exitPlain
+	}
+}
+
+// group is a command that only has subcommands.
+func (a *cli) group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
+	explained(cmd)
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.SuggestionsMinimumDistance = 2
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return unknownCommand(cmd, args[0])
+		}
+		var names []string
+		for _, c := range cmd.Commands() {
+			names = append(names, c.Name())
+		}
+		return &exit.UsageError{Message: fmt.Sprintf("%s needs one of: %s", cmd.CommandPath(), strings.Join(names, ", ")), Command: cmd.CommandPath()}
+	}
+	cmd.AddCommand(subcommands...)
+	return cmd
+}
+
+// leaf is a command that does something. The usage line names its arguments after the command's name. One in brackets
+// may be left out; one with dots may be repeated.
+func (a *cli) leaf(cmd *cobra.Command, run func(ctx context.Context, cmd *cobra.Command, args []string) error) *cobra.Command {
+	explained(cmd)
+	cmd.Args = namedArgs(strings.Fields(cmd.Use)[1:])
+	cmd.DisableFlagsInUseLine = false
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		a.started = true
+		err := a.line.Run(cmd.Context(), args, func(args []string) error { return run(cmd.Context(), cmd, args) })
+		if unclear, ok := errors.AsType[api.NameError](err); ok {
+			err = exit.Usagef("%v", unclear)
+		}
+		var u *exit.UsageError
+		if errors.As(err, &u) && u.Command == "" {
+			u.Command = cmd.CommandPath()
+		}
+		return err
+	}
+	return cmd
+}
+
+func namedArgs(names []string) cobra.PositionalArgs {
+	least, most := 0, len(names)
+	for _, n := range names {
+		if !strings.HasPrefix(n, "[") {
+			least++
+		}
+		if strings.Contains(n, "...") {
+			most = -1
+		}
+	}
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < least:
+			return exit.Usagef("%s is missing", names[len(args)]).Of(cmd)
+		case most >= 0 && len(args) > most:
+			return exit.Usagef("unexpected argument %q", args[most]).Of(cmd)
+		}
+		return nil
+	}
+}
+
+func unknownCommand(cmd *cobra.Command, name string) error {
+	u := exit.Usagef("unknown command %q for %s", name, cmd.CommandPath()).Of(cmd)
+	if s := cmd.SuggestionsFor(name); len(s) > 0 {
+		u.Message += fmt.Sprintf("; did you mean %s?", strings.Join(s, " or "))
+	}
+	return u
+}
+
+// forms are what -o may be.
+var forms = []string{"table", "wide", "json"}
+
+func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
+	if !slices.Contains(forms, a.Format) && !compat.IsOldOutput(a.Format) {
+		return exit.Usagef("-o %q is not table, wide or json", a.Format).Of(cmd)
+	}
+	// A mistyped LANCEMASTER_ADDR would leave the default in effect, which may be another cluster.
+	if name, meant := config.Mistyped(a.Env, variables); name != "" {
+		return exit.Usagef("the variable %s is not known; did you mean %s? Rename or unset it", name, meant).Of(cmd)
+	}
+	a.warnOfIgnoredVariables(cmd)
+	if err := a.expandPathFlags(cmd); err != nil {
+		return err
+	}
+	return a.line.Check(cmd, args)
+}
+
+// variables are those of the environment that commands read, beside those of the configuration's keys.
+var variables = []string{
+	"LANCEMASTER_ADDR", "LANCEMASTER_CLIENT_NAME", "LANCEMASTER_CONFIG", "LANCEMASTER_TLS_CA", "LANCEMASTER_TLS_CERT", "LANCEMASTER_TLS_KEY",
+	"LANCEMASTER_TLS_SERVER_NAME", "LANCEMASTER_TOKEN", "LANCEMASTER_TOKEN_FILE",
+}
+
+// commands are the commands of the root, in no order: help sorts them.
+func (a *cli) commands() []*cobra.Command {
+	return []*cobra.Command{
+		a.upCmd(), a.devCmd(), a.runCmd(), a.learnCmd(), a.statusCmd(), a.serveCmd(), a.workerCmd(),
+		a.indexCmd(), a.tableCmd(), a.keepCmd(), a.ruleCmd(), a.planCmd(), a.applyCmd(), a.jobCmd(), a.catalogCmd(), a.backendCmd(), a.settingsCmd(),
+		a.verifyCmd(), a.repairCmd(), a.undoCmd(), a.reclaimCmd(),
+		a.clusterCmd(), a.snapshotCmd(), a.tokenCmd(),
+		a.healthCmd(), a.doctorCmd(), a.scanCmd(), a.configCmd(), a.tlsCmd(), a.versionCmd(), a.completionCmd(),
+	}
+}
+
+// What help says of the exit statuses.
+const (
+	exitPlain = "Exit status: 0 done, 1 failed, 2 wrong usage."
+	exitWait  = `Exit status: 0 committed or nothing to do, 1 failed, 2 wrong usage, 3 not committed,
+4 unknown, 5 timed out.`
+)
+
+// program is what the command lines of the first release use of this package.
+func (a *cli) program() compat.Program {
+	return compat.Program{
+		Err: a.Err, Connect: a.connect, Clean: output.Clean, TextOrFile: textOrFile,
+		TLS: func() (*tls.Config, error) { return a.access.secure() },
+		Print: func(value any, lines ...string) error {
+			return a.Print(value, func(out *output.Page) {
+				for _, line := range lines {
+					out.Line(line)
+				}
+			})
+		},
+		Inspect: func(ctx context.Context, file string) (any, error) { return backup.Inspect(ctx, file) },
+		Usagef:  func(format string, args ...any) error { return exit.Usagef(format, args...) },
+		Exit:    func(status int, message, next string) error { return exit.With(status, "%s", message).Next(next) },
+	}
+}
+
+// Command is the whole command line, for making reference pages, man pages and completions. Do not run it: its defaults
+// are those of an empty environment.
+func Command() *cobra.Command { return newCLI(Streams{}, nil).root() }

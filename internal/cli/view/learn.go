@@ -1,0 +1,131 @@
+package view
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/learn"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance/planlog"
+)
+
+// Seen shows the calls, and the rules that follow.
+func Seen(out *output.Page, res *flow.LearnResult) {
+	for _, t := range res.Tables {
+		callsText(out, t)
+	}
+	if len(res.Tables) > 0 && res.Log.Plans == 0 {
+		out.Printf("note: no query plans were seen, so this is only what the history shows\n")
+		out.Step(res.HowToLog)
+	}
+	if lost := res.Log.Unreadable + res.Log.Dropped; lost > 0 {
+		out.Printf("note: %s of %s plans were cut, unreadable or too many, and do not count\n", text.Grouped(lost), text.Grouped(res.Log.Plans))
+	}
+	for _, path := range output.First(out, output.Few, res.Elsewhere) {
+		out.Printf("note: the log also has queries of %s, which matches no table in this folder\n", path)
+	}
+	out.Notices(output.Labelled(res.Notices))
+	if !res.Changed {
+		return
+	}
+	out.Printf("\nThis follows, in the form of a file for --rules:\n\n")
+	for line := range strings.Lines(rulesYAML(res.Rules)) {
+		out.Line(output.Unbroken(strings.TrimSuffix(line, "\n")))
+	}
+	out.Printf("\n")
+	lostText(out, res.Plan.Lost)
+	workWarningsText(out, res.Plan)
+	if res.FirstRule {
+		out.Printf("note: a rule also has its table compacted and cleaned up; see --never and --keep-versions\n")
+	}
+	cleanupText(out, res.Plan)
+}
+
+var callNames = map[planlog.Kind][2]string{
+	planlog.Search: {"search", "searches"},
+	planlog.Text:   {"text search", "text searches"},
+	planlog.Lookup: {"lookup", "lookups"},
+	planlog.Count:  {"count", "counts"},
+	planlog.Delete: {"delete", "deletes"},
+	learn.Upsert:   {"upsert", "upserts"},
+}
+
+func callsText(out *output.Page, t *learn.Table) {
+	if t.Logged != "" {
+		out.Printf("%s, which the log calls %s:\n", t.Name, t.Logged)
+	} else {
+		out.Printf("%s:\n", t.Name)
+	}
+	shown := output.First(out, output.Many, t.Calls)
+	for _, c := range shown {
+		name := callNames[c.Kind][min(c.Count, 2)-1]
+		if c.FromHistory {
+			name += " in the history"
+		}
+		out.Printf("  %s %s\n", text.Grouped(c.Count), strings.TrimSuffix(name+": "+c.Shape(), ": "))
+		if len(c.Indexes) > 0 {
+			out.Printf("    uses %s\n", strings.Join(c.Indexes, " and "))
+		}
+		for _, scan := range c.Scans {
+			out.Printf("    scans %s: %s\n", scan.Column, scan.Why)
+		}
+	}
+	out.More("  ", len(t.Calls)-len(shown))
+	for _, note := range t.Notes {
+		out.Printf("  note: %s\n", note)
+	}
+}
+
+// Learned says what became of the rules.
+func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
+	switch {
+	case res.Saved && s.Own == nil:
+		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)
+		halted(out, res.Plan.Halted)
+	case res.Saved:
+		out.Printf("Saved. To build the indexes, run:\n  %v\n", s.Command("run"))
+	case res.Changed:
+		out.Printf("Not saved. To save it, give --yes, or put it into a file and run:\n  %v\n", s.Command("run").With("--rules", "FILE"))
+	case len(res.Rules) > 0:
+		out.Printf("The rules have all of this already.\n")
+	}
+}
+
+// rulesYAML writes rules as a file has them, with a line for each index and each learned column.
+func rulesYAML(rules []rule.Rule) string {
+	rules = slices.Clone(rules)
+	for i := range rules {
+		rules[i].UpdatedAt = 0
+		rules[i].UpdatedBy = ""
+	}
+	// None of this fails: rules are JSON, and that is YAML.
+	data, _ := json.Marshal(api.Rules{Rules: rules})
+	var document yaml.Node
+	_ = yaml.Unmarshal(data, &document)
+	restyle(&document, 0)
+	var file strings.Builder
+	encoder := yaml.NewEncoder(&file)
+	encoder.SetIndent(2)
+	_ = encoder.Encode(&document)
+	return file.String()
+}
+
+// restyle leaves the quotes to the encoder, and breaks the lines of all above the entries of a rule's lists.
+func restyle(n *yaml.Node, depth int) {
+	const entryDepth = 5 // document, file, rules, rule, list
+	n.Style = 0
+	if n.Kind != yaml.ScalarNode && (depth >= entryDepth || n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode) {
+		n.Style = yaml.FlowStyle
+	}
+	for _, child := range n.Content {
+		restyle(child, depth+1)
+	}
+}

@@ -1,0 +1,111 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/lance"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// protections warns of what changed rules take away, or fail to give.
+func protections(out *output.Page, p flow.PlanResult) {
+	gapsText(out, p.Dropped, nil)
+	lostText(out, p.Lost)
+	unprotectedText(out, p.Unprotected)
+	shown := output.First(out, output.Few, p.SelfCleaning)
+	for _, table := range shown {
+		out.Printf("warning: %s\n", text.SelfCleaning(table))
+	}
+	out.More("", len(p.SelfCleaning)-len(shown))
+}
+
+func lostText(out *output.Page, lost []report.LostProtection) {
+	for _, l := range lost {
+		shown := output.First(out, output.Few, l.Tables)
+		who := strings.Join(shown, ", ")
+		if more := l.Count - len(shown); more > 0 {
+			who += fmt.Sprintf(" and %d more", more)
+		}
+		verb := "lose"
+		if l.Count == 1 {
+			verb = "loses"
+		}
+		out.Printf("warning: %s %s a protection of the rule for %s: %s\n", who, verb, l.Rule, l.Protection)
+	}
+}
+
+func unprotectedText(out *output.Page, list []flow.Unprotected) {
+	for _, u := range list {
+		action := "run"
+		if u.InFile {
+			action = "change that rule in the file, as this would"
+		}
+		out.Printf("warning: %s. To protect them, %s: %s\n", text.Unprotected(u.Unprotected), action, output.Unbroken(u.Command))
+	}
+}
+
+// TakenOver warns of the protections that are lost where a wider rule takes over from a removed one.
+func TakenOver(out *output.Page, before, after api.Rules) {
+	for _, old := range before.Rules {
+		if rule.Find(after.Rules, old.Tables) != nil {
+			continue
+		}
+		heir, lost := rule.Heir(after.Rules, &old)
+		for _, what := range lost {
+			out.Printf("warning: %s is now under the rule for %s, and loses a protection: %s\n", old.Tables, heir, what)
+		}
+	}
+}
+
+func totalExpiry(cleanups []report.PlannedCleanup) (sum lance.Expiry) {
+	for _, c := range cleanups {
+		sum.Versions += c.Versions
+		sum.Bytes += c.Bytes
+	}
+	return sum
+}
+
+// cleanupText says how much history the next cleanups delete, and how to prevent it.
+func cleanupText(out *output.Page, p report.Plan) {
+	list := slices.DeleteFunc(slices.Clone(p.Cleanups), func(c report.PlannedCleanup) bool { return c.Bytes == 0 && c.Error == "" })
+	if len(list) == 0 {
+		return
+	}
+	total := text.Expiry(totalExpiry(list))
+	if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return c.Error != "" }) {
+		total = "at least " + total
+	}
+	out.Printf("\nCleanup deletes %s for good:\n", total)
+	shown := output.First(out, output.Many, list)
+	for _, c := range shown {
+		when, what := "now", text.Expiry(c.Expiry)
+		if c.At.Time().After(out.Now) {
+			when = "in " + out.Age(c.At)
+		}
+		if c.Error != "" {
+			what = "not counted: " + c.Error
+		}
+		out.Item("%s, %s: %s", c.Table, when, what)
+	}
+	out.More("  ", len(list)-len(shown))
+	if slices.ContainsFunc(list, func(c report.PlannedCleanup) bool { return !c.At.Time().After(out.Now) }) {
+		out.Line("What is due now goes as soon as the rule applies.")
+	}
+	var rules []string
+	for _, c := range list {
+		if !slices.Contains(rules, c.Rule) {
+			rules = append(rules, c.Rule)
+			never := strings.ToLower(strings.Join(append(c.Never, mutation.Cleanup.String()), ","))
+			out.Printf("To prevent it, give a longer --keep-versions, or run: %v\n", remedy.Lancemaster("keep", c.Rule, "--never", never))
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package view
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/lance"
+)
+
+const handlesBreak = `A program that has one of these tables open can get "Not found" or a commit conflict, until it reopens the table or calls
+checkout_latest(); before lancedb 0.24, its writes can undo those of others. Stop or restart it, or give --keep-handles,
+which frees less and spares the handles that have seen the last write.`
+
+const staleHandlesBreak = `A handle that has missed another writer's commit can still get "Not found" or a commit conflict, until the program reopens
+the table or calls checkout_latest(); before lancedb 0.24, its writes can undo those of others.`
+
+// cost says what the plan deletes.
+func cost(res *flow.ReclaimResult) string {
+	var versions int64
+	planned := res.InState(flow.ReclaimPlanned)
+	for _, t := range planned {
+		versions += t.Before.ExpiredVersions
+	}
+	return fmt.Sprintf("%s and about %s in %s", text.Counted(versions, "old version"), text.Bytes(res.Planned), text.Counted(len(planned), "table"))
+}
+
+// stays says what holds the dead space that reclaim leaves.
+func stays(t *flow.ReclaimedTable) string {
+	left := flow.DeadTable{Space: t.Space(), Keeps: t.Keeps}
+	if t.State == flow.ReclaimPlanned {
+		left.Expired = 0
+		left.Orphans = 0
+		if t.Compacts {
+			left.DeletedRows = 0
+		}
+	} else {
+		left.Waits = "the cleanup has left them"
+	}
+	return left.Holders(left.Stored)
+}
+
+// releases explains the holds that no flag overrides, and says how to end them.
+func releases(t *flow.ReclaimedTable) (lines []string) {
+	s := t.Space()
+	if len(s.LostTagNames) > 0 {
+		lines = append(lines, fmt.Sprintf("the versions up to a repair stay with their files, since a tag that it set aside (%s) named one of them; "+
+			"create the tag again, or remove the repair's record from %s", strings.Join(s.LostTagNames, ", "), lance.RepairsFolder))
+	}
+	pinsWaste := s.Pinned > 0 && !s.CompactionSaves && (s.DroppedColumns || flow.Matters(s.DeletedRows+s.Overhead, s.Stored))
+	if s.ColumnChangeVersion > 0 && (flow.Matters(s.ColumnChange, s.Stored) || pinsWaste) {
+		lines = append(lines, fmt.Sprintf("version %d stays with its files for 31 days after the columns changed, since an append with the old ones would break "+
+			"the table; to release it, restart the writers, remove the table's _lancemaster/columns-replaced after a reclaim, and reclaim again", s.ColumnChangeVersion))
+	}
+	return lines
+}
+
+func goes(t *flow.ReclaimedTable) string {
+	var list []string
+	if s := t.Before; s.ExpiredVersions > 0 {
+		list = append(list, fmt.Sprintf("delete %s (%s)", text.Counted(s.ExpiredVersions, "old version"), text.Bytes(s.Expired)))
+	}
+	if t.Before.Orphans > 0 {
+		list = append(list, fmt.Sprintf("delete orphaned files (%s)", text.Bytes(t.Before.Orphans)))
+	}
+	if t.Compacts && t.Before.DroppedColumns {
+		list = append(list, "compact (dropped columns)")
+	} else if t.Compacts {
+		list = append(list, fmt.Sprintf("compact (about %s)", text.Bytes(t.Before.Compactable())))
+	}
+	return strings.Join(list, ", ")
+}
+
+// Reclaim shows a reclaim.
+type Reclaim struct {
+	*output.Console
+	Options flow.ReclaimOptions
+	Yes     bool
+
+	shown bool // the plan
+}
+
+// Confirm shows the plan, and has the user agree to it.
+func (r *Reclaim) Confirm(ctx context.Context, res *flow.ReclaimResult) error {
+	r.shown = true
+	if err := r.Show(func(out *output.Page) { r.plan(out, res) }); err != nil {
+		return err
+	}
+	return r.Console.Confirm(ctx, r.Yes, "This deletes "+cost(res)+" for good")
+}
+
+// Result prints what was freed, or else the plan, unless the user has declined it.
+func (r *Reclaim) Result(res *flow.ReclaimResult) error {
+	switch {
+	case res == nil, r.shown && !res.Confirmed && !r.JSON():
+		return nil
+	case res.Confirmed:
+		return r.Print(res, func(out *output.Page) { freed(out, res) })
+	}
+	return r.Print(res, func(out *output.Page) { r.plan(out, res) })
+}
+
+// reclaimedTables shows each table of which there is something to say, with a first line that is given.
+func reclaimedTables(out *output.Page, res *flow.ReclaimResult, line func(*flow.ReclaimedTable) string) {
+	notable := slices.DeleteFunc(slices.Clone(res.Tables), func(t *flow.ReclaimedTable) bool {
+		return t.State == flow.ReclaimFailed && t.Freed == 0 || t.State == flow.ReclaimNothing && t.Message+stays(t) == "" && len(releases(t)) == 0
+	})
+	shown := output.First(out, output.Many, notable)
+	for _, t := range shown {
+		if t.State == flow.ReclaimSkipped {
+			out.Printf("%s: skipped: %s\n", t.Table, t.Message)
+			continue
+		}
+		out.Printf("%s: %s\n", t.Table, line(t))
+		if kept := stays(t); kept != "" {
+			out.Item("kept: %s", kept)
+		}
+		for _, release := range releases(t) {
+			out.Item("%s", release)
+		}
+		if t.State != flow.ReclaimFailed && t.Message != "" {
+			out.Item("%s", t.Message)
+			out.Step(t.Step)
+		}
+	}
+	out.More("", len(notable)-len(shown))
+	if len(shown) > 0 {
+		out.Blank()
+	}
+}
+
+func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
+	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
+		if t.State == flow.ReclaimNothing {
+			return text.Bytes(t.Before.Stored) + ", nothing to free"
+		}
+		return text.Bytes(t.Before.Stored) + "; " + goes(t)
+	})
+	planned := res.InState(flow.ReclaimPlanned)
+	switch {
+	case len(planned) == 0:
+		out.Printf("%s, nothing to free.\n", text.Counted(len(res.Tables), "table"))
+	case res.DryRun:
+		out.Printf("It would delete %s. Nothing was changed.\n", cost(res))
+	}
+	switch {
+	case !slices.ContainsFunc(planned, func(t *flow.ReclaimedTable) bool { return t.Compacts || t.Before.ExpiredVersions > 0 }):
+	case r.Options.KeepHandles:
+		out.Printf(staleHandlesBreak + "\n")
+	default:
+		out.Printf(handlesBreak + "\n")
+	}
+	if slices.ContainsFunc(res.Tables, func(t *flow.ReclaimedTable) bool { return t.Protected }) {
+		out.Line("To override the rules this once, add --ignore-rules.")
+	}
+	if slices.ContainsFunc(res.Tables, func(t *flow.ReclaimedTable) bool { return flow.Matters(t.Space().RecentOrphans, t.Space().Stored) }) {
+		out.Printf("Uncommitted files go once none was written for %s. If no write or build is in flight, add --orphan-age 1s.\n", r.Options.OrphanAge.InDays())
+	}
+}
+
+func freed(out *output.Page, res *flow.ReclaimResult) {
+	out.Blank()
+	reclaimedTables(out, res, func(t *flow.ReclaimedTable) string {
+		if t.State == flow.ReclaimPlanned {
+			return "not finished"
+		}
+		return fmt.Sprintf("%s, now %s", text.Bytes(t.Before.Stored), text.Bytes(t.Space().Stored))
+	})
+	bytes := text.Bytes(max(res.Freed, 0))
+	if res.FellShort() {
+		bytes += " of the planned " + text.Bytes(res.Planned)
+	}
+	out.Printf("Freed %s in %s.\n", bytes, seconds(res.Seconds))
+}
+
+func seconds(s float64) string { return text.Duration(time.Duration(s * float64(time.Second))) }

@@ -1,0 +1,243 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// Run shows a run as it goes on. It implements [flow.RunObserver].
+type Run struct {
+	*output.Console
+	Session *local.Session
+
+	repairs bool // a rule allows automatic ones
+	log     *noticeLog
+}
+
+// ServedBy says that another process does the work.
+func (r *Run) ServedBy() {
+	if r.Session.Own == nil && !r.Session.Quiet {
+		r.Note("the master at %s serves these tables, and does the work", r.Session.Address)
+	}
+}
+
+// Applied shows the rules, and what they mean for protections and old versions.
+func (r *Run) Applied(rules []rule.Rule, follows flow.PlanResult) error {
+	r.ServedBy()
+	r.repairs = slices.ContainsFunc(rules, func(rule rule.Rule) bool { return rule.Repair })
+	r.log = openNoticeLog(r.Session)
+	return r.Show(func(out *output.Page) {
+		for _, rule := range output.First(out, output.Few, rules) {
+			if !r.Session.Quiet {
+				out.Printf("rule for %s: %s\n", rule.Tables, text.Rule(rule))
+			}
+		}
+		protections(out, follows)
+		workWarningsText(out, report.Plan{Work: follows.Work}) // the result of every run names the ignored filters
+		if out.Wide || slices.ContainsFunc(follows.Cleanups, func(c report.PlannedCleanup) bool { return c.Error != "" }) {
+			cleanupText(out, follows.Plan)
+		} else if sum := totalExpiry(follows.Cleanups); sum.Bytes > 0 {
+			out.Printf("warning: cleanup deletes %s (see --keep-versions)\n", text.Expiry(sum))
+		}
+	})
+}
+
+// Wants implements [flow.RunObserver].
+func (r *Run) Wants(code reason.Code) bool {
+	wanted := r.JSON() || !r.Session.Quiet && (r.Wide() || !r.log.has(code))
+	if !wanted {
+		r.log.keep(code)
+	}
+	return wanted
+}
+
+// Finished shows a job that has ended.
+func (r *Run) Finished(j api.Job) error {
+	return r.Show(func(out *output.Page) {
+		found := j.Report()
+		table := text.TableName(j.Target)
+		switch {
+		case flow.FailsRun(j):
+			out.Notice(failureNotice(j))
+		case flow.FoundNoSafeType(j):
+		case r.Session.Quiet && !found.Repairable() && (found == nil || !found.Repaired):
+		case out.Wide:
+			out.Printf("%s: %s (job %d, %s)\n", table, text.Happened(j), j.ID, text.Duration(text.Took(j, out.Now)))
+			for _, line := range text.Caveats(j) {
+				out.Item("%s: %s", line.Name, line.Value)
+			}
+		case found.Repairable() && !r.repairs: // the table's notice names the file
+			out.Printf("%s: found damage (job %d)\n", table, j.ID)
+		default:
+			out.Printf("%s: %s (job %d)\n", table, text.Brief(j), j.ID)
+		}
+		r.repairCost(out, j)
+	})
+}
+
+func failureNotice(j api.Job) output.Notice {
+	return output.Notice{Label: output.Failed, Subject: fmt.Sprintf("job %d, %s", j.ID, subjectOf(j)), Reason: j.Why.Or(j.Record.Why())}
+}
+
+// repairCost says what a repair has cost, since nobody was asked, or what one would cost that is left to a person.
+func (r *Run) repairCost(out *output.Page, j api.Job) {
+	found := j.Report()
+	if found.Repairable() && found.Plan.Lossy() && (!r.repairs || !found.Plan.Automatic) {
+		out.Item("if you repair it: %s", text.Loss(found.Plan.Loss))
+		out.Item("backup: %s", text.BackupHint(found, j.Spec.Integrity))
+	}
+	if found == nil || !found.Repaired {
+		return
+	}
+	for _, line := range text.Integrity(found, j.Spec.Integrity) {
+		if slices.Contains([]string{"loss", "backup", "left over", "record"}, line.Name) {
+			out.Item("%s: %s", line.Name, line.Value)
+		}
+	}
+	out.Item("to take it back:\n    %v", r.Session.UndoCommand(j.ID))
+}
+
+// Result prints that of the run, if it has one.
+func (r *Run) Result(res *flow.RunResult) error {
+	if res == nil {
+		return nil
+	}
+	err := r.Print(res, func(out *output.Page) { r.result(out, res) })
+	if err == nil && res.Finished && !r.JSON() {
+		_ = r.log.save() // the next run then repeats its notices
+	}
+	return err
+}
+
+// result ends with the most urgent notices, which then stay on the screen.
+func (r *Run) result(out *output.Page, res *flow.RunResult) {
+	quiet := r.Session.Quiet
+	for _, j := range res.Open {
+		out.Printf("%s: job %d is not finished: %s\n", text.TableName(j.Target), j.ID, text.Standing(j))
+		if res.Master == "" && j.Progress.Stage != "build_parts" {
+			out.Item("This stage starts over. If the next run gets no further, raise --timeout.")
+		}
+	}
+	if !quiet {
+		out.Printf("%s, in %s.\n", runSummary(res), seconds(res.Seconds))
+		if out.Wide {
+			gainsText(out, "Measured", text.Measures(res.Gains))
+			gainsText(out, "Gained", text.Work(res.Gains))
+		}
+	}
+	spaced := quiet
+	for _, list := range r.notices(out, res) {
+		list = r.log.choose(list, quiet, out.Wide)
+		if len(list) == 0 {
+			continue
+		}
+		if !spaced {
+			out.Blank()
+			spaced = true
+		}
+		if quiet || slices.ContainsFunc(list, showsOnce) || list[0].Label == output.Loss { // no later run would show the rest
+			out.Notices(list)
+		} else {
+			out.FewNotices(list)
+		}
+	}
+	MasterHint(out, r.Session)
+}
+
+// notices returns a list for each label, the most urgent last.
+func (r *Run) notices(out *output.Page, res *flow.RunResult) [][]output.Notice {
+	all := output.Labelled(res.Notices)
+	if out.Wide {
+		all = withDetails(all, res)
+	}
+	if res.HasStaleHandles() { // the advice holds until the application refreshes its handles
+		r.log.keep(reason.StaleHandles)
+	}
+	for _, task := range res.Later {
+		all = append(all, laterNotice(out, task))
+	}
+	for _, j := range res.Jobs { // many lines of jobs would hide what a repair has cost
+		if j.Report().HasLost() {
+			all = append(all, lossNotice(text.TableName(j.Target), j))
+		}
+	}
+	var lists [][]output.Notice
+	for _, label := range []output.Label{output.Note, output.Deferred, output.Skipped, output.Refused, output.Warning, output.Loss, output.Attention} {
+		lists = append(lists, slices.DeleteFunc(slices.Clone(all), func(n output.Notice) bool { return n.Label != label }))
+	}
+	return lists
+}
+
+// withDetails adds what only -o wide shows.
+func withDetails(list []output.Notice, res *flow.RunResult) []output.Notice {
+	for i, n := range list {
+		if n.Code == reason.StaleHandles {
+			list[i].Details = strings.Split(text.OpenHandles, "\n")[1:]
+		}
+		if n.Code == reason.DeadSpace {
+			for _, t := range res.Space.Tables {
+				list[i].Details = append(list[i].Details, deadLine(t))
+			}
+		}
+	}
+	return list
+}
+
+func lossNotice(subject string, repair api.Job) output.Notice {
+	return output.Notice{Label: output.Loss, Subject: subject, Reason: reason.DataLost.With(text.Loss(repair.Report().Plan.Loss))}
+}
+
+// laterNotice says why a task was not done.
+func laterNotice(out *output.Page, task report.PlannedJob) output.Notice {
+	why := task.Why.For(task.Table).Or(reason.Reason{Detail: cmp.Or(task.Waits, task.Reason)})
+	what := strings.TrimSpace(strings.ToLower(task.Mutation.String()) + " " + task.Index)
+	if task.Refused {
+		return output.Notice{Label: output.Refused, Subject: task.Table + ": " + what, Reason: why}
+	}
+	why.Step = remedy.Step{}
+	if why.Code == reason.TooFewRows || why.Code == reason.JobUndone || task.Optional && task.Stuck { // it may wait for ever, and that is fine
+		return output.Notice{Label: output.Note, Subject: task.Table + ", " + task.Index, Reason: why}
+	}
+	if out.Wide {
+		what = task.Text
+		why.Step = task.Why.For(task.Table).Step
+	} else {
+		why.Detail = cmp.Or(why.Message, why.Detail)
+	}
+	if !task.Stuck && task.At.Time().After(out.Now) {
+		what += " in " + out.Age(task.At)
+	}
+	return output.Notice{Label: output.Deferred, Subject: task.Table + ": " + what, Reason: why}
+}
+
+func runSummary(res *flow.RunResult) string {
+	did := text.Counted(len(res.Jobs), "job")
+	switch {
+	case res.Failed > 0:
+		did += fmt.Sprintf(", of which %d failed", res.Failed)
+	case len(res.Jobs)+len(res.Attention) == 0 && res.Finished && !slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Optional }):
+		did = "nothing was due"
+	}
+	if res.Finished && slices.ContainsFunc(res.Later, func(w report.PlannedJob) bool { return !w.Refused && !w.Optional }) {
+		did += ", some work deferred"
+	}
+	if len(res.Refused) > 0 {
+		did += ", some work refused"
+	}
+	if !res.Finished {
+		did += fmt.Sprintf(", %s not finished", text.Counted(res.Left, "table"))
+	}
+	return text.Counted(res.Tables, "table") + ", " + did
+}

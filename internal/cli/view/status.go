@@ -1,0 +1,129 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+// Status shows what was done, what runs, and what needs attention.
+func Status(out *output.Page, s *local.Session, status api.Status) {
+	switch sum := status.Summary; {
+	case sum.Tables > 0:
+		out.Printf("%s.\n", tableCounts(sum))
+	case sum.Rules == 0:
+		out.Line("There is no rule, so nothing is maintained.")
+	default:
+		out.Line("No table under a rule is known.")
+	}
+	statusCard(out, s, status)
+	if out.Wide {
+		gainsText(out, "Measured", text.Measures(status.Gains))
+	}
+	out.Blank()
+	conditionText(out, s, status, report.Degraded, output.Degraded)
+	conditionText(out, s, status, report.Late, output.Behind)
+	for _, j := range status.Losses {
+		subject := fmt.Sprintf("job %d, %s, %s ago", j.ID, text.TableName(j.Target), out.Age(j.Result.At))
+		out.Notice(lossNotice(subject, j))
+	}
+	attentionText(out, s, status)
+	MasterHint(out, s)
+}
+
+func statusCard(out *output.Page, s *local.Session, status api.Status) {
+	c := out.Card()
+	defer c.End()
+	var work []string
+	for _, g := range text.Work(status.Gains) {
+		work = append(work, g.Figure+" "+g.Of)
+	}
+	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
+	c.Add("recall", text.RecallRange(status.Gains))
+	if sum := status.Summary; sum.Reclaimable > 0 {
+		c.Addf("size", "%s, and about %s to reclaim", text.Bytes(sum.Bytes), text.Bytes(sum.Reclaimable))
+	}
+	if s.Own != nil {
+		if open := status.RunningAll + status.Waiting; open > 0 {
+			c.Addf("jobs", "%d left for the next run", open)
+		}
+		return
+	}
+	c.Addf("jobs", "%d running, %d waiting, %s online", status.RunningAll, status.Waiting, text.Counted(status.Workers, "worker"))
+	for _, j := range output.First(out, output.Few, status.Running) {
+		c.Addf(fmt.Sprint("job ", j.ID), "%s: %s%s, for %s", subjectOf(j), text.Happened(j), text.HowFar(j), text.Duration(text.Took(j, out.Now)))
+	}
+}
+
+func attentionText(out *output.Page, s *local.Session, status api.Status) {
+	if len(status.Warnings)+len(status.Gaps)+len(status.Failed)+status.Summary.Conditions[report.Attention] == 0 {
+		out.Line("Nothing needs attention.")
+	}
+	failed := output.First(out, output.Few, status.Failed)
+	for _, f := range failed {
+		n := failureNotice(f.Job)
+		n.Subject += ", " + out.Age(f.Result.At) + " ago"
+		if f.Times > 1 {
+			n.Subject += fmt.Sprintf(" (%d times)", f.Times)
+		}
+		n.Reason = s.Locate(n.Reason, text.TableName(f.Target), f.Target.Locator)
+		out.Notice(n)
+	}
+	if more := len(status.Failed) + status.MoreFailed - len(failed); more > 0 {
+		out.Printf("failed: and %d more\n", more)
+		out.Step(remedy.Run("", remedy.Lancemaster("job", "list", "--state", "failed")))
+	}
+	conditionText(out, s, status, report.Attention, output.Attention)
+	var list []output.Notice
+	for _, w := range status.Warnings {
+		list = append(list, output.Notice{Label: output.Attention, Reason: reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}})
+	}
+	for _, gap := range status.Gaps {
+		list = append(list, output.Notice{Label: output.Attention, Reason: reason.Reason{Detail: gap}})
+	}
+	out.FewNotices(list)
+}
+
+// conditionText names the worst tables that have a condition.
+func conditionText(out *output.Page, s *local.Session, status api.Status, c report.Condition, label output.Label) {
+	tables := output.First(out, output.Few, status.Worst(c))
+	for _, t := range tables {
+		why := t.Why()
+		if c == report.Late && why.Text() == "" {
+			why = reason.IndexLag.With("its indexes lag by " + text.Span(time.Duration(t.Lag))).For(t.Name)
+		}
+		out.Notice(output.Notice{Label: label, Subject: t.Name, Reason: s.Locate(why, t.Name, t.Locator)})
+		for _, refusal := range t.Refusals() {
+			if !reflect.DeepEqual(refusal, why) {
+				out.Notice(output.Notice{Label: output.Refused, Subject: t.Name, Reason: refusal})
+			}
+		}
+	}
+	if all := status.Summary.Conditions[c]; all > len(tables) {
+		out.Printf("%s: %s in all\n", label, text.Counted(all, "table"))
+		out.Step(remedy.Run("", remedy.Lancemaster("table", "list", "--state", string(c))))
+	}
+}
+
+func gainsText(out *output.Page, heading string, gains []text.Gain) {
+	if len(gains) > 0 {
+		out.Printf("\n%s\n", heading)
+	}
+	width := 0
+	for _, g := range gains {
+		width = max(width, len([]rune(g.Figure)))
+	}
+	for _, g := range gains {
+		out.Item("%s%s  %s", strings.Repeat(" ", width-len([]rune(g.Figure))), g.Figure, g.Of)
+	}
+}

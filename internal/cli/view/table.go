@@ -1,0 +1,291 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/text"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
+)
+
+func Table(out *output.Page, d api.Table) {
+	out.Printf("%s\n", d.Locator)
+	c := out.Card()
+	c.Addf("version", "%d, written %s", d.Version, out.At(d.At))
+	c.Add("schema contract", d.SchemaContract)
+	c.End()
+	out.Blank()
+	t := out.Table("ID", "PARENT", "NULLABLE", "TYPE", "NAME")
+	for _, f := range d.Fields {
+		parent := ""
+		if f.ParentID >= 0 {
+			parent = fmt.Sprint(f.ParentID)
+		}
+		t.Row(f.ID, parent, output.YesNo(f.Nullable), f.Type, f.Name)
+	}
+	t.End()
+	if len(d.Indexes)+len(d.Held) > 0 {
+		out.Blank()
+		Indexes(out, d)
+	}
+}
+
+// Indexes lists indexes and, below them, names that are held without being there.
+func Indexes(out *output.Page, table api.Table) {
+	held := map[string]job.ID{}
+	for _, h := range table.Held {
+		held[h.IndexKey] = h.Job
+	}
+	t := out.Table("INDEX", "TYPE", "COLUMNS", "AGE", "HELD-BY", "RECALL", "EARLIER", "PARAMETERS").Wide("VERSION", "UUID")
+	for i, x := range table.Indexes {
+		newer := func(o api.Index) bool { return o.Name == x.Name }
+		if !out.Wide && slices.ContainsFunc(table.Indexes[i+1:], newer) { // each time that rows are folded in, it gets a further segment
+			continue
+		}
+		key, q := indextype.NormalizeName(x.Name), planner.QualityOf(table.Quality, x.Name)
+		t.Row(x.Name, x.Type, strings.Join(x.Columns, ","), out.Age(x.CreatedAt), holder(held[key]),
+			text.IndexRecall(q), text.EarlierRecall(q), parameters(x), x.DatasetVersion, x.UUID)
+		delete(held, key)
+	}
+	for _, h := range table.Held {
+		if held[h.IndexKey] != 0 && job.IsIndexKey(h.IndexKey) {
+			t.Row(h.IndexKey, "", "", "", holder(h.Job), "", "", "", "", "")
+		}
+	}
+	t.End()
+	for _, h := range table.Held {
+		if !job.IsIndexKey(h.IndexKey) {
+			out.Printf("job %d locks %s\n", h.Job, job.Target{IndexKey: h.IndexKey}.Holds())
+		}
+	}
+	for _, q := range table.Quality {
+		if problem := cmp.Or(q.Problem(), q.Poor()); problem != "" {
+			out.Line(problem)
+		}
+		if q.Ignored != "" {
+			out.Printf("index %s: %s\n", q.Index, q.Ignored)
+		}
+	}
+}
+
+func holder(id job.ID) string {
+	if id == 0 {
+		return ""
+	}
+	return fmt.Sprintf("job %d", id)
+}
+
+func parameters(x api.Index) string {
+	if x.Metric == "" {
+		return ""
+	}
+	text := "metric=" + x.Metric
+	if x.NumBits > 0 {
+		text += fmt.Sprintf(" num_bits=%d", x.NumBits)
+	}
+	if x.NumSubVectors > 0 {
+		text += fmt.Sprintf(" num_sub_vectors=%d", x.NumSubVectors)
+	}
+	return text
+}
+
+// qualityLines add what was measured of an index to a card.
+func qualityLines(out *output.Page, c *output.Card, q planner.IndexQuality) {
+	if _, known := q.Recall(); known {
+		c.Addf("  recall", "%s; measured %s ago, job %d", text.IndexRecall(q), out.Age(q.Current.At), q.Current.Job)
+	} else {
+		c.Add("  recall", text.IndexRecall(q))
+	}
+	c.Add("  earlier", text.EarlierRecall(q))
+	c.Add("  time", text.QueryTime(q.Current))
+	if q.MetricSource == indextype.MetricUnknown {
+		c.Add("  note", remedy.Run(text.MayGoUnused+"; see", remedy.Lancemaster("learn", "--help")))
+	}
+	c.Add("  filters", q.Ignored)
+}
+
+func Tables(out *output.Page, l report.Listing, q report.Query) {
+	s := l.Summary
+	switch {
+	case len(l.Tables) > 0:
+		tableRows(out, l.Tables)
+		out.Blank()
+	case q.Search != "" || s.Rules > 0 && q.Condition != "":
+		out.Line("no table fits")
+	case s.Rules == 0:
+		out.Printf("there is no table in any catalog; see where they are looked for: %v\n", remedy.Lancemaster("catalog", "list"))
+	case s.Tables == 0:
+		out.Line("no table is under a rule yet; new ones are found within 5 minutes")
+	}
+	if s.Rules == 0 && len(l.Tables) > 0 {
+		catalog, _, _ := strings.Cut(l.Tables[0].Name, "/")
+		out.Printf("There is no rule, so nothing is maintained. Make one with: %v\n", remedy.Lancemaster("keep", catalog+"/**"))
+	}
+	if s.Tables > 0 {
+		out.Printf("%s.\n", tableCounts(s))
+		halted(out, s.Halted)
+	}
+	if r := s.Requests; r.List > 0 {
+		out.Printf("Polling takes about %d HEAD, %d GET and %d LIST requests a day: %.2f USD on Amazon S3.\n", r.Head, r.Get, r.List, r.USD)
+	}
+	gapsText(out, l.Warnings, l.Skipped)
+	if l.More > 0 {
+		out.Printf("%d are not shown; see them with --limit\n", l.More)
+	}
+}
+
+// tableCounts says how many tables under rules are in each state.
+func tableCounts(s report.Summary) string {
+	var counts []string
+	unlisted := s.Tables
+	for _, c := range report.Conditions {
+		unlisted -= s.Conditions[c]
+		words := map[report.Condition]string{report.Due: "with work due", report.Late: "behind their rule", report.Attention: "in need of attention"}[c]
+		if n := s.Conditions[c]; n > 0 {
+			counts = append(counts, fmt.Sprintf("%s %s", text.Grouped(int64(n)), cmp.Or(words, c.Words())))
+		}
+	}
+	if unlisted > 0 {
+		counts = append(counts, text.Grouped(int64(unlisted))+" known only from the journal")
+	}
+	return text.Counted(s.Tables, "table") + " under rules: " + strings.Join(counts, ", ")
+}
+
+func tableRows(out *output.Page, tables []report.TableHealth) {
+	t := out.Table("TABLE", "STATE", "ROWS", "SIZE", "INDEXES", "RECALL", "NEXT").Wide("UNINDEXED", "RECLAIMABLE", "RULE", "POLLED").Last("PROBLEM")
+	for _, v := range tables {
+		var next, rows, size, indexes string
+		if c := v.Soonest(); c != nil {
+			if next = strings.ToLower(c.Mutation.String()); c.At.Time().After(out.Now) {
+				next += " in " + out.Age(c.At)
+			}
+		}
+		if v.LookedAt != 0 {
+			indexes = strconv.Itoa(len(v.Health.Indexes))
+		}
+		if v.LookedAt != 0 && v.Health.Rows >= 0 {
+			rows = strconv.FormatInt(v.Health.Rows, 10)
+		}
+		if v.LookedAt != 0 && v.Health.LiveBytes >= 0 {
+			size = text.Bytes(v.Health.LiveBytes)
+		}
+		t.Row(v.Name, v.Condition.Words(), rows, size, indexes, text.LowestRecall(v.Quality), next,
+			v.UnindexedRows, text.Bytes(v.Reclaimable), v.Rule, out.Age(v.LookedAt), v.Trouble())
+	}
+	t.End()
+}
+
+func TableHealth(out *output.Page, v report.TableHealth) {
+	out.Printf("%s\n", v.Name)
+	c := out.Card()
+	c.Addf("rows", "%d in %s, version %d", v.Health.Rows, text.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
+	if v.Health.LiveBytes > 0 {
+		c.Addf("size", "%s, and %s reclaimable", text.Bytes(v.Health.LiveBytes), text.Bytes(v.Reclaimable))
+	}
+	if v.MemWAL != nil {
+		c.Add("MemWAL", text.MemWAL(v.MemWAL))
+	}
+	if v.Handles != nil {
+		c.Add("open handles", text.Held(v).Line())
+	}
+	for _, x := range v.Health.Indexes {
+		switch {
+		case x.Coverage == nil:
+			c.Addf("index "+x.Name, "what it covers is not known")
+		case x.Coverage.UncoveredFragments == 0:
+			c.Addf("index "+x.Name, "has all rows")
+		default:
+			c.Addf("index "+x.Name, "%s, for %s", text.Counted(int(x.Coverage.UncoveredRows), "unindexed row"), out.Age(v.Behind[x.Name]))
+		}
+		qualityLines(out, c, v.QualityOf(x.Name))
+	}
+	c.Add("application", v.Application)
+	if v.OldestReader != 0 {
+		c.Add("oldest reader", v.OldestReader.String())
+	}
+	c.Add("verified", verifiedText(out, v))
+	for _, p := range v.Problems {
+		c.Add("problem", p)
+	}
+	for _, w := range v.Warnings {
+		c.Add("warning", w)
+	}
+	nextLines(out, c, v)
+	for _, n := range v.Notes {
+		c.Add("note", n)
+	}
+	if v.Done != nil {
+		for _, j := range v.Done.Newest {
+			c.Addf("done", "%s, %s ago, job %d", strings.ToLower(j.Mutation.String()), out.Age(j.At), j.Job)
+		}
+	}
+	c.Add("rule", v.Rule)
+	c.End()
+}
+
+// verifiedText says when a table was last verified and when it will be again, or nothing if it never was.
+func verifiedText(out *output.Page, v report.TableHealth) string {
+	if v.Verified == nil {
+		return ""
+	}
+	said := fmt.Sprintf("%s ago, job %d", out.Age(v.Verified.At), v.Verified.Job)
+	if v.VerifyAt.Time().After(out.Now) {
+		said += "; again in " + out.Age(v.VerifyAt)
+	}
+	return said
+}
+
+func refusedText(out *output.Page, task planner.Chore) string {
+	if task.Stuck || !task.At.Time().After(out.Now) {
+		return task.Refusal().Line()
+	}
+	return task.Refusal().Line() + "; it is tried again in " + out.Age(task.At)
+}
+
+// nextLines says what will be done for a table, or why nothing is.
+func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
+	for i, n := range v.Next {
+		if n.Refused {
+			c.Add("refused", refusedText(out, n))
+			continue
+		}
+		text := n.Text
+		if n.At.Time().After(out.Now) {
+			text += ", in " + out.Age(n.At)
+		}
+		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
+			text += "; it waits likewise"
+		} else if n.Waits != "" {
+			text += "; it waits: " + n.Waits
+		}
+		c.Add("next", text)
+		if out.Wide {
+			c.Add("  because", n.Reason)
+		}
+	}
+	switch {
+	case v.Rule == "":
+		c.Addf("next", "nothing, as no rule matches it; make one with: %s", job.KeepCommand(v.Name).String())
+	case v.Blocked != "" && len(v.Next) > 0:
+		c.Add("next", "nothing else: the table needs attention")
+	case slices.Contains(v.Problems, v.Blocked):
+		c.Add("next", "nothing: the table needs attention")
+	case v.Blocked != "":
+		c.Add("next", "nothing: "+v.Blocked)
+	case len(v.Next) == 0 && len(v.Problems) > 0:
+		c.Add("next", "nothing: its rule does not cover that")
+	case len(v.Next) == 0:
+		c.Add("next", "nothing: the table is healthy")
+	case v.Halted != "":
+		c.Add("halted", v.Halted)
+	}
+}

@@ -1,0 +1,10 @@
+package reason
+
+// What run and scan advise.
+var (
+	ApplicationFound = define("APPLICATION_FOUND", "the table's columns show a known application", "")
+	StaleHandles     = define("STALE_HANDLES", "an open handle gains nothing until it calls checkout_latest()", "")
+	NoRule           = define("NO_RULE", "no rule matches the table", "to maintain all, add --tables '**'")
+	WritesScan       = define("WRITES_SCAN", "deletes or upserts scan the table", "", "learn", "FOLDER")
+	DataLost         = define("DATA_LOST", "a repair has lost rows or commits", "")
+)
