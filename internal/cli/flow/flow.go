@@ -4,6 +4,7 @@
 package flow
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -108,4 +109,12 @@ func Joined(parts ...string) string {
 
 func (s *Session) secondsSince(began time.Time) float64 {
 	return s.Now().Sub(began).Round(time.Millisecond).Seconds()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
 }

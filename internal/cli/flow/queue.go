@@ -14,6 +14,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
 const (
@@ -45,12 +46,15 @@ type queue struct {
 
 	waiting, open []*task
 	retryAt       time.Time
-	explained     bool // the observer knows what a job waits for
+	changedAt     time.Time // when a job last did
+	explained     bool      // the observer knows what a job waits for
+	offline       bool
 }
 
 // run submits the tasks that have no job yet, and waits for all. Its error is for what concerns them all.
 func (q *queue) run(ctx context.Context, tasks []*task) error {
 	q.waiting = slices.Clone(tasks)
+	q.changedAt = time.Now()
 	defer q.Open()
 	for {
 		if err := q.fill(ctx); err != nil || q.detach || len(q.waiting)+len(q.open) == 0 {
@@ -114,34 +118,71 @@ func (q *queue) poll(ctx context.Context) error {
 		return sleep(ctx, pollInterval)
 	}
 	var open []api.Job
-	wait := pollInterval / 4
+	wait := q.pause()
 	for _, t := range q.open[:min(len(q.open), maxOpenJobs)] {
 		next, err := q.master.WaitJob(ctx, t.Job.ID, t.Job.Revision, wait)
-		if isTransient(err) && ctx.Err() == nil {
-			break // the client has paused between its tries
+		if ctx.Err() != nil || err != nil && !isTransient(err) {
+			return cmp.Or(ctx.Err(), err)
 		}
-		if err != nil {
-			return err
+		if err != nil && !q.offline {
+			q.Offline()
+		}
+		q.offline = err != nil
+		if q.offline {
+			return nil // the client has paused between its tries
+		}
+		if next.Revision != t.Job.Revision {
+			q.changedAt = time.Now()
+			q.explained = q.explained && q.limit > 1 // of many jobs, one explanation is enough
 		}
 		*t.Job = next
 		wait = 0
-		if !Settled(next) {
+		if Settled(next) {
+			q.retryAt = time.Time{}
+			q.Ended(next)
+		} else if !next.State.Terminal() {
 			open = append(open, next)
 		}
 	}
-	q.open = slices.DeleteFunc(q.open, func(t *task) bool {
-		if Settled(*t.Job) {
-			q.retryAt = time.Time{}
-			q.Ended(*t.Job)
-		}
-		return Settled(*t.Job)
-	})
-	if len(open) > 0 && !q.explained && open[0].Waiting() && q.Now().Sub(open[0].CreatedAt.Time()) > q.Patience {
-		q.explain(ctx, q.master, open[0].ID)
-		q.explained = true
+	q.open = slices.DeleteFunc(q.open, func(t *task) bool { return Settled(*t.Job) })
+	if len(q.open) > 0 && q.open[0].Job.Progress == nil && !q.explained && time.Since(q.changedAt) >= q.Patience {
+		q.explain(ctx, q.open[0].Job.ID)
 	}
 	q.Open(open...)
 	return nil
+}
+
+// pause is how long a poll may go without an answer. A worker's progress is no change of the job, so it must be polled.
+func (q *queue) pause() time.Duration {
+	switch oldest := q.open[0].Job; {
+	case q.Live, len(q.open)+len(q.waiting) > 1:
+		return pollInterval / 4
+	case oldest.State == job.StateRunning && !oldest.Waiting():
+		return min(pollInterval, q.Patience)
+	case q.explained:
+		return api.MaxWait / 2
+	}
+	return min(q.Patience, api.MaxWait/2)
+}
+
+// explain asks what a job waits for. It may fail: the wait itself finds out when no master answers.
+func (q *queue) explain(ctx context.Context, id job.ID) {
+	q.explained = true
+	explanation, _ := q.master.Explain(ctx, id)
+	if i := slices.IndexFunc(explanation.Reasons, func(r reason.Reason) bool { return r.Next != "" && r.Code != explain.FenceHeld }); i >= 0 {
+		q.Waits(id, explanation.Reasons[i])
+	}
+}
+
+// Settled reports whether waiting for a job is of no use any more.
+func Settled(j api.Job) bool {
+	return j.State == job.StateUnknown || j.State.Terminal() && !j.FenceHeld
+}
+
+// Follow keeps j up to date until it is settled.
+func (w Waiter) Follow(ctx context.Context, c *client.Client, j *api.Job) error {
+	w.Open(*j)
+	return (&queue{Waiter: w, master: c, limit: 1}).run(ctx, []*task{{Submitted: api.Submitted{Job: j}}})
 }
 
 // carryOut takes tasks through the session's master. They wait for the jobs that lock their tables.
