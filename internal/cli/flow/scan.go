@@ -59,6 +59,9 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 	}
 	result := &scan.result
 	result.Space = newDeadSpace(readDeadTables(ctx, s.Folder, s.Now(), scan.bloated), s.Command("reclaim"))
+	if _, maintained, _ := s.NearestJournal(s.Folder); maintained && result.Space != nil && !spaceMatters(result.Space.Dead, s.Folder) {
+		result.Space.Step = remedy.Step{} // its rules free that in time
+	}
 	result.Writes = scan.findScanningWrites(ctx, &reader)
 	slices.SortFunc(result.Tables, func(a, b ScannedTable) int {
 		return cmp.Or(cmp.Compare(b.degree, a.degree), cmp.Compare(a.Table, b.Table))

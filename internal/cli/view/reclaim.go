@@ -143,6 +143,7 @@ func (r *Reclaim) plan(out *output.Page, res *flow.ReclaimResult) {
 	})
 	planned := res.InState(flow.ReclaimPlanned)
 	switch {
+	case len(res.InState(flow.ReclaimFailed)) == len(res.Tables):
 	case len(planned) == 0:
 		out.Printf("%s, nothing to free.\n", text.Counted(len(res.Tables), "table"))
 	case res.DryRun:
