@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -23,7 +22,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
-	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 const (
@@ -81,29 +79,25 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 	}
 	if err := a.Print(j, func(out *output.Page) {
 		out.Printf("job %d: %s\n", j.ID, text.Standing(j))
-		view.Measurements(out, j)
-		view.JobReport(out, j)
+		view.JobFindings(out, j)
 	}); err != nil {
 		return err
 	}
-	next := view.AfterFailure(j)
-	switch wrong := text.WrongIndexes(j); {
+	status := exit.Unknown
+	switch {
 	case j.LeftDamage():
 		return exit.Silently(exit.Damaged)
-	case text.Checked(j) && len(wrong) > 0 && text.Fault(j) != text.WrongRows:
-		return exit.With(exit.Damaged, "distances of another scale with %s", strings.Join(wrong, ", ")).
-			Next(planner.ScaleAdvice + "run: " + strings.Join(text.Rebuilds(j), " && "))
-	case text.Checked(j) && len(wrong) > 0:
-		return exit.With(exit.Damaged, "wrong rows or failed queries with %s", strings.Join(wrong, ", ")).
-			Next("rebuild with: " + strings.Join(text.Rebuilds(j), " && "))
+	case text.Checked(j) && len(text.WrongIndexes(j)) > 0:
+		wrong := view.WrongIndexes(j)
+		return &exit.Error{Status: exit.Damaged, Why: wrong[0], Also: wrong[1:]}
 	case j.State == job.StateCommitted || text.Noop(j):
 		return nil
 	case j.WasCancelled():
 		return exit.Silently(exit.NotCommitted)
 	case j.State == job.StateNotCommitted:
-		return exit.With(exit.NotCommitted, "%s", j.Result.Cause()).Next(next.Words(), next.Command...)
+		status = exit.NotCommitted
 	}
-	return exit.With(exit.Unknown, "%s", j.Result.Cause()).Next(next.Words(), next.Command...)
+	return &exit.Error{Status: status, Why: view.Failure(j), Also: []reason.Reason{{Step: view.AfterFailure(j)}}}
 }
 
 func (a *cli) jobWatchCmd() *cobra.Command {

@@ -30,8 +30,8 @@ func Integrity(r *integrity.Report, o integrity.Options) []Line {
 		l.add(true, "key", "%s", key(r.Key))
 	}
 	l.add(r.Record != "", "record", "%s has the repair's record and all that it set aside", r.Record)
-	for _, note := range r.Notices().Lines(reason.Note) {
-		l.add(true, "note", "%s", note)
+	for _, note := range r.Notices().Of(reason.Note) {
+		l.addNotice("note", note)
 	}
 	return l
 }
@@ -90,7 +90,11 @@ func (l *lines) addPlan(r *integrity.Report, o integrity.Options) {
 	}
 	l.add(p.MoreLeftovers > 0, "left over", "and %s", Counted(p.MoreLeftovers, "more file"))
 	l.add(len(p.Leftovers) > 0, "left over", "the manifests of their commits are lost, so no version has the rows in these files")
-	l.add(p.Obstacle != "", "obstacle", "%s", p.Obstacle)
+	obstacles := r.Notices().Of(reason.Failure)
+	l.add(p.Obstacle != "" && len(obstacles) == 0, "obstacle", "%s", p.Obstacle)
+	for _, obstacle := range obstacles {
+		l.addNotice("obstacle", obstacle)
+	}
 }
 
 // Steps returns the texts of a plan's steps, numbered if there are several.

@@ -12,6 +12,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/oldtext"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
@@ -55,14 +57,21 @@ func chosen(j api.Job) string {
 }
 
 // Line is a named value.
-type Line struct{ Name, Value string }
+type Line struct {
+	Name, Value string
+	Notice      reason.Notice // if the value is its line
+}
 
 type lines []Line
 
 func (l *lines) add(when bool, name, format string, args ...any) {
 	if when {
-		*l = append(*l, Line{name, fmt.Sprintf(format, args...)})
+		*l = append(*l, Line{Name: name, Value: fmt.Sprintf(format, args...)})
 	}
+}
+
+func (l *lines) addNotice(name string, n reason.Notice) {
+	*l = append(*l, Line{Name: name, Value: n.Line(), Notice: n})
 }
 
 // Measured says what queries of an index have shown, but for the table of query options.
@@ -98,7 +107,8 @@ func Measured(m job.Measurement, j api.Job) []Line {
 	}
 	l.add(j.Spec.MetricSource == indextype.MetricUnknown, "note", "%s; to find it out, see: lancemaster learn --help", MayGoUnused)
 	for _, n := range m.Notices() {
-		l.add(true, string(n.Severity), "%s", oldtext.For(n.Line(), TableName(j.Target)))
+		n.Detail = oldtext.For(n.Detail, TableName(j.Target))
+		l.addNotice(string(n.Severity), n)
 	}
 	l.addAdvice(m, j)
 	return l
@@ -287,14 +297,14 @@ func Millis(ms float64) string {
 }
 
 // Rebuilds are the commands that rebuild the indexes that gave wrong rows or distances.
-func Rebuilds(j api.Job) (commands []string) {
+func Rebuilds(j api.Job) (commands []remedy.Command) {
 	for _, m := range Measurements(j) {
 		var recall float64
 		if m.DistanceScale != 0 { // see planner.ScaleAdvice
 			recall = cmp.Or(j.Targets[m.Index], indextype.DefaultRecall)
 		}
 		if m.Wrong != "" {
-			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall).String())
+			commands = append(commands, job.RebuildCommand(TableName(j.Target), cmp.Or(m.Column, "COLUMN"), m.Index, recall))
 		}
 	}
 	return commands

@@ -9,6 +9,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 func check(goal indextype.Goal, measured ...job.Measurement) (j api.Job) {
@@ -25,7 +26,8 @@ func TestTheRebuildForAnotherScaleLetsTheWorkerChoose(t *testing.T) {
 		job.Measurement{Index: "scale", Wrong: "twice", DistanceScale: 2},
 		job.Measurement{Index: "aimed", Wrong: "twice", DistanceScale: 2},
 	))
-	if !slices.EqualFunc(got, []string{"rows --replace", "scale --replace --recall 0.95", "aimed --replace --recall 0.99"}, strings.HasSuffix) {
+	endsWith := func(c remedy.Command, end string) bool { return strings.HasSuffix(c.String(), end) }
+	if !slices.EqualFunc(got, []string{"rows --replace", "scale --replace --recall 0.95", "aimed --replace --recall 0.99"}, endsWith) {
 		t.Errorf("got %q", got)
 	}
 }

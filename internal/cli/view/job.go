@@ -12,8 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
+	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
 func Jobs(out *output.Page, list api.Jobs) {
@@ -56,13 +58,13 @@ func holds(j api.Job) string {
 	return strings.Trim(map[bool]string{true: "name"}[j.FenceHeld]+","+map[bool]string{true: "slot"}[j.SlotHeld], ",")
 }
 
-// Measurements shows what queries of a job's indexes have shown.
-func Measurements(out *output.Page, j api.Job) {
+// measurements shows what queries of a job's indexes have shown.
+func measurements(out *output.Page, j api.Job) {
 	for _, m := range text.Measurements(j) {
 		out.Printf("\n%s\n", output.Clean(strings.TrimSuffix(m.Index+" on "+m.Column, " on ")))
 		c := out.Card()
 		for _, line := range text.Measured(m, j) {
-			c.Add(line.Name, line.Value)
+			addLine(c, line)
 		}
 		c.End()
 		if len(m.Options) == 0 {
@@ -75,6 +77,15 @@ func Measurements(out *output.Page, j api.Job) {
 		}
 		t.End()
 	}
+}
+
+// addLine shows a notice by its fields. A note that names no command is not worth more than a line.
+func addLine(c *output.Card, line text.Line) {
+	if n := line.Notice; n.Code == "" || n.Severity == reason.Note && len(n.Command) == 0 {
+		c.Add(line.Name, line.Value)
+		return
+	}
+	c.Reason(line.Name, line.Notice.Reason)
 }
 
 // metricNote says for which queries an index is, if it has a metric.
@@ -141,8 +152,7 @@ func Job(out *output.Page, j api.Job) {
 	out.Printf("Job %d: %s\n", j.ID, text.Standing(j))
 	c := out.Card()
 	if j.Failed() {
-		c.Add("error", j.Result.Cause())
-		c.Add("code", string(j.Why.Code))
+		c.Reason("error", Failure(j))
 	}
 	c.Add("request", text.Change(j))
 	c.Add("table", j.Target.Locator)
@@ -166,13 +176,34 @@ func Job(out *output.Page, j api.Job) {
 		jobProtocol(out, c, j)
 	}
 	c.End()
-	Measurements(out, j)
-	JobReport(out, j)
+	JobFindings(out, j)
 	out.Next(AfterFailure(j))
 }
 
-// JobReport shows what a VERIFY or a REPAIR has found.
-func JobReport(out *output.Page, j api.Job) {
+// Failure says why a job has failed. Its report may have the next step instead, and a master up to release 0.4.0 sends
+// only the message.
+func Failure(j api.Job) reason.Reason {
+	if j.Report().Repairable() {
+		return j.Why.Then(remedy.Step{})
+	}
+	return j.Why.Or(reason.Reason{Detail: j.Result.Cause()})
+}
+
+// JobFindings shows what a job has left to a person, and what it has measured or found.
+func JobFindings(out *output.Page, j api.Job) {
+	if j.Result != nil && len(j.Result.Remarks) > 0 {
+		for _, n := range output.Labelled(j.Result.Notices()) {
+			if n.Next != "" { // the job's first line has the others
+				out.Notice(n)
+			}
+		}
+	}
+	measurements(out, j)
+	jobReport(out, j)
+}
+
+// jobReport shows what a VERIFY or a REPAIR has found.
+func jobReport(out *output.Page, j api.Job) {
 	r := j.Report()
 	if r == nil {
 		return
@@ -253,6 +284,24 @@ func AfterFailure(j api.Job) remedy.Step {
 		return remedy.Run("once the cause is fixed", JobCommand("retry", j.ID))
 	}
 	return remedy.Step{}
+}
+
+// WrongIndexes says which of a check's indexes are wrong, and has a step for the rebuild of each.
+func WrongIndexes(j api.Job) []reason.Reason {
+	names := strings.Join(text.WrongIndexes(j), ", ")
+	why := reason.IndexWrong.With("wrong rows or failed queries with " + names)
+	action := "rebuild with"
+	if text.Fault(j) != text.WrongRows {
+		why.Detail = "distances of another scale with " + names
+		action = planner.ScaleAdvice + "run"
+	}
+	var reasons []reason.Reason
+	for _, command := range text.Rebuilds(j) {
+		reasons = append(reasons, why.Then(remedy.Run(action, command)))
+		why = reason.Reason{}
+		action = "and"
+	}
+	return reasons
 }
 
 // JobCommand is one about a job.

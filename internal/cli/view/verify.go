@@ -14,7 +14,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job/integrity"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -71,12 +70,12 @@ func reportText(out *output.Page, r *integrity.Report, o integrity.Options, more
 	c := out.Card()
 	var last string
 	for _, line := range append(text.Integrity(r, o), more...) {
-		if line.Name == last {
-			c.Add("", line.Value)
-		} else {
-			c.Add(line.Name, line.Value)
+		name := line.Name
+		if name == last {
+			line.Name = ""
 		}
-		last = line.Name
+		addLine(c, line)
+		last = name
 	}
 	c.End()
 }
@@ -87,7 +86,7 @@ func (v *Verify) findingsText(out *output.Page, res *flow.VerifyResult, withNext
 		switch {
 		case t.State == flow.StateDamaged:
 			out.Printf("%s: damaged\n", t.Table)
-		case t.State == flow.StateHealthy && (len(res.Tables) == 1 || out.Wide || hasNews(t.Report) || t.Report != nil && t.Report.Key.HasDuplicates()):
+		case t.State == flow.StateHealthy && (len(res.Tables) == 1 || out.Wide || t.Report.HasNews() || t.Report != nil && t.Report.Key.HasDuplicates()):
 			out.Printf("%s: no damage found\n", t.Table)
 		case t.State == flow.StateSkipped:
 			out.Printf("%s: skipped: %s\n", t.Table, t.Message)
@@ -104,11 +103,6 @@ func (v *Verify) findingsText(out *output.Page, res *flow.VerifyResult, withNext
 			out.Blank()
 		}
 	}
-}
-
-// hasNews reports whether a report has a note besides that on the limits of every check.
-func hasNews(r *integrity.Report) bool {
-	return r != nil && slices.ContainsFunc(r.Notices(), func(n reason.Notice) bool { return n.Code != reason.CheckLimits })
 }
 
 // copyLines says which copy a damaged table has in the folder that --from names.
