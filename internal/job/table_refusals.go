@@ -28,7 +28,7 @@ func (s *PlannerStatus) noteRefusals(r *Record, level int32, interval time.Durat
 	case !r.WentWell():
 		s.noteFailure(r, level)
 	case r.Spec.Mutation == mutation.Compact && r.State != StateCommitted && !r.Spec.Routine.MergeOnly:
-		s.Compaction.noteIdle(r.Result)
+		s.noteIdle(r.Result)
 	case r.Spec.Mutation == mutation.Optimize && level < reason.Level:
 		s.noteSkipped(r, s.skippedAtLevel3(r.Result.Message), interval)
 	case r.Spec.Mutation == mutation.Optimize:
@@ -36,7 +36,8 @@ func (s *PlannerStatus) noteRefusals(r *Record, level int32, interval time.Durat
 	}
 }
 
-func (c *CompactionStatus) noteIdle(result *Result) {
+func (s *PlannerStatus) noteIdle(result *Result) {
+	c := &s.Compaction
 	c.Why = result.Message
 	c.Remark = nil
 	if why := result.Idle(); len(result.Remarks) > 0 && why.Code != "" {
@@ -59,7 +60,7 @@ func (s *PlannerStatus) noteFailure(r *Record, level int32) {
 		if r.Result.Parts != nil && r.Cancelled == nil {
 			parts := r.Result.Parts.With(r.Result.Message)
 			parts.Detail = failedAs(r.ID, parts.Detail)
-			b.keep(parts)
+			b.Parts = backoffParts(parts, b.Message)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func (s *PlannerStatus) noteSkipped(r *Record, skipped []SkippedIndex, interval 
 		if i := slices.IndexFunc(r.Result.Remarks, func(m reason.Remark) bool { return m.Subject == x.Index }); i >= 0 {
 			parts := r.Result.Remarks[i].Parts
 			parts.Detail = lead + parts.Detail
-			b.keep(parts)
+			b.Parts = backoffParts(parts, b.Message)
 		}
 		s.BackOff(b, r.Result.At, interval)
 	}
@@ -85,12 +86,14 @@ func (s *PlannerStatus) noteSkipped(r *Record, skipped []SkippedIndex, interval 
 
 func failedAs(id ID, message string) string { return fmt.Sprintf("job %d failed: %s", id, message) }
 
-// keep stores the parts of the message. They share its bound, so that a status with many backoffs still fits a command.
-func (b *Backoff) keep(parts reason.Parts) {
-	stored := parts.Beside(b.Message)
-	if len(b.Message)+len(stored.Line()) <= safetext.MaxMessage {
-		b.Parts = stored
+// backoffParts returns those to store, if they fit into the bound of the message. A status with many backoffs must still
+// fit a command.
+func backoffParts(parts reason.Parts, message string) *reason.Parts {
+	stored := parts.Beside(message)
+	if len(message)+len(stored.Line()) > safetext.MaxMessage {
+		return nil
 	}
+	return stored
 }
 
 // skippedAtLevel3 parses a result's message, as log entries of that level must be replayed. It can never change.
