@@ -58,7 +58,7 @@ func Code(message string) reason.Code { return failures.first(message) }
 
 var (
 	thriftStatus = regexp.MustCompile(`^(backend \d+) answered ([A-Z_]+): `)
-	repairAdvice = regexp.MustCompile(`^(.*); ([^;]*): lancemaster repair$`)
+	repairAdvice = regexp.MustCompile(`^(.*); ([^;]*): lancemaster repair(?: TABLE)?$`)
 )
 
 // Failure returns the parts of a failed job's message. Other backends have no advice in theirs.

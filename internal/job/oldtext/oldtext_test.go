@@ -8,7 +8,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
-// All texts in this file are those of release 0.5.0.
+// The texts are those of release 0.5.0, but for the one with TABLE, which a newer worker leaves at feature level 4.
 
 func TestFailures(t *testing.T) {
 	const damaged = "/t/data/a.lance is damaged: it is empty"
@@ -19,6 +19,7 @@ func TestFailures(t *testing.T) {
 			Detail: "backend 1 refused the job (not implemented): lanceworker-stub accepts no work",
 		},
 		damaged + "; see what can be done with: lancemaster repair":             {Detail: damaged, Action: "see what can be done with", Command: repair},
+		damaged + "; see what can be done with: lancemaster repair TABLE":       {Detail: damaged, Action: "see what can be done with", Command: repair},
 		damaged + "; rebuild i_idx with --replace, or with: lancemaster repair": {Detail: damaged, Action: "rebuild i_idx with --replace, or with", Command: repair},
 	} {
 		if got := Failure(message); !reflect.DeepEqual(got, want) {
