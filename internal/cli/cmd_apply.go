@@ -36,8 +36,8 @@ func (a *cli) applyCmd() *cobra.Command {
 	var prune bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "apply FILE",
-		Short: "Apply the rules in a file, all of them or none",
-		Long: `Apply the rules in a file, all of them or none, and show which jobs follow. It is idempotent. See first
+		Short: "Apply the rules in a file atomically",
+		Long: `Apply the rules in a file atomically, and show which jobs follow. It is idempotent. See first
 what will happen with: lancemaster plan FILE
 
 ` + ruleFileHelp(),

@@ -19,9 +19,9 @@ import (
 func (a *cli) clusterCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "cluster",
-		Short: "See and change the masters that form the cluster",
-		Long: `See and change the masters that form the cluster. A cluster works while more than half of its voters
-do: three masters bear the loss of one, five of two.`,
+		Short: "Show and change the members of the cluster",
+		Long: `Show and change the members of the cluster. A cluster works while more than half of its voters
+do: three masters tolerate the loss of one, five of two.`,
 		Example: `  lancemaster cluster status
   lancemaster cluster add master-4 10.0.0.4:9010`,
 	}, a.clusterStatusCmd(), a.clusterAddCmd(), a.clusterRemoveCmd(), a.clusterReplaceCmd(), a.clusterTransferLeaderCmd(),
@@ -31,8 +31,8 @@ do: three masters bear the loss of one, five of two.`,
 func (a *cli) clusterStatusCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:   "status",
-		Short: "Show what is wrong, and the members",
-		Long: `Show what is wrong, and the members as the leader knows them. BEHIND is how many entries of the log
+		Short: "Show the cluster's warnings, and its members",
+		Long: `Show the cluster's warnings, and its members as the leader knows them. BEHIND is how many entries of the log
 a member has yet to apply, HEARD how long ago it answered. With --stale a master says what it knows
 by itself, which works without a leader.`,
 		Example: `  lancemaster cluster status
@@ -46,8 +46,8 @@ func (a *cli) clusterAddCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:        "add NODE ADDRESS",
 		SuggestFor: []string{"join"},
-		Short:      "Let a master join the cluster",
-		Long: `Let a master join the cluster. NODE is its node_id, ADDRESS the host:port of its Raft port as the
+		Short:      "Add a master to the cluster",
+		Long: `Add a master to the cluster. NODE is its node_id, ADDRESS the host:port of its Raft port as the
 other members reach it. It must run with cluster.join and the cluster's id, on an empty data
 directory. It votes once it has caught up.`,
 		Example: `  lancemaster cluster add master-4 10.0.0.4:9010`,
@@ -60,8 +60,8 @@ func (a *cli) clusterReplaceCmd() *cobra.Command {
 	var yes bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "replace NODE [ADDRESS]",
-		Short: "Let an empty master take the place of a member that lost its data",
-		Long: `Let an empty master take the place of a member that lost its data. Start it first, with the
+		Short: "Replace a member that lost its data with an empty master",
+		Long: `Replace a member that lost its data with an empty master. Start it first, with the
 configuration that the member had and an empty data directory. Give ADDRESS if it has another one
 now. The old data is refused from then on.`,
 		Example: `  lancemaster cluster replace master-2
@@ -91,8 +91,8 @@ func (a *cli) clusterRemoveCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "remove NODE",
 		SuggestFor: []string{"delete", "leave"},
-		Short:      "Take a master out of the cluster",
-		Long: `Take a master out of the cluster. It is refused if too few voters would be left. The leader hands
+		Short:      "Remove a master from the cluster",
+		Long: `Remove a master from the cluster. It is refused if too few voters would be left. The leader hands
 over first. The master may come back with an empty data directory only: lancemaster cluster add.`,
 		Example: `  lancemaster cluster remove master-2`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -114,8 +114,8 @@ over first. The master may come back with an empty data directory only: lancemas
 func (a *cli) clusterTransferLeaderCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "transfer-leader [NODE]",
-		Short: "Hand the leadership to another master",
-		Long: `Hand the leadership to another voter; without NODE to the one whose log is the most complete.
+		Short: "Transfer the leadership to another master",
+		Long: `Transfer the leadership to another voter; without NODE to the one whose log is the most complete.
 Running jobs go on.`,
 		Example: `  lancemaster cluster transfer-leader
   lancemaster cluster transfer-leader master-2`,
@@ -134,7 +134,7 @@ func (a *cli) clusterReopenCmd() *cobra.Command {
 	var r api.Reopening
 	cmd := a.leaf(&cobra.Command{
 		Use:   "reopen",
-		Short: "End the quarantine after a restore or a recovery, on your word",
+		Short: "End the quarantine after a restore or a recovery",
 		Long: `End the quarantine of a restored or recovered cluster. Two things must be true first, and no program
 can find them out:
 

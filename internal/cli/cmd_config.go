@@ -57,7 +57,7 @@ func (a *cli) configCheckCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:   "check",
 		Short: "Check a configuration as a start and a reload do",
-		Long: `Check a configuration as a start and a reload do, and tell every fault. The certificates, tokens and
+		Long: `Check a configuration as a start and a reload do, and report every error. The certificates, tokens and
 secrets that it names are read too, so run it on the node's machine, as the node's user and with its
 environment. Nothing is written.`,
 		Example: `  lancemaster config check --config /etc/lancemaster/lancemaster.yaml`,

@@ -21,7 +21,7 @@ func (a *cli) healthCmd() *cobra.Command {
 		Use:   "health",
 		Short: "Ask each master whether it is ready, and say why not",
 		Long: `Ask each master of --addr whether it is ready, and say why not. The leader is ready. A master that
-follows it and keeps up stands by, which is as good: it passes calls on.
+follows it and keeps up stands by, which is as good: it forwards calls.
 
 With --live the answer says only whether the process works, as a container's probe wants it. Nobody
 needs a token for that, and on this machine no certificate is checked.
@@ -75,8 +75,8 @@ func (a *cli) health(masters []client.Master) error {
 func (a *cli) doctorCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "doctor",
-		Short: "Say what is wrong with a cluster, and what to do about it",
-		Long: `Say what is wrong with a cluster, and what to do about it; then what is healthy. FAIL marks what does
+		Short: "Diagnose a cluster, and name the next steps",
+		Long: `Diagnose a cluster: its problems with their next steps, then what is healthy. FAIL marks what does
 not work now, WARN what will not for long, or waits for you. Every master of --addr is asked, for 2
 seconds at most, and the leader for what the masters know of each other, their disks, certificates
 and files, the workers and the jobs. The leader also tries the access to each catalog.

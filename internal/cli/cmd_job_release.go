@@ -47,8 +47,8 @@ it does unless it has begun to commit. A DROP that was sent, and a job on a thir
 func (a *cli) jobReleaseSlotCmd() *cobra.Command {
 	return a.verbCmd(&cobra.Command{
 		Use:   "release-slot JOB",
-		Short: "Give a third-party backend its slot back, once an ended job's process is gone",
-		Long: `Give a third-party backend its slot back, once you know that an ended job's process is gone. The job's outcome and
+		Short: "Release a slot of a third-party backend, once an ended job's process is gone",
+		Long: `Release a slot of a third-party backend, once you know that an ended job's process is gone. The job's outcome and
 its lock stay as they are. You are asked whether to go on; a script gives --yes.`,
 		Example: `  lancemaster job release-slot 7 --note "host 10.0.0.7 was scrapped"`,
 	}, verb{

@@ -44,8 +44,8 @@ lancemaster rule list -o json prints the rules in this form. Rules that the file
 
 func (a *cli) ruleCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "rule", Aliases: []string{"rules"}, Short: "See and remove the rules by which tables are kept",
-		Long: "See and remove the rules by which tables are kept. Make one with: lancemaster keep",
+		Use: "rule", Aliases: []string{"rules"}, Short: "List and remove maintenance rules",
+		Long: "List and remove maintenance rules. Create one with: lancemaster keep",
 		Example: `  lancemaster rule list
   lancemaster rule remove 'lake/**'`,
 	}, a.ruleListCmd(), a.ruleRemoveCmd(), a.ruleHistoryCmd())
@@ -65,9 +65,9 @@ func (a *cli) ruleListCmd() *cobra.Command {
 func (a *cli) ruleRemoveCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use: "remove TABLES...", SuggestFor: []string{"delete", "drop"},
-		Short: "Remove rules, all of those given or none; a wider rule takes over their tables",
-		Long: `Remove rules, all of those given or none. The tables and their indexes stay as they are. From then on nothing is
-done for them by itself, unless another rule fits. That one applies at once, without the protections of the removed one.`,
+		Short: "Remove rules atomically; a wider rule takes over their tables",
+		Long: `Remove rules atomically. The tables and their indexes stay as they are. From then on they get
+no maintenance, unless another rule matches. That one applies at once, without the protections of the removed one.`,
 		Example: `  lancemaster rule remove 'lake/**'`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		var before api.Rules
@@ -121,9 +121,9 @@ func (a *cli) keepCmd() *cobra.Command {
 	var dryRun, protectNarrower bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "keep TABLES",
-		Short: "Have tables kept fresh and clean from now on",
-		Long: `Have tables kept fresh and clean from now on: new rows are indexed, small fragments become large ones,
-and old versions go. New tables are found by themselves. What follows is shown.
+		Short: "Create or change the maintenance rule for tables",
+		Long: `Create or change a maintenance rule: new rows are indexed, small fragments are compacted, and old versions are
+deleted. The rule also covers tables that are created later. The command shows the jobs that follow.
 
 ` + patternHelp + `
 

@@ -22,9 +22,9 @@ func (a *cli) runCmd() *cobra.Command {
 	var dryRun, quiet bool
 	cmd := a.leaf(&cobra.Command{
 		Use:   "run DIR|URI",
-		Short: "Do what the tables in a folder need now, and exit",
-		Long: `Do what the tables in a folder need now, and exit. It builds the indexes that you ask for, indexes new rows, compacts,
-and removes versions older than 7 days, from a day after its first run on.
+		Short: "Run the maintenance that is due in a folder, and exit",
+		Long: `Run the maintenance that is due in a folder, and exit. It builds the indexes that you ask for, indexes new rows,
+compacts, and removes versions older than 7 days, from a day after its first run on.
 
 The flags make or change a rule, which later runs follow. --never adds to what it forbids, and --never '' ends that.
 If a master serves the folder, that one does the work. A second run waits for the first.

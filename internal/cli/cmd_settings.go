@@ -38,7 +38,7 @@ func (a *cli) settingsListCmd() *cobra.Command {
 func (a *cli) settingsGetCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:     "get NAME",
-		Short:   "Print a setting's value; with -o json all that is known of it",
+		Short:   "Print a setting's value; -o json adds its details",
 		Example: `  lancemaster settings get admission.enabled`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		return show(a, func(c *client.Client) (api.Setting, error) {
@@ -58,7 +58,7 @@ func (a *cli) settingsGetCmd() *cobra.Command {
 func (a *cli) settingsSetCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "set NAME=VALUE...",
-		Short: "Change settings, all of those given or none",
+		Short: "Change settings, atomically",
 		Example: `  lancemaster settings set admission.enabled=true
   lancemaster settings set dispatch.execute_deadline=2h dispatch.max_per_round=32`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -80,7 +80,7 @@ func (a *cli) settingsSetCmd() *cobra.Command {
 func (a *cli) settingsResetCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:     "reset NAME...",
-		Short:   "Give settings their defaults back, all of those given or none",
+		Short:   "Reset settings to their defaults, atomically",
 		Example: `  lancemaster settings reset dispatch.execute_deadline`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
 		values := map[string]*string{}

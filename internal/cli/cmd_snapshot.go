@@ -62,8 +62,8 @@ spares the leader.`,
 func (a *cli) snapshotInspectCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "inspect FILE",
-		Short: "Check a snapshot file to its last byte, and show what it holds",
-		Long: `Check a snapshot file to its last byte, and show what it holds. No master is asked. It is unpacked
+		Short: "Verify a whole snapshot file, and show its contents",
+		Long: `Verify a whole snapshot file, and show its contents. No master is asked. It is unpacked
 in the directory for temporary files, which TMPDIR names. With -o json all members, catalogs,
 rules, workers and changed settings are listed.`,
 		Example: `  lancemaster snapshot inspect backup.lms`,
@@ -104,8 +104,8 @@ func (a *cli) snapshotRestoreCmd() *cobra.Command {
 	var v *offlineFlags
 	cmd := a.leaf(&cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make a stopped node's data directory of a snapshot file",
-		Long: `Make a stopped node's data directory of a snapshot file. First stop every master of the cluster, for
+		Short: "Restore a stopped node's data directory from a snapshot file",
+		Long: `Restore a stopped node's data directory from a snapshot file. First stop every master of the cluster, for
 good.
 
   - The node is then a cluster of its own, to which other masters are added with empty data directories.

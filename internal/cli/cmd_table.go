@@ -21,8 +21,8 @@ import (
 
 func (a *cli) tableCmd() *cobra.Command {
 	return a.group(&cobra.Command{
-		Use: "table", Aliases: []string{"dataset"}, Short: "Look at a Lance table, and keep it healthy",
-		Long: `Look at a Lance table as a master sees it, and keep it healthy. Maintenance is a job for a lancemaster worker, and is
+		Use: "table", Aliases: []string{"dataset"}, Short: "Inspect and maintain a Lance table",
+		Long: `Inspect a Lance table as a master sees it, and maintain it. Maintenance is a job for a lancemaster worker, and is
 idempotent.
 
 ` + tableHelp + ".",
@@ -183,8 +183,8 @@ func readTableQuery(q *report.Query, state string) error {
 func (a *cli) tableShowCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "show TABLE",
-		Short: "Say how healthy a table is, what will be done next, and why nothing is done",
-		Long: `Say how healthy a table is, what will be done for it next and when, and why nothing is done. The table is read for it.
+		Short: "Show a table's health, its pending maintenance, and what blocks that",
+		Long: `Show a table's health, its pending maintenance and when that is due, and what blocks it. The table is read now.
 
 ` + tableHelp + ".",
 		Example: `  lancemaster table show lake/items`,

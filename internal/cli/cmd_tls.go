@@ -28,8 +28,8 @@ import (
 func (a *cli) tlsCmd() *cobra.Command {
 	return a.group(&cobra.Command{
 		Use:   "tls",
-		Short: "Make a certificate authority and certificates for masters, workers and people",
-		Long: `Make a certificate authority of your own, and certificates that it signs. No master is asked. If you
+		Short: "Create a certificate authority and certificates for masters, workers and people",
+		Long: `Create a certificate authority of your own, and certificates that it signs. No master is asked. If you
 have a PKI, use that: docs/reference/security.md says what a certificate must have.`,
 		Example: `  lancemaster tls ca --out pki
   lancemaster tls cert --ca pki --out m1 --name m1 --role master --node m1 --host 10.0.0.1,m1.example.com`,
@@ -96,8 +96,8 @@ func (a *cli) tlsCACmd() *cobra.Command {
 	var name string
 	cmd := a.leaf(&cobra.Command{
 		Use:   "ca",
-		Short: "Make a certificate authority",
-		Long: `Make a certificate authority: ca.crt, which everybody is given, and ca.key, which signs
+		Short: "Create a certificate authority",
+		Long: `Create a certificate authority: ca.crt, which everybody is given, and ca.key, which signs
 certificates. Whoever has ca.key can make themselves a certificate of any role. Keep it where no
 master, worker or script runs.`,
 		Example: `  lancemaster tls ca --out pki`,
@@ -129,7 +129,7 @@ func (a *cli) tlsCertCmd() *cobra.Command {
 	var r tlsconf.Request
 	cmd := a.leaf(&cobra.Command{
 		Use:   "cert",
-		Short: "Make a certificate for a master, a worker or a user",
+		Short: "Issue a certificate for a master, a worker or a user",
 		Long: `Make a key and a certificate for it, signed by the CA of tls ca, with a copy of the CA's certificate
 beside them.
 
@@ -141,7 +141,7 @@ beside them.
                                         under which others reach it
 
 A running master notices new files within 30s. A ca.crt that is there keeps its CAs, and with
---force is given this one too. A certificate cannot be revoked: let it live short.`,
+--force is given this one too. A certificate cannot be revoked: give it a short lifetime.`,
 		Example: `  lancemaster tls cert --ca pki --out m1 --name m1 --role master --node m1 --host 10.0.0.1,m1.example.com
   lancemaster tls cert --ca pki --out w1 --name w1 --role worker --host 10.0.0.9
   lancemaster tls cert --ca pki --out ada --name ada --role operate --days 90`,

@@ -39,8 +39,8 @@ func (a *cli) tokenCreateCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "create NAME",
 		SuggestFor: []string{"add"},
-		Short:      "Make an access token and print it, once",
-		Long: `Make an access token and print it. The masters keep only its hash, so this is the one time that it is shown: send
+		Short:      "Create an access token and print it, once",
+		Long: `Create an access token and print it. The masters keep only its hash, so this is the one time that it is shown: send
 the output to a file that only its holder can read.`,
 		Example: `  (umask 077; lancemaster token create ci --role maintain --tables 'lake/shop/**' --expires 90d > ci.token)`,
 	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -69,7 +69,7 @@ the output to a file that only its holder can read.`,
 func (a *cli) tokenListCmd() *cobra.Command {
 	return a.staleRead(a.leaf(&cobra.Command{
 		Use:     "list",
-		Short:   "List the access tokens, without what they are",
+		Short:   "List the access tokens, without their secrets",
 		Example: `  lancemaster token list`,
 	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		return show(a, func(c *client.Client) (api.Tokens, error) { return c.Tokens(ctx) }, func(out *output.Page, list api.Tokens) {
@@ -91,8 +91,8 @@ func (a *cli) tokenRevokeCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "revoke NAME",
 		SuggestFor: []string{"remove", "delete"},
-		Short:      "Make an access token worthless",
-		Long: `Make an access token worthless, at once and for good. Before one of the role admin you are asked, and a script gives
+		Short:      "Revoke an access token",
+		Long: `Revoke an access token, at once and permanently. Before one of the role admin you are asked, and a script gives
 --yes: it may be the one that you call with. A token in a master's http.tokens_file is not listed; take it out there.
 
 Workers that registered with the token are removed, and their jobs go to other workers.`,

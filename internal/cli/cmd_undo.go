@@ -19,8 +19,8 @@ func (a *cli) undoCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "undo JOB [DIR|URI]",
 		SuggestFor: []string{"revert", "rollback"},
-		Short:      "Take back a build, a rebuild or a drop of an index, or a repair",
-		Long: `Take back a build, a rebuild or a drop of an index, or a repair. The rows that were written since stay. It needs the old
+		Short:      "Undo a build, a rebuild or a drop of an index, or a repair",
+		Long: `Undo a build, a rebuild or a drop of an index, or a repair. The rows that were written since stay. It needs the old
 files, so it works until a cleanup removes them. A rule does not redo what was undone. To undo a repair brings the
 damage back. What cannot be undone is refused with the reason.
 

@@ -22,8 +22,8 @@ func (a *cli) verifyCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "verify TABLES",
 		SuggestFor: []string{"check", "fsck", "validate"},
-		Short:      "Look for damaged files in tables, and say how to repair them",
-		Long: `Look for damaged files in tables. It says which rows and versions they affect, and what a repair would do and lose. It
+		Short:      "Check tables for damaged files, and say how to repair them",
+		Long: `Check tables for damaged files. It says which rows and versions they affect, and what a repair would do and lose. It
 changes no table, and works on tables that do not open, and on a read-only backup.
 
 It checks the structure: manifests, the sizes and footers of data files, deletion files, index files, tags and branches.
@@ -56,8 +56,8 @@ func (a *cli) repairCmd() *cobra.Command {
 	cmd := a.leaf(&cobra.Command{
 		Use:        "repair TABLES",
 		SuggestFor: []string{"fix", "recover"},
-		Short:      "Repair damaged tables, in the way that loses least",
-		Long: `Repair damaged tables, in the way that loses least. It verifies them, shows the plan with the rows that would be lost,
+		Short:      "Repair damaged tables, with the least data loss",
+		Long: `Repair damaged tables, with the least data loss. It verifies them, shows the plan with the rows that would be lost,
 and asks whether to go on; a script gives --yes. If the loss is another by then, it changes nothing.
 
 It takes damaged files from --from, from their earlier versions in a versioned S3 bucket, or from an older version of
@@ -88,7 +88,7 @@ refused or did not finish, 5 timed out, 6 damage remains, also after --dry-run.`
 		return a.verify(ctx, cmd, &v, args[0])
 	})
 	a.addVerifyFlags(cmd, &v)
-	cmd.Flags().StringVar(&strategy, "strategy", "", "rollback or drop-fragments, for rows that cannot be brought back; default: the one that loses least")
+	cmd.Flags().StringVar(&strategy, "strategy", "", "rollback or drop-fragments, for rows that cannot be brought back; default: the one with the least data loss")
 	a.complete(cmd, "strategy", strategies...)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan, but change nothing")
 	yesFlag(cmd, &v.yes)

@@ -3,6 +3,7 @@
 // The packages below it, from the ground up:
 //
 //   - exit: exit statuses, and the errors that choose them
+//   - repeats: what a flag means that is given twice
 //   - output: text and JSON, progress, questions
 //   - service: a master or a worker in this process, with its signals
 //   - local: the master of a folder, its journal and its worker

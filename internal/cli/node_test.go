@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -174,7 +175,7 @@ func TestAFailedStartIsInTheLog(t *testing.T) {
 	}
 	defer taken.Close()
 	busy := append([]string{"--data-dir", filepath.Join(t.TempDir(), "data")}, anyPorts...)
-	busy = append(busy, "--http-listen", taken.Addr().String())
+	busy[slices.Index(busy, "--http-listen")+1] = taken.Addr().String()
 	for name, tc := range map[string]struct {
 		args []string
 		want []string

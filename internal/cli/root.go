@@ -16,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
@@ -63,7 +64,7 @@ func (a *cli) run(ctx context.Context, args []string) int {
 	return a.Report(err)
 }
 
-const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and right, by itself. It builds each index to the recall
+const rootLong = `lancemaster keeps searches on Lance and LanceDB tables fast and accurate. It builds each index to the recall
 that you ask for, indexes new rows as they come, compacts small files, and removes old versions.
 
 Commands that take a folder need no master. The others call one, such as that of "up". Each command has a --help.
@@ -77,7 +78,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage. Commands that wait for a job also 
 func (a *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lancemaster",
-		Short: "Keep searches on Lance and LanceDB tables fast and right, automatically",
+		Short: "Keep searches on Lance and LanceDB tables fast and accurate",
 		Long:  rootLong,
 		Example: `  lancemaster run ~/tables --index vector
   lancemaster status ~/tables
@@ -88,7 +89,6 @@ func (a *cli) root() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 		Args:                       cobra.ArbitraryArgs,
 		CompletionOptions:          cobra.CompletionOptions{DisableDefaultCmd: true},
-		PersistentPreRunE:          a.checkGlobals,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetIn(a.In)
@@ -115,6 +115,13 @@ func (a *cli) root() *cobra.Command {
 	root.InitDefaultHelpCmd()
 	a.line.Attach(root, a.program())
 	anySpelling(root)
+	checkRepeats := repeats.Guard(root)
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkRepeats(); err != nil {
+			return err
+		}
+		return a.checkGlobals(cmd, args)
+	}
 	return root
 }
 

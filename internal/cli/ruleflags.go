@@ -28,7 +28,7 @@ func (a *cli) addRuleFlags(cmd *cobra.Command, k *ruleFlags) {
 		case rule.Text:
 			flags.String(f.Flag(), "", f.Help+"; default: "+f.Default)
 		case rule.Switch:
-			flags.Bool(f.Flag(), false, f.Help+"; --"+f.Flag()+"=false takes that back")
+			flags.Bool(f.Flag(), false, f.Help+"; --"+f.Flag()+"=false turns that off")
 		case rule.List:
 			flags.StringSlice(f.Flag(), nil, f.Help+": "+strings.Join(f.Choices, ", "))
 			a.complete(cmd, f.Flag(), f.Choices...)
@@ -85,7 +85,7 @@ type columnsFlag struct{ columns *[]string }
 
 func (columnsFlag) Type() string { return "strings" }
 
-func (columnsFlag) String() string { return "" }
+func (f columnsFlag) String() string { return strings.Join(*f.columns, ",") }
 
 func (f columnsFlag) Set(s string) error {
 	*f.columns = append(append([]string{}, *f.columns...), text.ParseColumns(s)...)

@@ -52,7 +52,7 @@ func (a *cli) jobFlags(cmd *cobra.Command, s *submission) {
 	f.BoolVar(&s.wait, "wait", s.wait, "wait for the job, and exit by its outcome")
 	timeoutFlag(cmd, &s.timeout)
 	f.BoolVar(&s.DryRun, "dry-run", false, "show the job and what stands in its way, but start nothing")
-	f.StringVar(&s.RequestID, "request-id", "", "makes it safe to run the command again: the same id gives the same job")
+	f.StringVar(&s.RequestID, "request-id", "", "makes the command idempotent: the same id gives the same job")
 	f.DurationVar(&s.deadline, "execute-deadline", 0, "how long the job may run, such as 6h; default: the setting dispatch.execute_deadline")
 	catalogFlag(cmd, &s.Catalog)
 	f.StringVar(&s.Database, "database", "", "the database's name for the catalog's refresher")

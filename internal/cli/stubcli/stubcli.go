@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lancemaster/lancemaster/internal/api/tlsconf"
+	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/config"
 	"github.com/lancemaster/lancemaster/internal/worker/stub"
 )
@@ -86,6 +87,8 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&files.CA, "tls-ca", "", "PEM file of the CAs that masters are known by")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json, on standard error")
 	cmd.Flags().StringArrayVar(&rules, "simulate", nil, "SIMULATE an outcome: a `RULE` as above; may be repeated, the first that matches decides")
+	checkRepeats := repeats.Guard(cmd)
+	cmd.PersistentPreRunE = func(*cobra.Command, []string) error { return checkRepeats() }
 	return cmd
 }
 

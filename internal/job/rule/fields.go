@@ -198,7 +198,7 @@ var fields = []Field{
 		Name:    "never",
 		Kind:    List,
 		Label:   "Never do automatically",
-		Help:    "what is not done by itself",
+		Help:    "the kinds of maintenance that must not run",
 		Choices: forbiddable,
 		Example: "[compact, cleanup]",
 		stored:  list(func(r *Rule) *[]string { return &r.Never }, func(a, b string) bool { return a == b }),

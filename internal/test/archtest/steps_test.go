@@ -28,7 +28,7 @@ func TestStepsAreAssignedWhole(t *testing.T) {
 	imports := importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 
 	for _, p := range packages {
-		if !strings.HasPrefix(p.ImportPath, module+"/") || p.ImportPath == remedyPath || p.ImportPath == module+"/internal/cli" {
+		if !strings.HasPrefix(p.ImportPath, module+"/") || p.ImportPath == remedyPath {
 			continue
 		}
 		var files []*ast.File

@@ -25,6 +25,7 @@ var floors = [][]string{
 var rooms = map[string][]string{
 	"cli/exit":    {},
 	"cli/learn":   {},
+	"cli/repeats": {},
 	"cli/service": {},
 	"cli/output":  {"cli/exit"},
 	"cli/local":   {"cli/exit", "cli/service"},

@@ -1,0 +1,3 @@
+package repeats
+
+var Settings = settings
