@@ -44,8 +44,8 @@ Exit status: 0 all are healthy, 1 failed or a table could not be read, 2 wrong u
 		if err != nil {
 			return err
 		}
-	s.Flags = nil // no flag of a master counts here
-	s.Folder = local.Folder(locator)
+		s.Flags = nil // no flag of a master counts here
+		s.Folder = local.Folder(locator)
 		result, err := flow.Scan(ctx, s, listing, view.ScanProgress(a.Console))
 		if result == nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -175,7 +174,7 @@ func TestAFailedStartIsInTheLog(t *testing.T) {
 	}
 	defer taken.Close()
 	busy := append([]string{"--data-dir", filepath.Join(t.TempDir(), "data")}, anyPorts...)
-	busy[slices.Index(busy, "--http-listen")+1] = taken.Addr().String()
+	busy = append(busy, "--http-listen", taken.Addr().String())
 	for name, tc := range map[string]struct {
 		args []string
 		want []string

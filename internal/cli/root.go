@@ -85,6 +85,7 @@ func (a *cli) root() *cobra.Command {
   lancemaster up ~/tables`,
 		Version:                    versionText(),
 		SilenceErrors:              true,
+		PersistentPreRunE:          a.checkGlobals,
 		SilenceUsage:               true,
 		SuggestionsMinimumDistance: 2,
 		Args:                       cobra.ArbitraryArgs,
@@ -115,13 +116,7 @@ func (a *cli) root() *cobra.Command {
 	root.InitDefaultHelpCmd()
 	a.line.Attach(root, a.program())
 	anySpelling(root)
-	checkRepeats := repeats.Guard(root)
-	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		if err := checkRepeats(); err != nil {
-			return err
-		}
-		return a.checkGlobals(cmd, args)
-	}
+	repeats.Guard(root)
 	return root
 }
 
@@ -208,6 +203,9 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 var forms = []string{"table", "wide", "json"}
 
 func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
+	if err := repeats.Check(cmd, args); err != nil {
+		return err
+	}
 	if !slices.Contains(forms, a.Format) && !compat.IsOldOutput(a.Format) {
 		return exit.Usagef("-o %q is not table, wide or json", a.Format).Of(cmd)
 	}

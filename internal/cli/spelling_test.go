@@ -148,11 +148,7 @@ func TestEverySpellingThroughEveryDoor(t *testing.T) {
 	build := func(flag, body string) []door {
 		return []door{
 			{"index create", func(v string) string {
-				args := []string{"index", "create", "local/docs", "vec", "--name=new", flag + v, "--dry-run", "-o", "json"}
-				if flag != "--type=" {
-					args = append(args, "--type=ivf_flat")
-				}
-				return s.says(t, args...)
+				return s.says(t, "index", "create", "local/docs", "vec", "--name=new", "--type=ivf_flat", flag+v, "--dry-run", "-o", "json")
 			}},
 			{"POST /jobs", func(v string) string {
 				return s.http(t, http.MethodPost, "/jobs", `{"table": "local/docs", "column": "vec", "index_name": "new", "dry_run": "yes", `+fmt.Sprintf(body, jsonOf(v))+"}")

@@ -40,7 +40,7 @@ func putToken(v View, c PutToken) (Change, *refuse.Refusal) {
 			return Change{Answer: Answer{Token: old, Existing: true}}, nil
 		}
 		return Change{}, refuse.New(refuse.CodeAlreadyExists, fmt.Sprintf("there is a token %+q already", safetext.Clipped(c.Token)),
-			remedy.Run("choose another name, or revoke it first with", remedy.Lancemaster("token", "revoke")))
+			remedy.Run("choose another name, or revoke it first with", remedy.Lancemaster("token", "revoke", c.Token)))
 	}
 	tokens := v.Tokens()
 	if len(tokens) >= MaxTokens {

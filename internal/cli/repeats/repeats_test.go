@@ -2,9 +2,9 @@ package repeats_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/cli"
-	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/cli/stubcli"
 )
 
@@ -21,27 +20,22 @@ var plainType = regexp.MustCompile(`^(bool|duration|float64|u?int\d*)$`)
 // pairs are values to try on a flag, until it takes both.
 var pairs = [][2]string{{"first", "second"}, {"1", "0"}, {"1s", "2s"}, {"0.8", "0.9"}, {"1MB", "2MB"}, {"lance-3.0", "lance-4.0"}}
 
-func TestNoFlagDropsAValue(t *testing.T) {
-	unseen := slices.Clone(repeats.Settings)
+func TestNoFlagDropsAValueSilently(t *testing.T) {
 	for _, program := range []func() *cobra.Command{cli.Command, func() *cobra.Command { return stubcli.Command(io.Discard, io.Discard) }} {
 		eachFlag(program(), func(path []string, name string) {
-			flag, pair, err := giveTwice(t, program, path, name)
+			flag, pair, said := giveTwice(t, program, path, name)
 
-			refused := err != nil && strings.Contains(err.Error(), "--"+name+" takes one value")
+			named := strings.Contains(said, "--"+name+" takes one value")
 			kept := flag.Value.String()
 			switch {
-			case plainType.MatchString(flag.Value.Type()), slices.Contains(repeats.Settings, name):
-				unseen = slices.DeleteFunc(unseen, func(setting string) bool { return setting == name })
-				if refused {
-					t.Errorf("%s --%s cannot be overridden: %v", path, name, err)
+			case plainType.MatchString(flag.Value.Type()), name == "output":
+				if named {
+					t.Errorf("%s --%s cannot be overridden quietly: %s", path, name, said)
 				}
-			case !refused && !strings.Contains(kept, pair[0]+","+pair[1]):
+			case !named && !strings.Contains(kept, pair[0]+","+pair[1]):
 				t.Errorf("%s --%s keeps only %q of %q", path, name, kept, pair)
 			}
 		})
-	}
-	if len(unseen) > 0 {
-		t.Errorf("no command has the settings %q", unseen)
 	}
 }
 
@@ -53,7 +47,7 @@ func eachFlag(cmd *cobra.Command, visit func(path []string, name string)) {
 }
 
 // giveTwice parses a flag with two values, and returns what the checks before the command say.
-func giveTwice(t *testing.T, program func() *cobra.Command, path []string, name string) (*pflag.Flag, [2]string, error) {
+func giveTwice(t *testing.T, program func() *cobra.Command, path []string, name string) (*pflag.Flag, [2]string, string) {
 	t.Helper()
 	for _, pair := range pairs {
 		cmd, _, err := program().Find(path)
@@ -67,10 +61,13 @@ func giveTwice(t *testing.T, program func() *cobra.Command, path []string, name 
 		for hooked.PersistentPreRunE == nil { // cobra runs only the nearest
 			hooked = hooked.Parent()
 		}
-		return cmd.Flag(name), pair, hooked.PersistentPreRunE(cmd, nil)
+		var warnings strings.Builder
+		cmd.SetErr(&warnings)
+		err = hooked.PersistentPreRunE(cmd, nil)
+		return cmd.Flag(name), pair, fmt.Sprint(warnings.String(), err)
 	}
 	t.Fatalf("%s --%s takes none of the pairs; add one", path, name)
-	return nil, [2]string{}, nil
+	return nil, [2]string{}, ""
 }
 
 func TestRepeatedFlags(t *testing.T) {
@@ -81,8 +78,7 @@ func TestRepeatedFlags(t *testing.T) {
 		"token create ci --role read --tables a --tables b --addr unix:/none": {2, "--tables takes one value, and 2 were given; keep one"},
 		"config show --node-id same --node-id same":                           {0, "same"},
 		"config show --log-level debug --log-level warn -o wide -o json":      {0, `"value": "warn"`},
-		"config show --node-id a --cluster-members a=127.0.0.1:1 --cluster-members b=127.0.0.1:2 --cluster-members c=127.0.0.1:3" +
-			" --raft-listen 127.0.0.1:1": {0, "a=127.0.0.1:1,b=127.0.0.1:2,c=127.0.0.1:3"},
+		"config show --node-id a --node-id b":                                 {0, "--node-id takes one value, and 2 were given; the last one counts"},
 	} {
 		var out bytes.Buffer
 
@@ -91,18 +87,5 @@ func TestRepeatedFlags(t *testing.T) {
 		if status != want.status || !strings.Contains(out.String(), want.says) {
 			t.Errorf("%s: exit status %d, want %d and %q:\n%s", line, status, want.status, want.says, &out)
 		}
-	}
-}
-
-func TestMasterAndAddrAddUp(t *testing.T) {
-	worker, _, err := cli.Command().Find([]string{"worker"})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	err = worker.ParseFlags([]string{"--master", "a:1", "--addr", "b:1"})
-
-	if got := worker.Flag("addr").Value.String(); err != nil || got != "a:1,b:1" {
-		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -87,8 +87,8 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&files.CA, "tls-ca", "", "PEM file of the CAs that masters are known by")
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json, on standard error")
 	cmd.Flags().StringArrayVar(&rules, "simulate", nil, "SIMULATE an outcome: a `RULE` as above; may be repeated, the first that matches decides")
-	checkRepeats := repeats.Guard(cmd)
-	cmd.PersistentPreRunE = func(*cobra.Command, []string) error { return checkRepeats() }
+	repeats.Guard(cmd)
+	cmd.PersistentPreRunE = repeats.Check
 	return cmd
 }
 

@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -225,10 +224,7 @@ func (tb *table) serve(data string, at []string) *programs.Process {
 func (tb *table) worker(at []string, flags ...string) *programs.Process {
 	tb.t.Helper()
 	// By default a busy worker waits as long for its jobs as a process may take to stop.
-	args := []string{"worker", "--port", portOf(at[2]), "--heartbeat-port", portOf(at[3]), "--grace", "2s"}
-	if !slices.Contains(flags, "--python") {
-		args = append(args, "--python", python)
-	}
+	args := []string{"worker", "--python", python, "--port", portOf(at[2]), "--heartbeat-port", portOf(at[3]), "--grace", "2s"}
 	p := programs.Launch(tb.t, "worker", tb.env, programs.Path(tb.t, "lancemaster"), append(args, flags...)...)
 	p.ExpectLine(`the worker takes jobs`)
 	return p

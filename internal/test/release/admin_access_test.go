@@ -179,10 +179,8 @@ func TestProgramsOldCommandLineOverASocketMeetsWhatIsNew(t *testing.T) {
 	check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	socket := filepath.Join(dir, "admin.sock")
-	m := newOldStyleMaster(t, "m1")
+	m := newOldStyleMaster(t, "m1").start(t, today, "--admin-listen", "unix:"+socket)
 	m.admin = "unix:" + socket
-	m.flags[slices.Index(m.flags, "--admin-listen")+1] = m.admin
-	m.start(t, today)
 	env := m.env()
 	first.await(t, env, "settings", "set", "admission.enabled=true", "local_datasets.allowed=true")
 	if info, err := os.Stat(socket); err != nil || info.Mode().Perm() != 0o600 {

@@ -81,10 +81,7 @@ func TestTheDocumentedInstallationRunsTheProgram(t *testing.T) {
 	worker := unpack(s, get[corev1.Pod](s, "lancemaster", "pod/lanceworker-1"))
 	checkHosts(t, worker.value("--tls-cert"), worker.value("--tls-key"), worker.value("--advertise"))
 	s.run("lancemaster", "tls", "cert", "--ca=pki", "--role=worker", "--name=worker", "--host=127.0.0.1", "--force", "--out", filepath.Dir(worker.value("--tls-cert")))
-	local := slices.DeleteFunc(worker.args, func(arg string) bool {
-		return strings.HasPrefix(arg, "--master=") || strings.HasPrefix(arg, "--advertise=")
-	})
-	worker.start("lancemaster", append(local, "--master", api, "--tls-server-name", apiHost, "--advertise=127.0.0.1", "--port=0", "--heartbeat-port=0",
+	worker.start("lancemaster", append(worker.args, "--master", api, "--tls-server-name", apiHost, "--advertise=127.0.0.1", "--port=0", "--heartbeat-port=0",
 		"--python", os.Getenv("LANCEMASTER_PYTHON"))...)
 	admin.until("online", "lancemaster", "worker", "list")
 

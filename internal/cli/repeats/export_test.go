@@ -1,3 +1,0 @@
-package repeats
-
-var Settings = settings
