@@ -76,7 +76,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 		if inside && f.Named() && (in.Deep || !strings.Contains(name, "/")) && name > in.PageToken {
 			out.Tables = append(out.Tables, name)
 		}
-		if f.Aside != "" && in.PageToken == "" && len(out.Skipped) < in.Limit {
+		if f.Aside.Code != "" && in.PageToken == "" && len(out.Skipped) < in.Limit {
 			out.Skipped = append(out.Skipped, report.SkippedOf(own, f))
 		}
 	}
@@ -93,7 +93,7 @@ func (s *Server) catalogTables(ctx context.Context, in *tablesQuery) (TableNames
 
 // visible leaves out the tables that a limited caller may not see, and those that are set aside: the reason may name another.
 func visible(found []tables.Found, sees func(job.Target) bool) []tables.Found {
-	return slices.DeleteFunc(found, func(f tables.Found) bool { return !sees(f.Target) || f.Aside != "" && !f.Managed })
+	return slices.DeleteFunc(found, func(f tables.Found) bool { return !sees(f.Target) || f.Aside.Code != "" && !f.Managed })
 }
 
 // namespacesBelow returns what collects the namespaces at and below a folder, for many at once.

@@ -62,7 +62,7 @@ func (r *Reader) Find(ctx context.Context, locator string, options map[string]st
 	s := &search{Effort: Effort{Trust: remote}, named: true}
 	s.read = func(ctx context.Context, p place, t Table) bool {
 		f := Found{Table: t}
-		if t.Aside == "" {
+		if t.Aside.Code == "" {
 			f = r.read(ctx, p, t, sizes)
 		}
 		if p.trusted && CodeOf(f.Err) == DatasetMissing {

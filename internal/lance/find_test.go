@@ -25,8 +25,8 @@ func find(t *testing.T, locator string, options map[string]string, sizes bool) (
 		if _, twice := all[name]; twice {
 			t.Errorf("%s was found twice", f.Locator)
 		}
-		if f.Aside != "" {
-			all[name] = f.Aside
+		if f.Aside.Code != "" {
+			all[name] = f.Aside.Line()
 			return
 		}
 		if f.Err != nil {
@@ -103,7 +103,7 @@ func TestFind(t *testing.T) {
 	if err := os.Symlink(root, root+"/deep/loop"); err != nil {
 		t.Fatal(err)
 	}
-	want["/deep/linked.lance"], want["/deep/loop"] = want["/a.lance"], linkedFolder
+	want["/deep/linked.lance"], want["/deep/loop"] = want["/a.lance"], linkedFolder.Line()
 	if got, err := find(t, "file://"+root, nil, true); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("with links: %v, %v", got, err)
 	}

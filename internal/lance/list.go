@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -17,10 +19,10 @@ type Table struct {
 	// Alias is the locator that it would have if namespaces were folders, as ROOT/shop/orders.lance. It is empty unless a
 	// namespace has registered the table under another name than its folder's.
 	Alias   string
-	Aside   string // why it is left alone, and what to do about that; empty: it is not
-	Doubt   string // why a namespace may have an alias for it that is not known
-	Missing bool   // Resolve could not find it
-	Link    bool   // its folder is a symbolic link
+	Aside   reason.Reason // why it is left alone; zero: it is not
+	Doubt   string        // why a namespace may have an alias for it that is not known
+	Missing bool          // Resolve could not find it
+	Link    bool          // its folder is a symbolic link
 	// EmptyDatabase says that the folder is named like a table, but has only foreign subfolders without tables.
 	EmptyDatabase bool
 
@@ -29,10 +31,10 @@ type Table struct {
 }
 
 // Why tables are set aside.
-const (
-	deregistered = "its namespace does not list it: it is deregistered, or a copy"
-	isRegistry   = "it is the registry of a namespace, which Lance maintains itself"
-	linkedFolder = "it is a link to a folder; to maintain the tables there, create a catalog for that folder"
+var (
+	deregistered = reason.TableSkipped.With("its namespace does not list it: it is deregistered, or a copy")
+	isRegistry   = reason.TableSkipped.With("it is the registry of a namespace, which Lance maintains itself")
+	linkedFolder = reason.TableSkipped.With("it is a link to a folder").Then(remedy.Do("to maintain the tables there, create a catalog for that folder"))
 )
 
 // Place is where the table's name puts it: ROOT/NAME.lance.
@@ -117,7 +119,7 @@ func descendant(top folder, root, locator string) folder {
 // distinct sorts tables by name, and sets those aside whose name [Reader.Resolve] gives to another.
 func distinct(found map[string]Table) []Table {
 	rank := func(t Table) int {
-		return slices.Index([]bool{t.Aside == "" && t.Alias != "", t.Aside == "" && t.Locator == t.Place(), true}, true)
+		return slices.Index([]bool{t.Aside.Code == "" && t.Alias != "", t.Aside.Code == "" && t.Locator == t.Place(), true}, true)
 	}
 	list := make([]Table, 0, len(found))
 	for _, t := range found {
@@ -130,8 +132,8 @@ func distinct(found map[string]Table) []Table {
 		return cmp.Compare(rank(a), rank(b))
 	})
 	for i := 1; i < len(list); i++ {
-		if before := list[i-1]; before.Aside == "" && list[i].Aside == "" && list[i].Place() == before.Place() {
-			list[i].Aside = "its name is that of " + before.Locator + "; rename one of them"
+		if before := list[i-1]; before.Aside.Code == "" && list[i].Aside.Code == "" && list[i].Place() == before.Place() {
+			list[i].Aside = reason.TableSkipped.With("its name is that of " + before.Locator).Then(remedy.Do("rename one of them"))
 		}
 	}
 	return list

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -85,7 +86,7 @@ func (all namespaces) describe(locator string) Table {
 			return t
 		case n.err != nil:
 			if t.Doubt = "its namespace cannot be read: " + n.err.Error(); n.owns(locator) {
-				t.Aside = t.Doubt
+				t.Aside = reason.TableSkipped.With(t.Doubt)
 			}
 		case n.owns(locator):
 			t.Aside = deregistered

@@ -53,7 +53,7 @@ func TestRegistries(t *testing.T) {
 		}
 	}
 	found, err := new(Reader).List(t.Context(), root, root, nil, Thorough())
-	if CodeOf(err) != Unsupported || len(found) != 2 || !strings.Contains(found[0].Aside, "its namespace cannot be read") || found[1].Aside != "" || found[1].Doubt == "" {
+	if CodeOf(err) != Unsupported || len(found) != 2 || !strings.Contains(found[0].Aside.Line(), "its namespace cannot be read") || found[1].Aside.Code != "" || found[1].Doubt == "" {
 		t.Errorf("beside a damaged registry there are %+v: %v", found, err)
 	}
 	_, err = new(Reader).Resolve(t.Context(), root, root+"/shop/t0.lance", nil)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 )
 
@@ -179,8 +180,8 @@ func (s *search) follows(p place) bool {
 
 // report passes a table on, with the reason if no job could name it.
 func (s *search) report(ctx context.Context, p place, t Table) bool {
-	if _, err := uri.Normalize(t.Locator); err != nil && t.Aside == "" {
-		t.Aside = err.Error()
+	if _, err := uri.Normalize(t.Locator); err != nil && t.Aside.Code == "" {
+		t.Aside = reason.TableSkipped.With(err.Error())
 	}
 	return s.read(ctx, p, t)
 }

@@ -59,12 +59,12 @@ func (s *Service) locate(ctx context.Context, p *plan) error {
 			rule, found = job.RuleOf(l.Rules(), l.Catalogs(), found.Target), found.Under(l.Rules(), l.Catalogs())
 		})
 		renamed := found.Name != "" && (rule == nil || rule.Tables != p.sub.Origin.Rule)
-		if found.Aside != "" || found.Locator != p.target.Locator || renamed {
+		if found.Aside.Code != "" || found.Locator != p.target.Locator || renamed {
 			return DatasetRefusal(&lance.Error{Code: lance.DatasetMissing, Dataset: p.target.Locator, Reason: "it is no longer under the rule"})
 		}
 	}
 	if p.sub.Access.Maintains {
-		s.state.Read(func(l *job.Live) { p.aside = found.Under(l.Rules(), l.Catalogs()).Aside })
+		s.state.Read(func(l *job.Live) { p.aside = found.Under(l.Rules(), l.Catalogs()).Aside.Detail })
 	}
 	if refusal == nil && found.Locator != p.target.Locator { // an earlier release may have locked it as it was given
 		p.given = p.target

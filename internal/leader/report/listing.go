@@ -101,7 +101,7 @@ func Skip(name, locator string, why reason.Reason) Skipped {
 
 // SkippedOf says why a table is set aside.
 func SkippedOf(catalogs []*catalog.Catalog, f tables.Found) Skipped {
-	return Skip(f.FullName(catalogs), f.Locator, reason.TableSkipped.With(f.Aside))
+	return Skip(f.FullName(catalogs), f.Locator, f.Aside)
 }
 
 // Notice returns the entry as a note. Older masters send only Reason.

@@ -3,14 +3,15 @@ package tables
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -19,8 +20,8 @@ import (
 // Found is a table, with the one locator under which it is locked and has its status.
 type Found struct {
 	job.Target
-	Alias string // see [lance.Table]
-	Aside string // why rules leave it alone; empty: they do not
+	Alias string        // see [lance.Table]
+	Aside reason.Reason // why rules leave it alone; zero: they do not
 	// Duplicate says that a listing came by it through a link, and that it has another locator. It is set aside under this one.
 	Duplicate bool
 	Managed   bool // see [lance.Table]
@@ -30,7 +31,7 @@ type Found struct {
 }
 
 // Named reports whether commands find the table by its name.
-func (f Found) Named() bool { return f.Aside == "" || f.Duplicate || f.Managed }
+func (f Found) Named() bool { return f.Aside.Code == "" || f.Duplicate || f.Managed }
 
 // Under sets a table aside if it may go by several names, and some rules would take away a protection that it has by one.
 func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
@@ -38,8 +39,8 @@ func (f Found) Under(rules []*rule.Rule, catalogs []*catalog.Catalog) Found {
 	if first := lance.Lineage(f.Locator); f.Alias != "" && first != "" && first != f.Alias { // it was renamed
 		names = append(slices.Clip(names), catalog.TableName(catalogs, first))
 	}
-	if lost := job.Unprotected(rules, catalogs, f.Target, names, f.Doubt != ""); lost != "" && f.Aside == "" {
-		f.Aside = strings.TrimPrefix(f.Doubt+"; "+lost, "; ")
+	if lost := job.Unprotected(rules, catalogs, f.Target, names, f.Doubt != ""); lost != "" && f.Aside.Code == "" {
+		f.Aside = reason.TableSkipped.With(strings.TrimPrefix(f.Doubt+"; "+lost, "; "))
 	}
 	return f
 }
@@ -69,8 +70,8 @@ func (r *Reader) Find(ctx context.Context, table, in string) (Found, error) {
 		if t, err = r.resolve(ctx, all, locator, strings.HasSuffix(table, lance.Suffix)); err != nil {
 			return Found{}, err
 		}
-		if t.Aside != "" && !t.Managed {
-			return Found{}, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside}
+		if t.Aside.Code != "" && !t.Managed {
+			return Found{}, &lance.Error{Code: lance.DatasetMissing, Dataset: t.Locator, Reason: t.Aside.Detail, Step: t.Aside.Step}
 		}
 	}
 	home, links := r.homes(ctx, all, t.Locator)(lance.Table{Locator: t.Locator})
@@ -170,15 +171,17 @@ func (r *Reader) List(ctx context.Context, below job.Target, effort lance.Effort
 		}
 		switch {
 		case c != nil && t.Locator == c.Root:
-			f.Catalog, f.Aside = c.Name, "it is the root of its catalog, and so has no name; make the folder around it the root"
-		case home != t.Locator && !t.Managed && (t.Aside == "" || t.Link):
-			f.Aside, f.Duplicate = anotherName(catalog.TableName(all, home)), t.Aside == ""
+			f.Catalog = c.Name
+			f.Aside = reason.TableSkipped.With("it is the root of its catalog, and so has no name").Then(remedy.Do("make the folder around it the root"))
+		case home != t.Locator && !t.Managed && (t.Aside.Code == "" || t.Link):
+			f.Aside = anotherName(catalog.TableName(all, home))
+			f.Duplicate = t.Aside.Code == ""
 		}
 		found = append(found, f)
 	}
 	return append(found, skipped...), err
 }
 
-func anotherName(of string) string {
-	return fmt.Sprintf("it is another name of %s, which rules go by", of)
+func anotherName(of string) reason.Reason {
+	return reason.TableSkipped.Withf("it is another name of %s, which rules go by", of)
 }

@@ -65,14 +65,14 @@ func TestEachTableHasOneLocator(t *testing.T) {
 		t.Errorf("a table in no catalog is %s: %v", found.Locator, err)
 	}
 	linked, _ := reader.Find(t.Context(), "old/z", "")
-	if rules := []*rule.Rule{{Tables: "old/**"}, {Tables: "old/big", Never: []string{"CLEANUP"}}}; linked.Under(rules, s.Catalogs()).Aside == "" {
+	if rules := []*rule.Rule{{Tables: "old/**"}, {Tables: "old/big", Never: []string{"CLEANUP"}}}; linked.Under(rules, s.Catalogs()).Aside.Code == "" {
 		t.Error("a table loses the protection that it has by another link")
 	}
 	var ruled int
 	for _, c := range s.Catalogs() {
 		listed, err := reader.List(t.Context(), job.Target{Catalog: c.Name, Locator: c.Root}, lance.Thorough())
 		for _, f := range listed {
-			if f.Aside == "" {
+			if f.Aside.Code == "" {
 				if ruled++; err != nil || want[f.Locator[len("file://"+top):]] == nil {
 					t.Errorf("rules would count for %s: %v", f.Locator, err)
 				}
@@ -89,10 +89,10 @@ func TestARenameTakesNoProtectionAway(t *testing.T) {
 	const alias = "s3://b/shop/after.lance"
 	renamed := tables.Found{Target: job.TargetAs(catalogs, "s3://b/0123abcd_shop$before", alias), Alias: alias}
 	rules := []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/shop/before", Never: []string{"CLEANUP"}}}
-	if renamed.Under(rules, catalogs).Aside == "" {
+	if renamed.Under(rules, catalogs).Aside.Code == "" {
 		t.Error("the wide rule counts for it")
 	}
-	if why := renamed.Under(append(rules, &rule.Rule{Tables: "lake/shop/after"}), catalogs).Aside; why != "" {
+	if why := renamed.Under(append(rules, &rule.Rule{Tables: "lake/shop/after"}), catalogs).Aside.Line(); why != "" {
 		t.Errorf("under a rule of its own: %s", why)
 	}
 }

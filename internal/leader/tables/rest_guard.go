@@ -68,7 +68,7 @@ func (l *restListing) doubt(c *catalog.Catalog, table job.Target) error {
 	switch {
 	case len(l.unplaced) > 0:
 		t := l.unplaced[0]
-		err.Reason = fmt.Sprintf("%s may be %s, whose versions may be managed: %s", table.DisplayName(), t.name, t.unusable)
+		err.Reason = fmt.Sprintf("%s may be %s, whose versions may be managed: %s", table.DisplayName(), t.name, t.unusable.Line())
 		err.Step = remedy.Do("let the REST catalog give a usable location for " + t.name + " to this key, or deregister it there")
 	case !l.complete && catalog.StoreFor(c, c.Root) == table.Store:
 		err.Reason = fmt.Sprintf("the REST catalog %q may manage the versions of %s, and has not been listed yet: %v", c.Name, table.DisplayName(), l.err)

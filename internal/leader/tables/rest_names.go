@@ -3,13 +3,14 @@ package tables
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/catalog"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/safetext"
 	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
@@ -19,11 +20,11 @@ import (
 // restTable is one name in a REST catalog, and where it leads.
 type restTable struct {
 	rest.Table
-	name     string // CATALOG/NAME
-	alias    string // see [lance.Table]
-	locator  string // empty if the location is unusable
-	identity string // the same for all spellings of the locator
-	unusable string // why the table cannot go by this name; empty: it can
+	name     string        // CATALOG/NAME
+	alias    string        // see [lance.Table]
+	locator  string        // empty if the location is unusable
+	identity string        // the same for all spellings of the locator
+	unusable reason.Reason // why the table cannot go by this name; zero: it can
 }
 
 func identityOf(ctx context.Context, c *catalog.Catalog, locator string) string {
@@ -36,12 +37,12 @@ func place(ctx context.Context, c *catalog.Catalog, described rest.Table) restTa
 	path := strings.Join(described.ID, "/")
 	t := restTable{Table: described, name: c.Name + "/" + safetext.WithoutControls(path), alias: uri.Below(c.Root, path+lance.Suffix)}
 	if t.Location == "" {
-		t.unusable = "its REST catalog lists it, but does not describe it"
+		t.unusable = reason.TableSkipped.With("its REST catalog lists it, but does not describe it")
 		return t
 	}
 	locator, refusal := c.ParseLocation(t.Location)
 	if refusal != nil {
-		t.unusable = "its location cannot be used: " + refusal.Error()
+		t.unusable = reason.TableSkipped.With("its location cannot be used: " + refusal.Error())
 		return t
 	}
 	t.locator = locator
@@ -52,21 +53,22 @@ func place(ctx context.Context, c *catalog.Catalog, described rest.Table) restTa
 	_, malformed := uri.Parse(t.alias)
 	switch {
 	case !strings.HasPrefix(t.locator, c.Root+"/"):
-		t.unusable = fmt.Sprintf("it is at %s, outside of the catalog's root; create a catalog for that place with the same %s", t.locator, catalog.OptionREST)
+		t.unusable = reason.TableSkipped.Withf("it is at %s, outside of the catalog's root", t.locator).
+			Then(remedy.Do("create a catalog for that place with the same " + catalog.OptionREST))
 	case malformed != nil, slices.Contains(t.ID, ""), strings.Count(path, "/") >= len(t.ID):
-		t.unusable = "its name cannot be a part of a path; rename it, or submit jobs for " + t.locator
+		t.unusable = reason.TableSkipped.With("its name cannot be a part of a path").Then(remedy.Do("rename it, or submit jobs for " + t.locator))
 	}
 	return t
 }
 
 // merge makes one table of all that a catalog has registered at a locator. The first usable name counts.
 func merge(locator string, names []restTable) lance.Table {
-	t := lance.Table{Locator: locator, Aside: "its REST catalog does not list it"}
+	t := lance.Table{Locator: locator, Aside: reason.TableSkipped.With("its REST catalog does not list it")}
 	for _, n := range slices.Backward(names) {
 		t.Managed = t.Managed || n.Managed
-		if n.unusable == "" {
+		if n.unusable.Code == "" {
 			t.Alias = n.alias
-			t.Aside = ""
+			t.Aside = reason.Reason{}
 			t.Link = n.identity != locator
 			t.Names = append(t.Names, n.name)
 		} else if t.Alias == "" {
@@ -77,7 +79,7 @@ func merge(locator string, names []restTable) lance.Table {
 		t.Alias = ""
 	}
 	if t.Managed {
-		t.Aside = "its REST catalog manages its versions; " + maintainThere
+		t.Aside = reason.TableSkipped.With("its REST catalog manages its versions").Then(remedy.Do(maintainThere))
 	}
 	return t
 }
@@ -101,8 +103,8 @@ func (r *Reader) resolveREST(ctx context.Context, all []*catalog.Catalog, c *cat
 		return lance.Table{}, err
 	case t.Location == "":
 		return lance.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: "its REST catalog has no such table"}
-	case t.unusable != "":
-		return lance.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: t.unusable}
+	case t.unusable.Code != "":
+		return lance.Table{}, &lance.Error{Code: lance.DatasetMissing, Dataset: name, Reason: t.unusable.Detail, Step: t.unusable.Step}
 	case catalog.Above(all, t.locator) != c:
 		return r.describe(ctx, all, t.locator)
 	}
@@ -133,13 +135,13 @@ func (r *Reader) listREST(ctx context.Context, c *catalog.Catalog, below string,
 			continue
 		}
 		table := merge(t.locator, l.known[t.identity])
-		if t.unusable == "" && table.Place() == t.alias {
+		if t.unusable.Code == "" && table.Place() == t.alias {
 			listed = append(listed, table)
 			continue
 		}
 		skipped = append(skipped, Found{
 			Target: job.Target{Catalog: c.Name, Name: t.name, Locator: uri.Below(c.REST(), strings.TrimPrefix(t.name, c.Name+"/"))},
-			Aside:  cmp.Or(t.unusable, anotherName(catalog.NameIn(c, table.Place()))),
+			Aside:  t.unusable.Or(anotherName(catalog.NameIn(c, table.Place()))),
 		})
 	}
 	if len(listed) == 0 && l.err == nil && below != c.Root { // a rule learns here that a table of its own was deregistered

@@ -116,7 +116,7 @@ func TestRESTNames(t *testing.T) {
 		t.Fatal(found, err)
 	}
 	for _, f := range found {
-		if aside, listed := want[f.DisplayName()]; !listed || !strings.Contains(f.Aside, aside) || aside == "" && f.Aside != "" {
+		if aside, listed := want[f.DisplayName()]; !listed || !strings.Contains(f.Aside.Line(), aside) || aside == "" && f.Aside.Code != "" {
 			t.Errorf("listed %+v, want it skipped for %q", f, aside)
 		}
 	}
@@ -130,7 +130,7 @@ func TestRESTNames(t *testing.T) {
 		}
 	}
 	rules := []*rule.Rule{{Tables: "lake/**"}, {Tables: "lake/second", KeepVersions: 2 * (&rule.Rule{}).Keeps()}}
-	if f, _ := n.Find(t.Context(), "lake/second", ""); f.Under(rules, n.state.Catalogs()).Aside == "" {
+	if f, _ := n.Find(t.Context(), "lake/second", ""); f.Under(rules, n.state.Catalogs()).Aside.Code == "" {
 		t.Error("the table loses the protection of its second name")
 	}
 
@@ -152,7 +152,7 @@ func TestADeregisteredTableIsSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, err := n.List(t.Context(), n.at("/lake/t.lance"), lance.Thorough())
-	if err != nil || len(found) != 1 || !strings.Contains(found[0].Aside, "does not list it") {
+	if err != nil || len(found) != 1 || !strings.Contains(found[0].Aside.Line(), "does not list it") {
 		t.Error(found, err)
 	}
 }

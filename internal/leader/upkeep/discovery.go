@@ -232,7 +232,7 @@ func (r *run) list(folder job.Target, l *listing) {
 	l.skipped = nil
 	r.noteListing(folder, l, len(found), err)
 	for _, f := range found {
-		if f.Aside != "" && r.places.concerns(r.places.rules, f) {
+		if f.Aside.Code != "" && r.places.concerns(r.places.rules, f) {
 			l.skipped = append(l.skipped, report.SkippedOf(r.places.catalogs, f))
 		}
 	}
@@ -263,10 +263,10 @@ func (r *run) add(found []tables.Found, complete bool) {
 	p := r.places
 	for _, f := range found {
 		// A listing that failed may have missed the registry.
-		if t := r.tables[f.Locator]; t != nil && (complete || t.alias == "") && (f.Aside != "" || f.Alias != t.alias) {
+		if t := r.tables[f.Locator]; t != nil && (complete || t.alias == "") && (f.Aside.Code != "" || f.Alias != t.alias) {
 			r.drop(t)
 		}
-		if f.Aside == "" {
+		if f.Aside.Code == "" {
 			delete(r.doubted, f.Locator)
 			if r.tables[f.Locator] == nil {
 				fresh = append(fresh, f)

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -34,7 +35,7 @@ func TestTablesFollowTheirNamespace(t *testing.T) {
 		}
 
 		register("leaves", lance.Table{Alias: "s3://lake/a/b/leaves.lance"})
-		register("gone", lance.Table{Aside: "it is deregistered"})
+		register("gone", lance.Table{Aside: reason.TableSkipped.With("it is deregistered")})
 		w.set("upkeep.paused", "false")
 		w.wait(2 * time.Minute)
 		l = w.service.List(report.Query{Limit: 10})

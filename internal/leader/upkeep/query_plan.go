@@ -110,7 +110,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 			}
 			f = f.Under(p.rules, p.catalogs)
 			switch _, _, rule := p.ruled(f.Locator, f.Alias); {
-			case f.Aside != "":
+			case f.Aside.Code != "":
 				if p.concerns(given, f) && len(out.Skipped) < mostWork {
 					out.Skipped = append(out.Skipped, report.SkippedOf(p.catalogs, f))
 				}
@@ -138,7 +138,7 @@ func (s *Service) gather(ctx context.Context, p places, given []*rule.Rule, out 
 func (s *Service) namesIn(ctx context.Context, p places, c *catalog.Catalog) (names []string) {
 	all, _ := s.cfg.Tables.List(ctx, job.Target{Catalog: c.Name, Locator: c.Root}, lance.Effort{Trust: func(at string) bool { return !local(at) }})
 	for _, f := range all {
-		if f.Aside == "" {
+		if f.Aside.Code == "" {
 			names = append(names, f.FullName(p.catalogs))
 		}
 	}

@@ -45,7 +45,7 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	found = found.Under(p.rules, p.catalogs)
 	target := found.Target
 	_, name, ru := p.ruled(found.Locator, found.Alias)
-	if found.Aside != "" {
+	if found.Aside.Code != "" {
 		ru = nil
 	}
 	shown := table{Table: report.Table{Locator: target.Locator}}
@@ -83,8 +83,8 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 			out.Handles = &held
 		}
 	}
-	if found.Aside != "" {
-		out.Note(reason.TableSkipped.With("rules leave it alone: " + found.Aside))
+	if found.Aside.Code != "" {
+		out.Note(reason.TableSkipped.With("rules leave it alone: " + found.Aside.Detail).Then(found.Aside.Step))
 	}
 	return out, nil
 }

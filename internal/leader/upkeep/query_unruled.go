@@ -83,7 +83,7 @@ func (s *Service) takeCensus(ctx context.Context) (c census, _ error) {
 			c.failures = append(c.failures, why)
 		}
 		for _, f := range all {
-			if (f.Aside == "" || f.Managed) && f.Catalog == catalog.Name {
+			if (f.Aside.Code == "" || f.Managed) && f.Catalog == catalog.Name {
 				c.tables = append(c.tables, namedTable{f.FullName(p.catalogs), f})
 			}
 		}

@@ -119,7 +119,7 @@ func TestDamageThatNoVerificationOfARuleFinds(t *testing.T) {
 	play(t, func(w *world) {
 		v := verifying(w)
 		w.fill(2)
-		w.registry = map[string]lance.Table{"s3://lake/t.lance": {Aside: "its versions are managed"}}
+		w.registry = map[string]lance.Table{"s3://lake/t.lance": {Aside: reason.TableSkipped.With("its versions are managed")}}
 		w.keep(rule.Rule{Tables: "lake/*"})
 		w.wait(time.Minute)
 		v.damage = []integrity.Finding{corruptData}
