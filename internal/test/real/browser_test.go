@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ func TestBrowser(t *testing.T) {
 // unfold opens the form that creates an index.
 var unfold = chromedp.Evaluate[chromedp.Void]("document.getElementById('create').open = true; undefined")
 
-// Somebody makes a rule, builds an index and follows it while the leader is lost, and cancels another.
+// Somebody makes a rule, builds an index and follows it while the leader is lost, and cancels and retries another.
 func browseDuringFailover(t *testing.T) {
 	c := newCluster(t)
 	c.lanceEnv = c.s3.Env()
@@ -58,6 +59,10 @@ func browseDuringFailover(t *testing.T) {
 	b.submit("/do/create", "column", "text")
 	b.submit("/do/cancel", "", "")
 	b.says("no worker ever had the job")
+	b.submit("/do/retry", "", "")
+	b.says("a retry of job")
+	b.submit("/do/cancel", "", "")
+	b.says("no worker ever had the job")
 	c.resume()
 
 	// New rows are in no index for a while, once there is one.
@@ -69,7 +74,7 @@ func browseDuringFailover(t *testing.T) {
 	b.looks(map[string]string{"workers": "/workers", "cluster": "/cluster", "login": "/login", "catalog": "/catalogs/lake", "problem": "/jobs/99999"})
 }
 
-// Among 300 tables with long names somebody finds the damaged ones, retries a job, checks an index and changes a rule.
+// Among 300 tables with long names somebody finds the damaged ones, checks an index and changes a rule.
 func browseForTrouble(t *testing.T) {
 	folder, err := os.MkdirTemp("", "lake") //nolint:usetesting // its name is in the pictures of the manual
 	if err != nil {
@@ -93,7 +98,11 @@ func browseForTrouble(t *testing.T) {
 	b.open("/")
 	b.says("is damaged")
 	b.says("Query without it")
-	b.submit("/do/retry", "", "")
+	b.holds(`document.querySelector("[action='/do/retry']") === null`)
+	listed := programs.Run(t, c.env, programs.Path(t, "lancemaster"), "job", "list", "--state", "failed", "--table", "local/shop/reviews", "-o", "name")
+	failed := strings.TrimSpace(listed.Stdout)
+	c.run("job", "retry", failed)
+	b.open("/jobs/" + failed)
 	b.says("NOT_COMMITTED: the table is as it was")
 	b.open("/jobs")
 	b.submit("/jobs", "search", "REVIEW")
