@@ -32,8 +32,8 @@ func threeMasters() members.Overview {
 	o.Members[1].ClockOffset = &ahead
 	o.Members[2].Reachable, o.Members[2].LastHeard, o.Members[2].LastError = false, nil, "connection refused"
 	o.Warnings = []members.Warning{
-		{Code: members.WarnNoSpare, Message: "no further voting member may fail", Step: remedy.Do("bring the missing masters back")},
-		{Code: members.WarnUnreachable, Urgent: true, Member: "master-3", Message: "master-3 is not reachable: connection refused", Step: remedy.Do("start it")},
+		{Code: members.WarnNoSpare, Urgent: true, Message: "no further voting member may fail", Step: remedy.Do("bring the missing masters back")},
+		{Code: members.WarnUnreachable, Member: "master-3", Message: "master-3 is not reachable: connection refused", Step: remedy.Do("start it")},
 	}
 	return o
 }
@@ -48,17 +48,17 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 	s.master.Status = threeMasters()
-	want := `FAIL  master-3 is not reachable: connection refused
-      next: start it
-WARN  no further voting member may fail
+	want := `FAIL  no further voting member may fail [NO_SPARE]
       next: bring the missing masters back
+WARN  master-3 is not reachable: connection refused [UNREACHABLE]
+      next: start it
 ` + well + "3 voters; none may be lost now\n"
 	if status, out, errs := s.lancemaster(t, "doctor"); status != exit.Failed || out != want || errs != "" {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 	var found flow.Diagnosis
 	_, out, _ := s.lancemaster(t, "doctor", "-o", "json")
-	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found.Warnings) != 2 || found.Warnings[0].Code != members.WarnUnreachable {
+	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found.Warnings) != 2 || found.Warnings[0].Code != members.WarnNoSpare {
 		t.Errorf("%v: %s", err, out)
 	}
 }
@@ -77,8 +77,8 @@ func TestAStoppedMasterStandsFirst(t *testing.T) {
 		t.Errorf("exit %d\n%s", status, errs)
 	}
 	status, out, _ := s.lancemaster(t, "doctor")
-	if status != exit.Failed ||
-		!strings.HasPrefix(out, "FAIL  "+l.Addr().String()+" did not answer") || !strings.Contains(out, "ok    master-1 leads") {
+	if status != exit.OK ||
+		!strings.HasPrefix(out, "WARN  "+l.Addr().String()+" did not answer") || !strings.Contains(out, "ok    master-1 leads") {
 		t.Errorf("exit %d\n%s", status, out)
 	}
 	if status, out, errs := s.lancemaster(t, "health"); status != exit.Failed || !strings.Contains(out, "yes    master-1") || !strings.Contains(errs, "did not answer") {
@@ -97,7 +97,7 @@ func TestDoctorWithoutALeader(t *testing.T) {
 	s.master.Config.Node = func() api.Node { return node }
 	s.addr = s.master.Serve(t)
 	status, out, errs := s.lancemaster(t, "doctor")
-	if status != exit.Failed || errs != "" || !strings.HasPrefix(out, "FAIL  no leader: the cluster has not elected one\n      next: ") || !strings.Contains(out, "FAIL  master-3 is not reachable") {
+	if status != exit.Failed || errs != "" || !strings.HasPrefix(out, "FAIL  no leader: the cluster has not elected one [NO_LEADER]\n      next: ") || !strings.Contains(out, "WARN  master-3 is not reachable") {
 		t.Errorf("exit %d\n%s%s", status, out, errs)
 	}
 }

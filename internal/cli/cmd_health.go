@@ -6,13 +6,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 func (a *cli) healthCmd() *cobra.Command {
@@ -58,9 +60,10 @@ func (a *cli) health(masters []client.Master) error {
 	for _, m := range masters {
 		switch {
 		case m.Problem != nil:
-			a.Failure(reason.Reason{Detail: m.Problem.Detail, Step: m.Problem.Step})
+			a.Failure(m.Problem.Reason())
 		case view.Readiness(m) == "no":
-			a.Failure(reason.Reason{Detail: m.Address + ": " + m.Node.NotReady})
+			notReady := api.Problem{Code: refuse.CodeUnavailable, Detail: m.Address + ": " + m.Node.NotReady}
+			a.Failure(notReady.Reason().Then(remedy.Run("", remedy.Lancemaster("doctor"))))
 		default:
 			continue
 		}

@@ -14,7 +14,7 @@ func (a *cli) statusCmd() *cobra.Command {
 		Use:   "status [DIR|URI]",
 		Short: "Show what was done, what runs, and what needs attention",
 		Long: `Show what was done in the last 30 days, what runs, and what needs attention. -o wide adds the time of a query without
-and with each index. For a monitor's exit status, use lancemaster health.
+and with each index. For a monitor's exit status, use lancemaster doctor.
 
 ` + readHelp,
 		Example: `  lancemaster status ~/tables

@@ -13,9 +13,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
+	"github.com/lancemaster/lancemaster/internal/job/alert"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // Diagnosis is what the doctor found.
@@ -24,8 +26,8 @@ type Diagnosis struct {
 	Healthy  []string          `json:"well"`
 }
 
-func (d *Diagnosis) add(code members.WarningCode, message string, next remedy.Step) {
-	d.Warnings = append(d.Warnings, members.Warning{Code: code, Urgent: true, Message: message, Step: next})
+func (d *Diagnosis) add(c alert.Condition, code members.WarningCode, message string, next remedy.Step) {
+	d.Warnings = append(d.Warnings, members.NewWarning(c, code, next, "%s", message))
 }
 
 // leaderTime is how long the doctor waits for what the leader knows.
@@ -34,10 +36,14 @@ const leaderTime = 3 * time.Second
 // Diagnose examines a cluster. stale reads from any one master, for when there is no leader.
 func Diagnose(ctx context.Context, c, stale *client.Client, now time.Time) (d Diagnosis, err error) {
 	masters := c.Masters(ctx)
+	silent := alert.ClusterDown
+	if slices.ContainsFunc(masters, func(m client.Master) bool { return m.Problem == nil }) {
+		silent = alert.TargetDown // the leader knows whether that puts the quorum at risk
+	}
 	var answer, clusters []string
 	for _, m := range masters {
 		if m.Problem != nil {
-			d.add(members.WarnUnreachable, m.Problem.Detail, m.Problem.Step)
+			d.add(silent, members.WarnUnreachable, m.Problem.Detail, m.Problem.Step)
 			continue
 		}
 		answer = append(answer, m.Node.NodeID)
@@ -50,22 +56,43 @@ func Diagnose(ctx context.Context, c, stale *client.Client, now time.Time) (d Di
 	}
 	d.Healthy = append(d.Healthy, fmt.Sprintf("%d of %d masters answer: %s", len(answer), len(masters), strings.Join(answer, ", ")))
 	if len(clusters) > 1 {
-		d.add("CLUSTERS", "these masters are not of one cluster: "+strings.Join(clusters, "; "),
+		d.add(alert.CutOff, "CLUSTERS", "these masters are not of one cluster: "+strings.Join(clusters, "; "),
 			remedy.Do("leave out those of other clusters; stop those of an older incarnation for good"))
 	}
-	soon, cancel := context.WithTimeout(ctx, leaderTime)
-	defer cancel()
-	k, err := c.Cluster(soon)
+	k, err := askLeader(ctx, c)
 	if failed, ok := errors.AsType[*api.Problem](err); ok {
-		d.add("NO_LEADER", failed.Detail, failed.Step)
+		d.add(alert.NoLeader, "NO_LEADER", failed.Detail, failed.Step)
 		k, err = stale.Cluster(context.WithoutCancel(ctx))
+		d.Warnings = append(d.Warnings, k.Warnings...)
 	} else if err == nil {
 		d.Healthy = append(d.Healthy, k.Node.LeaderID+" leads "+text.Cluster(k))
-		defer d.examineTokens(ctx, c, now)
-		defer d.examineCatalogs(ctx, c) // their warnings are not urgent, so they come last
+		d.Warnings = append(d.Warnings, currentWarnings(ctx, c, k)...)
+		d.examineCatalogs(ctx, c)
+		d.examineTokens(ctx, c, now)
 	}
-	d.Warnings = append(d.Warnings, k.Warnings...)
+	members.UrgentFirst(d.Warnings)
 	return d, err
+}
+
+func askLeader(ctx context.Context, c *client.Client) (api.Cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	return c.Cluster(ctx)
+}
+
+// currentWarnings returns those of the cluster once the leader has looked for missing files, as it does for a status. A list
+// of tables has it do that.
+func currentWarnings(ctx context.Context, c *client.Client, before api.Cluster) []members.Warning {
+	listing, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	if list, err := c.Tables(listing, report.Query{Limit: 1}); err != nil || list.Summary.Tables == 0 {
+		return before.Warnings
+	}
+	now, err := askLeader(ctx, c)
+	if err != nil {
+		return before.Warnings
+	}
+	return now.Warnings
 }
 
 // examineCatalogs has many catalogs checked at once, so that stores that hang do not add up.

@@ -89,10 +89,7 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 // add takes what was found; many call it at once.
 func (s *scanner) add(ctx context.Context, found lance.Found) {
 	address := local.Folder(found.Locator).String()
-	var skipped reason.Reason
-	if found.Aside != "" {
-		skipped = reason.TableSkipped.With(found.Aside)
-	}
+	skipped := found.Aside
 	empty := lance.CodeOf(found.Err) == lance.DatasetMissing && lance.IsEmptyFolder(found.Locator)
 	if empty && found.EmptyDatabase { // it may be meant so, and fails no scan
 		found.Err = nil

@@ -12,6 +12,7 @@ type Label string
 const (
 	Attention Label = "needs attention"
 	Failed    Label = "failed"
+	NotRead   Label = "not read"
 	Loss      Label = "lost in a repair"
 	Behind    Label = "behind"
 	Degraded  Label = "degraded"
@@ -45,14 +46,22 @@ func Labelled(list reason.Notices) []Notice {
 	return notices
 }
 
+// Coded is what happened, with its code if there is one.
+func Coded(why reason.Reason) string {
+	if why.Code == "" {
+		return why.Text()
+	}
+	return why.Text() + " [" + string(why.Code) + "]"
+}
+
 // Notice adds one. What needs no action shows its code only with -o wide.
 func (p *Page) Notice(n Notice) {
 	head := n.Text()
+	if p.Wide || n.Label != Note && n.Label != Deferred {
+		head = Coded(n.Reason)
+	}
 	if n.Subject != "" {
 		head = n.Subject + ": " + head
-	}
-	if n.Code != "" && (p.Wide || n.Label != Note && n.Label != Deferred) {
-		head += " [" + string(n.Code) + "]"
 	}
 	p.Printf("%s: %s\n", n.Label, head)
 	for _, line := range n.Details {

@@ -121,11 +121,7 @@ func (c *Card) Addf(name, format string, args ...any) { c.Add(name, fmt.Sprintf(
 
 // Reason shows what happened with its code, and its next step below that.
 func (c *Card) Reason(name string, why reason.Reason) {
-	if why.Code == "" {
-		c.Add(name, why.Text())
-	} else {
-		c.Addf(name, "%s [%s]", why.Text(), why.Code)
-	}
+	c.Add(name, Coded(why))
 	c.Step(why.Step)
 }
 

@@ -68,9 +68,9 @@ func Warnings(out *output.Page, list []members.Warning) {
 		if w.Urgent {
 			mark = "FAIL"
 		}
-		out.Printf("%s  %s\n", mark, w.Message)
+		out.Printf("%s  %s [%s]\n", mark, w.Message, w.Code)
 		if w.Next != "" {
-			out.Printf("      next: %s\n", w.Next)
+			out.Printf("      next: %v\n", w.Step)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func Learned(out *output.Page, res *flow.LearnResult, s *local.Session) {
 	switch {
 	case res.Saved && s.Own == nil:
 		out.Printf("Saved. The master at %s builds the indexes.\n", s.Address)
-		halted(out, res.Plan.Halted)
+		halted(out, res.Plan.HaltedWhy, res.Plan.Halted)
 	case res.Saved:
 		out.Printf("Saved. To build the indexes, run:\n  %v\n", s.Command("run"))
 	case res.Changed:

@@ -10,6 +10,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
@@ -21,7 +22,7 @@ func PrintPlan(c *output.Console, p flow.PlanResult, dryRun bool) error {
 	if c.JSON() {
 		c.Aside(func(out *output.Page) {
 			unprotectedText(out, p.Unprotected)
-			gapsText(out, p.Dropped, nil)
+			droppedText(out, p.Dropped)
 		})
 	}
 	return c.Print(p, func(out *output.Page) { planText(out, p, dryRun) })
@@ -48,14 +49,15 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		follow = "follows"
 	}
 	out.Printf("%s under these rules, %s %s\n", text.Counted(p.Tables, "table"), text.Counted(jobs, "job"), follow)
-	halted(out, p.Halted)
+	halted(out, p.HaltedWhy, p.Halted)
 	switch {
 	case p.Others > 0:
 		out.Printf("a more specific rule counts for %s; see: %v\n", text.Counted(p.Others, "table"), remedy.Lancemaster("rule", "list"))
 	case p.Tables == 0:
 		out.Printf("New tables are found by themselves. See the names of those that exist: %v\n", remedy.Lancemaster("catalog", "tables", "CATALOG"))
 	}
-	gapsText(out, p.Warnings, p.Skipped)
+	ofRules := slices.DeleteFunc(slices.Clone(p.Notices), isIgnoredFilter)
+	gapsText(out, ofRules.OrTexts(reason.Warning, p.Warnings), p.Skipped)
 	shown := output.First(out, output.Many, p.Work)
 	if len(shown) > 0 {
 		out.Blank()
@@ -67,7 +69,7 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 				text += ", for " + w.Metric + " " + w.MetricSource.Words()
 			}
 			if w.Waits != "" {
-				text += "; it waits: " + w.Waits
+				text += "; it waits: " + waitText(out, w.Chore)
 			}
 			t.Row(w.Table, text)
 		}
@@ -78,11 +80,12 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 		out.Printf("note: an index for another metric than your queries send goes unused; lancemaster learn finds out which that is\n")
 	}
 	workWarningsText(out, p.Plan)
+	workNotesText(out, p.Work)
 	for _, f := range p.Failed[:min(len(p.Failed), output.Many)] {
-		out.Printf("not read: %s: %s\n", f.Table, f.Error)
+		out.Notice(output.Notice{Label: output.NotRead, Subject: f.Table, Reason: f.Notice().Reason})
 	}
 	for _, b := range p.Blocked[:min(len(p.Blocked), output.Many)] {
-		out.Printf("needs attention: %s: %s\n", b.Table, b.Error)
+		out.Notice(output.Notice{Label: output.Attention, Subject: b.Table, Reason: b.Notice().Reason})
 	}
 	cleanupText(out, p.Plan)
 	// A preview stores no rule, so a whole command would lack the protections in its flags.
@@ -98,18 +101,29 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 
 // workWarningsText says what applications will notice of planned work, and which filters do not apply.
 func workWarningsText(out *output.Page, plan report.Plan) {
-	var warnings []string
+	var warnings reason.Notices
 	for _, w := range plan.Work {
-		for _, warning := range w.Warnings {
-			warnings = append(warnings, w.Table+": "+warning)
+		for _, n := range w.Notices.OrTexts(reason.Warning, w.Warnings) {
+			warnings = append(warnings, n.About(w.Table))
 		}
 	}
-	warnings = append(warnings, plan.IgnoredFilters...)
-	shown := output.First(out, output.Few, warnings)
-	for _, warning := range shown {
-		out.Printf("warning: %s\n", warning)
+	ignored := slices.DeleteFunc(slices.Clone(plan.Notices), func(n reason.Notice) bool { return !isIgnoredFilter(n) })
+	out.FewNotices(output.Labelled(append(warnings, ignored.OrTexts(reason.Warning, plan.IgnoredFilters)...)))
+}
+
+func isIgnoredFilter(n reason.Notice) bool { return n.Code == reason.FilterIgnored }
+
+// workNotesText shows the first note of each code. That of a metric which the rule names is the same for all of its tables.
+func workNotesText(out *output.Page, work []report.PlannedJob) {
+	var notes reason.Notices
+	for _, w := range work {
+		for _, note := range w.Notices.Of(reason.Note) {
+			if !slices.ContainsFunc(notes, func(n reason.Notice) bool { return n.Code == note.Code }) {
+				notes = append(notes, note)
+			}
+		}
 	}
-	out.More("", len(warnings)-len(shown))
+	out.Notices(output.Labelled(notes))
 }
 
 func Rules(out *output.Page, list api.Rules) {
@@ -138,19 +152,26 @@ func changeOf(c job.RuleChange) string {
 }
 
 // gapsText says where rules and tables do not meet.
-func gapsText(out *output.Page, warnings []string, skipped []report.Skipped) {
-	for _, w := range warnings {
-		out.Printf("warning: %s\n", w)
-	}
+func gapsText(out *output.Page, warnings reason.Notices, skipped []report.Skipped) {
+	out.Notices(output.Labelled(warnings))
 	shown := output.First(out, output.Many, skipped)
 	for _, s := range shown {
-		out.Printf("skipped: %s: %s\n", s.Table, s.Reason)
+		out.Notice(output.Notice{Label: output.Skipped, Subject: s.Table, Reason: s.Notice().Reason})
 	}
 	out.More("", len(skipped)-len(shown))
 }
 
-func halted(out *output.Page, why string) {
-	if why != "" {
-		out.Printf("No job can start: %s\n", why)
+func droppedText(out *output.Page, dropped []string) {
+	for _, warning := range dropped {
+		out.Printf("warning: %s\n", warning)
+	}
+}
+
+// halted says why no job can start, if that is so. Older masters send only the line.
+func halted(out *output.Page, why reason.Reason, line string) {
+	if line != "" {
+		why = why.Or(reason.Reason{Detail: line})
+		out.Printf("No job can start: %s\n", output.Coded(why))
+		out.Step(why.Step)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 // protections warns of what changed rules take away, or fail to give.
 func protections(out *output.Page, p flow.PlanResult) {
-	gapsText(out, p.Dropped, nil)
+	droppedText(out, p.Dropped)
 	lostText(out, p.Lost)
 	unprotectedText(out, p.Unprotected)
 	shown := output.First(out, output.Few, p.SelfCleaning)

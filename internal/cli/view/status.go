@@ -51,7 +51,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
 	if sum := status.Summary; sum.Reclaimable > 0 {
-		c.Addf("size", "%s, and about %s to reclaim", text.Bytes(sum.Bytes), text.Bytes(sum.Reclaimable))
+		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(sum.Size()), text.Bytes(sum.Reclaimable))
 	}
 	if s.Own != nil {
 		if open := status.RunningAll + status.Waiting; open > 0 {
@@ -66,8 +66,13 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 }
 
 func attentionText(out *output.Page, s *local.Session, status api.Status) {
-	if len(status.Warnings)+len(status.Gaps)+len(status.Failed)+status.Summary.Conditions[report.Attention] == 0 {
+	switch {
+	case status.Critical():
+		out.Line("Critical: act on this now.")
+	case status.Fine():
 		out.Line("Nothing needs attention.")
+	case status.Summary.Incomplete:
+		out.Line("Not all tables were read yet.")
 	}
 	failed := output.First(out, output.Few, status.Failed)
 	for _, f := range failed {
@@ -88,8 +93,8 @@ func attentionText(out *output.Page, s *local.Session, status api.Status) {
 	for _, w := range status.Warnings {
 		list = append(list, output.Notice{Label: output.Attention, Reason: reason.Reason{Code: reason.Code(w.Code), Detail: w.Message, Step: w.Step}})
 	}
-	for _, gap := range status.Gaps {
-		list = append(list, output.Notice{Label: output.Attention, Reason: reason.Reason{Detail: gap}})
+	for _, gap := range status.Notices.OrTexts(reason.Warning, status.Gaps) {
+		list = append(list, output.Notice{Label: output.Attention, Reason: gap.Reason})
 	}
 	out.FewNotices(list)
 }
@@ -105,7 +110,7 @@ func conditionText(out *output.Page, s *local.Session, status api.Status, c repo
 		out.Notice(output.Notice{Label: label, Subject: t.Name, Reason: s.Locate(why, t.Name, t.Locator)})
 		for _, refusal := range t.Refusals() {
 			if !reflect.DeepEqual(refusal, why) {
-				out.Notice(output.Notice{Label: output.Refused, Subject: t.Name, Reason: refusal})
+				out.Notice(output.Notice{Label: output.Refused, Subject: t.Name, Reason: s.Locate(refusal, t.Name, t.Locator)})
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
@@ -132,12 +133,12 @@ func Tables(out *output.Page, l report.Listing, q report.Query) {
 	}
 	if s.Tables > 0 {
 		out.Printf("%s.\n", tableCounts(s))
-		halted(out, s.Halted)
+		halted(out, s.HaltedWhy, s.Halted)
 	}
 	if r := s.Requests; r.List > 0 {
 		out.Printf("Polling takes about %d HEAD, %d GET and %d LIST requests a day: %.2f USD on Amazon S3.\n", r.Head, r.Get, r.List, r.USD)
 	}
-	gapsText(out, l.Warnings, l.Skipped)
+	gapsText(out, l.Notices.OrTexts(reason.Warning, l.Warnings), l.Skipped)
 	if l.More > 0 {
 		out.Printf("%d are not shown; see them with --limit\n", l.More)
 	}
@@ -175,27 +176,30 @@ func tableRows(out *output.Page, tables []report.TableHealth) {
 		if v.LookedAt != 0 && v.Health.Rows >= 0 {
 			rows = strconv.FormatInt(v.Health.Rows, 10)
 		}
-		if v.LookedAt != 0 && v.Health.LiveBytes >= 0 {
-			size = text.Bytes(v.Health.LiveBytes)
+		if v.LookedAt != 0 && v.Size() >= 0 {
+			size = text.Bytes(v.Size())
 		}
 		t.Row(v.Name, v.Condition.Words(), rows, size, indexes, text.LowestRecall(v.Quality), next,
-			v.UnindexedRows, text.Bytes(v.Reclaimable), v.Rule, out.Age(v.LookedAt), v.Trouble())
+			v.UnindexedRows, text.Bytes(v.Reclaimable), v.Rule, out.Age(v.LookedAt), inOneLine(v.Why()))
 	}
 	t.End()
 }
+
+// inOneLine is a reason for a cell of a table.
+func inOneLine(why reason.Reason) string { return why.After(output.Coded(why)) }
 
 func TableHealth(out *output.Page, v report.TableHealth) {
 	out.Printf("%s\n", v.Name)
 	c := out.Card()
 	c.Addf("rows", "%d in %s, version %d", v.Health.Rows, text.Counted(v.Health.Fragments, "fragment"), v.Health.Version)
-	if v.Health.LiveBytes > 0 {
-		c.Addf("size", "%s, and %s reclaimable", text.Bytes(v.Health.LiveBytes), text.Bytes(v.Reclaimable))
+	if v.Size() > 0 {
+		c.Addf("size", "%s, %s of it reclaimable", text.Bytes(v.Size()), text.Bytes(v.Reclaimable))
 	}
 	if v.MemWAL != nil {
 		c.Add("MemWAL", text.MemWAL(v.MemWAL))
 	}
 	if v.Handles != nil {
-		c.Add("open handles", text.Held(v).Line())
+		c.Reason("open handles", text.Held(v))
 	}
 	for _, x := range v.Health.Indexes {
 		switch {
@@ -213,15 +217,15 @@ func TableHealth(out *output.Page, v report.TableHealth) {
 		c.Add("oldest reader", v.OldestReader.String())
 	}
 	c.Add("verified", verifiedText(out, v))
-	for _, p := range v.Problems {
-		c.Add("problem", p)
+	for _, n := range v.Failures() {
+		c.Reason("problem", n.Reason)
 	}
-	for _, w := range v.Warnings {
-		c.Add("warning", w)
+	for _, n := range v.Notices.OrTexts(reason.Warning, v.Warnings) {
+		c.Reason("warning", n.Reason)
 	}
 	nextLines(out, c, v)
-	for _, n := range v.Notes {
-		c.Add("note", n)
+	for _, n := range v.Notices.OrTexts(reason.Note, v.Notes) {
+		c.Reason("note", n.Reason)
 	}
 	if v.Done != nil {
 		for _, j := range v.Done.Newest {
@@ -244,18 +248,19 @@ func verifiedText(out *output.Page, v report.TableHealth) string {
 	return said
 }
 
-func refusedText(out *output.Page, task planner.Chore) string {
-	if task.Stuck || !task.At.Time().After(out.Now) {
-		return task.Refusal().Line()
+func refusalOf(out *output.Page, task planner.Chore) reason.Reason {
+	why := task.Refusal()
+	if !task.Stuck && task.At.Time().After(out.Now) {
+		why.Detail += "; it is tried again in " + out.Age(task.At)
 	}
-	return task.Refusal().Line() + "; it is tried again in " + out.Age(task.At)
+	return why
 }
 
 // nextLines says what will be done for a table, or why nothing is.
 func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	for i, n := range v.Next {
 		if n.Refused {
-			c.Add("refused", refusedText(out, n))
+			c.Reason("refused", refusalOf(out, n))
 			continue
 		}
 		text := n.Text
@@ -265,7 +270,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
 			text += "; it waits likewise"
 		} else if n.Waits != "" {
-			text += "; it waits: " + n.Waits
+			text += "; it waits: " + waitText(out, n)
 		}
 		c.Add("next", text)
 		if out.Wide {
@@ -274,18 +279,24 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	}
 	switch {
 	case v.Rule == "":
-		c.Addf("next", "nothing, as no rule matches it; make one with: %s", job.KeepCommand(v.Name).String())
+		c.Add("next", remedy.Run("nothing, as no rule matches it; make one with", job.KeepCommand(v.Name)))
 	case v.Blocked != "" && len(v.Next) > 0:
 		c.Add("next", "nothing else: the table needs attention")
-	case slices.Contains(v.Problems, v.Blocked):
-		c.Add("next", "nothing: the table needs attention")
 	case v.Blocked != "":
-		c.Add("next", "nothing: "+v.Blocked)
+		c.Add("next", "nothing: the table needs attention")
 	case len(v.Next) == 0 && len(v.Problems) > 0:
 		c.Add("next", "nothing: its rule does not cover that")
 	case len(v.Next) == 0:
 		c.Add("next", "nothing: the table is healthy")
 	case v.Halted != "":
-		c.Add("halted", v.Halted)
+		c.Reason("halted", v.HaltedWhy.Or(reason.Reason{Detail: v.Halted}))
 	}
+}
+
+// waitText says why a task waits. One that needs no action shows its code only with -o wide.
+func waitText(out *output.Page, task planner.Chore) string {
+	if task.Why.Code != "" && (out.Wide || task.Refused) {
+		return inOneLine(task.Why)
+	}
+	return task.Waits
 }
