@@ -13,9 +13,11 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
 // readLimit bounds a command that only reads a journal, with its wait for a run that has it.
@@ -49,8 +51,11 @@ func Status(ctx context.Context, s *Session) (api.Status, error) {
 	giveUp := s.Now().Add(readLimit / 4)
 	for {
 		status, err := s.Master.Status(ctx)
-		if err != nil || s.Own == nil {
+		if err != nil {
 			return status, err
+		}
+		if s.Own == nil {
+			return withOutages(ctx, s.Master, status), nil
 		}
 		if !status.Summary.Incomplete || s.Now().After(giveUp) {
 			return status.WithoutWorkers(), nil
@@ -59,6 +64,18 @@ func Status(ctx context.Context, s *Session) (api.Status, error) {
 			return status, err
 		}
 	}
+}
+
+// withOutages adds the stores that do not answer now, as the doctor does. The leader notices only at its next listing.
+func withOutages(ctx context.Context, c *client.Client, status api.Status) api.Status {
+	if status.Summary.Rules == 0 || slices.ContainsFunc(status.Troubles, func(t report.Trouble) bool { return t.Table == "" }) {
+		return status
+	}
+	var d Diagnosis
+	d.examineCatalogs(ctx, c)
+	outages := slices.DeleteFunc(d.Warnings, func(w members.Warning) bool { return !w.Urgent })
+	status.Warnings = slices.Insert(status.Warnings, 0, outages...)
+	return status
 }
 
 // Job reads one.

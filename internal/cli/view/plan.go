@@ -68,8 +68,10 @@ func planText(out *output.Page, p flow.PlanResult, dryRun bool) {
 			if w.Metric != "" {
 				text += ", for " + w.Metric + " " + w.MetricSource.Words()
 			}
-			if w.Waits != "" {
-				text += "; it waits: " + waitText(out, w.Chore)
+			if w.Refused && w.Why.Code != "" {
+				text += "; it waits: " + inOneLine(w.Why)
+			} else if w.Waits != "" {
+				text += "; it waits: " + w.Waits
 			}
 			t.Row(w.Table, text)
 		}
@@ -170,8 +172,6 @@ func droppedText(out *output.Page, dropped []string) {
 // halted says why no job can start, if that is so. Older masters send only the line.
 func halted(out *output.Page, why reason.Reason, line string) {
 	if line != "" {
-		why = why.Or(reason.Reason{Detail: line})
-		out.Printf("No job can start: %s\n", output.Coded(why))
-		out.Step(why.Step)
+		out.Printf("No job can start: %s\n", inOneLine(why.Or(reason.Reason{Detail: line})))
 	}
 }

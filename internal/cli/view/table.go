@@ -185,7 +185,7 @@ func tableRows(out *output.Page, tables []report.TableHealth) {
 	t.End()
 }
 
-// inOneLine is a reason for a cell of a table.
+// inOneLine is a reason with its code and its next step, where there is no room for a line of each.
 func inOneLine(why reason.Reason) string { return why.After(output.Coded(why)) }
 
 func TableHealth(out *output.Page, v report.TableHealth) {
@@ -270,7 +270,7 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 		if n.Waits != "" && i > 0 && n.Waits == v.Next[i-1].Waits {
 			text += "; it waits likewise"
 		} else if n.Waits != "" {
-			text += "; it waits: " + waitText(out, n)
+			text += "; it waits: " + inOneLine(n.Why.Or(reason.Reason{Detail: n.Waits}))
 		}
 		c.Add("next", text)
 		if out.Wide {
@@ -291,12 +291,4 @@ func nextLines(out *output.Page, c *output.Card, v report.TableHealth) {
 	case v.Halted != "":
 		c.Reason("halted", v.HaltedWhy.Or(reason.Reason{Detail: v.Halted}))
 	}
-}
-
-// waitText says why a task waits. One that needs no action shows its code only with -o wide.
-func waitText(out *output.Page, task planner.Chore) string {
-	if task.Why.Code != "" && (out.Wide || task.Refused) {
-		return inOneLine(task.Why)
-	}
-	return task.Waits
 }

@@ -95,6 +95,10 @@ func (c monitored) breakTables() []alert {
 	for _, command := range []string{"status", "doctor"} {
 		c.prints(command, "lancemaster repair lake/kept/damaged", "lancemaster repair lake/unruled", "lake/kept/misruled")
 	}
+	c.prints("status", "Critical")
+	if c.lancemaster("doctor") != 1 {
+		c.t.Error("the doctor does not fail while critical alerts fire")
+	}
 	return alerts
 }
 

@@ -101,7 +101,7 @@ func (tb *table) checkNames(want layout) {
 		}
 	}
 	for rule, text := range map[string]string{
-		"store/shop/ordres": "matches no table; the nearest name is " + tb.name + "/store/shop/orders", "store/shop": "write " + tb.name + "/store/shop/**",
+		"store/shop/ordres": "matches no table [RULE_UNUSED]\n  next: the nearest name is " + tb.name + "/store/shop/orders", "store/shop": "write " + tb.name + "/store/shop/**",
 		"store/shop/*": "4 tables under", "store/shop/after": "1 table under", "plain": "1 table under", "store/empty/*": "matches no table",
 	} {
 		tb.says(text, "keep", tb.name+"/"+rule, "--dry-run")
