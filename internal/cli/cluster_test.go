@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/backends"
+	"github.com/lancemaster/lancemaster/internal/test/await"
 )
 
 // threeMasters have one among them that is gone.
@@ -60,6 +62,29 @@ WARN  master-3 is not reachable: connection refused [UNREACHABLE]
 	_, out, _ := s.lancemaster(t, "doctor", "-o", "json")
 	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found.Warnings) != 2 || found.Warnings[0].Code != members.WarnNoSpare {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestTheDoctorAndTheStatusCallADamagedTableCritical(t *testing.T) {
+	s := newSession(t)
+	s.happen(t, "both worker, tables a, crash a")
+	s.lancemaster(t, "catalog", "create", "local", filepath.Join(s.dir, "db"))
+	s.lancemaster(t, "keep", "local/*")
+	upkeep := s.master.Config.Upkeep
+	if err := upkeep.Start(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	defer upkeep.Stop()
+	await.Until(t, time.Minute, "the table is polled", func() bool { return upkeep.Summary().Unreadable == 1 })
+
+	exited, diagnosis, _ := s.lancemaster(t, "doctor")
+	_, status, _ := s.lancemaster(t, "status")
+
+	if exited != exit.Failed || !strings.HasPrefix(diagnosis, "FAIL  local/a: ") || !strings.Contains(diagnosis, "[TABLE_DAMAGED]") {
+		t.Errorf("the doctor exits with %d:\n%s", exited, diagnosis)
+	}
+	if !strings.Contains(status, "Critical") || strings.Contains(status, "Nothing needs attention") {
+		t.Errorf("the status is:\n%s", status)
 	}
 }
 

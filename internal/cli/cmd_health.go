@@ -79,10 +79,11 @@ func (a *cli) doctorCmd() *cobra.Command {
 	return a.leaf(&cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose a cluster, and name the next steps",
-		Long: `Diagnose a cluster: its problems with their next steps, then what is healthy. FAIL marks what does
-not work now, WARN what will not for long, or waits for you. Every master of --addr is asked, for 2
-seconds at most, and the leader for what the masters know of each other, their disks, certificates
-and files, the workers and the jobs. The leader also tries the access to each catalog.
+		Long: `Diagnose a cluster: its problems with their next steps, then what is healthy. FAIL marks what is
+critical, by the same rule as the alerts: jobs are not served, or soon will not be, or a table is damaged.
+WARN marks the rest. Every master of --addr is asked, for 2 seconds at most, and the leader for what the
+masters know of each other, their disks, certificates and files, the workers, the jobs and the tables.
+The leader also tries the access to each catalog.
 
 Exit status: 0 nothing failed, 1 something is FAIL, 2 wrong usage.`,
 		Example: `  lancemaster doctor
