@@ -180,29 +180,12 @@ func (s *Server) warnOfBackends(cluster job.Cluster, settings settings.Settings,
 		b := s.viewBackend(registered)
 		h, asked := s.cfg.Heartbeats(b.ID)
 		down := asked && !h.Alive && h.Failures > 0 // a new leader has not heard of all yet
-		name := fmt.Sprintf("%s %d (%s)", b.Noun(), b.ID, b.Address.Host)
-		switch {
-		case down:
-			c := alert.BackendDown
-			if b.SlotsHeld > 0 {
-				c = alert.SlotsOnDeadBackend
-			}
-			warn(c, WarnBackend, run("start it; if it is gone for good", b.Noun(), "remove", fmt.Sprint(b.ID)),
-				"%s does not answer, and has %d jobs: %s", name, b.SlotsHeld, h.LastError)
-		case b.Warning != "":
-			warn(alert.CutOff, WarnBackend, remedy.Step{}, "%s cannot report: %s", name, b.Warning)
-		case cluster.Quarantined && b.ProcessEpoch > 0 && b.ProcessEpoch < int64(cluster.QuarantinedAt):
-			warn(alert.Quarantined, WarnNotRestarted, remedy.Do("restart it before you reopen the cluster"), "%s has run since before the quarantine, and may still do an old master's work", name)
-		}
-		if h.Alive && h.Worker != nil && h.Worker.JobMemory == 0 && !h.Worker.Runs(job.EngineRay) { // whose cluster may grow
-			warn(alert.Minor, WarnMemory, remedy.Do("upgrade it, or run it with cgroup v2 and the right to manage its cgroup; under systemd: Delegate=yes"),
-				"%s does not limit memory: one job runs at a time, and a large one can take down the machine", name)
-		}
+		warnOfBackend(b, h, down, cluster, warn)
 		if b.State == job.BackendActive && !down {
 			usable++
 			if held := unheard(jobs, b.ID, h); waiting && h.Alive && len(held) >= max(1, dispatch.SlotLimit(registered, h.Worker, settings)) {
 				warn(alert.Minor, WarnSlots, explainJob("restart it if it does not run them; for more", held[0].ID),
-					"jobs wait, and %s has no free slot: %d jobs hold them and may be lost, the oldest is job %d", name, len(held), held[0].ID)
+					"jobs wait, and %s has no free slot: %d jobs hold them and may be lost, the oldest is job %d", backendName(b), len(held), held[0].ID)
 			}
 		}
 	}
@@ -215,6 +198,29 @@ func (s *Server) warnOfBackends(cluster job.Cluster, settings settings.Settings,
 		warn(c, WarnNoBackend, run("", "worker"), "there is no worker, so no job can run")
 	case usable == 0:
 		warn(alert.NoBackendUp, WarnNoBackend, run("start one, or end a drain", "worker", "list"), "no worker takes jobs")
+	}
+}
+
+func backendName(b Backend) string { return fmt.Sprintf("%s %d (%s)", b.Noun(), b.ID, b.Address.Host) }
+
+func warnOfBackend(b Backend, h backends.Status, down bool, cluster job.Cluster, warn warner) {
+	name := backendName(b)
+	switch {
+	case down:
+		c := alert.BackendDown
+		if b.SlotsHeld > 0 {
+			c = alert.SlotsOnDeadBackend
+		}
+		warn(c, WarnBackend, run("start it; if it is gone for good", b.Noun(), "remove", fmt.Sprint(b.ID)),
+			"%s does not answer, and has %d jobs: %s", name, b.SlotsHeld, h.LastError)
+	case b.Warning != "":
+		warn(alert.CutOff, WarnBackend, remedy.Step{}, "%s cannot report: %s", name, b.Warning)
+	case cluster.Quarantined && b.ProcessEpoch > 0 && b.ProcessEpoch < int64(cluster.QuarantinedAt):
+		warn(alert.Quarantined, WarnNotRestarted, remedy.Do("restart it before you reopen the cluster"), "%s has run since before the quarantine, and may still do an old master's work", name)
+	}
+	if h.Alive && h.Worker != nil && h.Worker.JobMemory == 0 && !h.Worker.Runs(job.EngineRay) { // whose cluster may grow
+		warn(alert.Minor, WarnMemory, remedy.Do("upgrade it, or run it with cgroup v2 and the right to manage its cgroup; under systemd: Delegate=yes"),
+			"%s does not limit memory: one job runs at a time, and a large one can take down the machine", name)
 	}
 }
 

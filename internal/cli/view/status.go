@@ -51,7 +51,8 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
 	if sum := status.Summary; sum.Reclaimable > 0 {
-		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(sum.Size()), text.Bytes(sum.Reclaimable))
+		size := cmp.Or(sum.Stored, sum.Bytes+sum.Reclaimable) // older masters do not send it
+		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(size), text.Bytes(sum.Reclaimable))
 	}
 	if s.Own != nil {
 		if open := status.RunningAll + status.Waiting; open > 0 {

@@ -136,15 +136,17 @@ func (v TableHealth) Why() reason.Reason {
 // Trouble is Why in one line.
 func (v TableHealth) Trouble() string { return errorText(v.Why()) }
 
-// Note adds a note.
-func (v *TableHealth) Note(why reason.Reason) {
+// WithNote returns it with another note.
+func (v TableHealth) WithNote(why reason.Reason) TableHealth {
 	v.Notices = append(v.Notices, why.As(reason.Note))
 	v.Notes = append(v.Notes, why.Line())
+	return v
 }
 
-func (v *TableHealth) addProblem(why reason.Reason) {
+func (v TableHealth) withProblem(why reason.Reason) TableHealth {
 	v.Notices = append(v.Notices, why.As(reason.Failure))
 	v.Problems = append(v.Problems, why.Line())
+	return v
 }
 
 // QualityOf returns that of an index. It is empty if nothing is known.
@@ -178,10 +180,10 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		v.Notices = reason.Notices{failed.As(reason.Failure)}
 	}
 	if d.Loss.Code != "" {
-		v.addProblem(d.Loss)
+		v = v.withProblem(d.Loss)
 	}
 	for _, p := range o.Problems {
-		v.addProblem(p.Then(t.advice(p)))
+		v = v.withProblem(p.Then(t.advice(p)))
 		if p.Cure == health.Repair {
 			v.LockOut = p.Line()
 		}
@@ -196,7 +198,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		v.VerifyAt = times.MillisOf(o.VerifyAt)
 		for _, h := range d.Status.Clone().Holds {
 			if !t.explains(h) {
-				v.Note(reason.JobUndone.With(planner.HoldText(h)).Then(remedy.Step{}))
+				v = v.WithNote(reason.JobUndone.With(planner.HoldText(h)).Then(remedy.Step{}))
 			}
 		}
 	}
@@ -212,7 +214,7 @@ func (t *Table) Health(d Details, now time.Time) TableHealth {
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(d.Others)) {
-		v.Note(reason.OtherProgram.Withf("somebody else %s, last seen %s ago", what, times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))))
+		v = v.WithNote(reason.OtherProgram.Withf("somebody else %s, last seen %s ago", what, times.FormatDuration(now.Sub(d.Others[what]).Truncate(time.Minute))))
 	}
 	return v
 }

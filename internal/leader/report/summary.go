@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -56,9 +55,6 @@ func count[K comparable](counts *map[K]int, key K) {
 	}
 	(*counts)[key]++
 }
-
-// Size is the bytes of which Reclaimable is a part. Older masters do not send Stored.
-func (s Summary) Size() int64 { return cmp.Or(s.Stored, s.Bytes+s.Reclaimable) }
 
 // AddCondition counts that of a table which lists can show.
 func (s *Summary) AddCondition(t *Table, now time.Time) { count(&s.Conditions, t.Condition(now)) }

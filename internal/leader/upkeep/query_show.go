@@ -78,13 +78,13 @@ func (s *Service) Show(ctx context.Context, found tables.Found) (report.TableHea
 	if !v.rule.FreshHandles {
 		held, err := paid(v, func(ctx context.Context) (lance.Handles, error) { return s.cfg.Tables.Held(ctx, target) })
 		if err != nil {
-			out.Note(reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{}))
+			out = out.WithNote(reason.Unreadable.With("what is kept for open handles is not known: " + err.Error()).Then(remedy.Step{}))
 		} else if held.Bytes > 0 {
 			out.Handles = &held
 		}
 	}
 	if found.Aside.Code != "" {
-		out.Note(reason.TableSkipped.With("rules leave it alone: " + found.Aside.Detail).Then(found.Aside.Step))
+		out = out.WithNote(reason.TableSkipped.With("rules leave it alone: " + found.Aside.Detail).Then(found.Aside.Step))
 	}
 	return out, nil
 }
