@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"github.com/lancemaster/lancemaster/internal/job"
-	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
