@@ -55,7 +55,7 @@ func TestAtATerminal(t *testing.T) {
 		}
 		return strings.ReplaceAll(strings.TrimSuffix(out.String(), "\x04"), "\r\n", "\n")
 	}
-	if out := show("cluster", "status"); !strings.Contains(out, "\x1b[31mFAIL\x1b[0m  master-3") {
+	if out := show("cluster", "status"); !strings.Contains(out, "\x1b[31mFAIL\x1b[0m  no further voting member") {
 		t.Errorf("%q", out)
 	}
 	out := show("settings", "list")
