@@ -166,7 +166,7 @@ func (s *Server) retry(ctx context.Context, in *retryJob) (Submitted, error) {
 
 func (s *Server) submitted(ctx context.Context, outcome job.SubmissionOutcome) Submitted {
 	out := Submitted{Outcome: outcome.Kind, Detail: outcome.Detail, Notices: outcome.Notices, Advice: outcome.Advice, Estimate: outcome.Estimate}
-	out.Warnings = outcome.Notices.Lines(reason.Warning)
+	out.Warnings = outcome.Notices.AllLines()
 	if outcome.Job != nil {
 		j := s.view(outcome.Job)
 		out.Job = &j

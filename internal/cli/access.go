@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
@@ -15,6 +16,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/config"
+	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -162,4 +164,29 @@ func (a *cli) withClient(f func(*client.Client) error) error {
 	}
 	defer c.Close()
 	return f(c)
+}
+
+// online is an action that has a client.
+func (a *cli) online(run func(ctx context.Context, c *client.Client, args []string) error) action {
+	return func(ctx context.Context, _ *cobra.Command, args []string) error {
+		return a.withClient(func(c *client.Client) error { return run(ctx, c, args) })
+	}
+}
+
+// fetch is an action that makes one call without arguments, and prints its answer.
+func fetch[T any](a *cli, call func(*client.Client, context.Context) (T, error), render func(*output.Page, T)) action {
+	return func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		return show(a, func(c *client.Client) (T, error) { return call(c, ctx) }, render)
+	}
+}
+
+// onJob is an action whose first argument is a job.
+func onJob(run func(ctx context.Context, cmd *cobra.Command, id job.ID, rest []string) error) action {
+	return func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		id, err := parseID[job.ID]("job", args[0])
+		if err != nil {
+			return err
+		}
+		return run(ctx, cmd, id, args[1:])
+	}
 }

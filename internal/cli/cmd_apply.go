@@ -8,6 +8,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/rulefile"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
@@ -80,17 +81,17 @@ func (a *cli) readRules(path string) ([]rule.Rule, error) {
 	var data []byte
 	var err error
 	if path == "-" {
-		data, err = io.ReadAll(io.LimitReader(a.In, local.MaxRuleFile+1))
+		data, err = io.ReadAll(io.LimitReader(a.In, rulefile.MaxBytes+1))
 	} else {
-		data, err = local.ReadFile("FILE", path, local.MaxRuleFile)
+		data, err = local.ReadFile("FILE", path, rulefile.MaxBytes)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(data) > local.MaxRuleFile {
-		return nil, exit.Usagef("%s has more than %d bytes; split it", path, local.MaxRuleFile)
+	if len(data) > rulefile.MaxBytes {
+		return nil, exit.Usagef("%s has more than %d bytes; split it", path, rulefile.MaxBytes)
 	}
-	rules, err := local.RulesOf(data)
+	rules, err := rulefile.Read(data)
 	switch {
 	case err != nil:
 		return nil, exit.Usagef("%s: %v", path, err)

@@ -27,13 +27,13 @@ cluster of masters. lancemaster's own workers register themselves and are listed
 
 // backendVerbCmds are the commands that workers and backends share. noun is what they call one.
 func (a *cli) backendVerbCmds(noun string) []*cobra.Command {
-	type action func(*client.Client, context.Context, job.BackendID) (api.Backend, error)
-	drain := func(on bool) action {
+	type change func(*client.Client, context.Context, job.BackendID) (api.Backend, error)
+	drain := func(on bool) change {
 		return func(c *client.Client, ctx context.Context, id job.BackendID) (api.Backend, error) {
 			return c.DrainBackend(ctx, id, on)
 		}
 	}
-	verb := func(name, done, short string, do action) *cobra.Command {
+	verb := func(name, done, short string, do change) *cobra.Command {
 		return a.leaf(&cobra.Command{
 			Use: name + " " + strings.ToUpper(noun), Short: fmt.Sprintf(short, noun), Example: fmt.Sprintf("  lancemaster %s %s 2", noun, name),
 		}, func(ctx context.Context, _ *cobra.Command, args []string) error {
@@ -90,9 +90,7 @@ func (a *cli) backendListCmd() *cobra.Command {
 		Long: `List backends: those that do not answer first. ALIVE says whether one answered a heartbeat lately, and SLOTS how many
 jobs may still run there. Jobs go to backends that are active and alive, the one with the fewest slots first.`,
 		Example: `  lancemaster backend list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Backends, error) { return c.Backends(ctx) }, view.Backends)
-	}))
+	}, fetch(a, (*client.Client).Backends, view.Backends)))
 }
 
 func (a *cli) workerListCmd() *cobra.Command {
@@ -102,7 +100,5 @@ func (a *cli) workerListCmd() *cobra.Command {
 		Long: `List workers and third-party backends, the offline ones first. A worker is online while it answers the leader's
 heartbeats. JOBS is how many it runs now. New jobs go to the least busy worker that is online and not draining.`,
 		Example: `  lancemaster worker list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Backends, error) { return c.Backends(ctx) }, view.Workers)
-	}))
+	}, fetch(a, (*client.Client).Backends, view.Workers)))
 }

@@ -195,15 +195,7 @@ func (a *cli) catalogListCmd() *cobra.Command {
 		Use:     "list",
 		Short:   "List catalogs",
 		Example: `  lancemaster catalog list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Catalogs, error) { return c.Catalogs(ctx) }, func(out *output.Page, list api.Catalogs) {
-			t := out.Table("CATALOG", "OPEN-JOBS", "REFRESHER", "CHANGED", "ROOT").Wide("REVISION", "BY")
-			for _, k := range list.Catalogs {
-				t.Row(k.Name, k.OpenJobs, k.Refresher.Kind, out.Age(k.UpdatedAt), k.Root, k.Revision, k.UpdatedBy)
-			}
-			t.End()
-		})
-	}))
+	}, fetch(a, (*client.Client).Catalogs, view.Catalogs)))
 }
 
 func (a *cli) catalogShowCmd() *cobra.Command {

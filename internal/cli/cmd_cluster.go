@@ -37,9 +37,7 @@ a member has yet to apply, HEARD how long ago it answered. With --stale a master
 by itself, which works without a leader.`,
 		Example: `  lancemaster cluster status
   lancemaster cluster status --stale --addr 10.0.0.2:8030`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Cluster, error) { return c.Cluster(ctx) }, view.Cluster)
-	}))
+	}, fetch(a, (*client.Client).Cluster, view.Cluster)))
 }
 
 func (a *cli) clusterAddCmd() *cobra.Command {
@@ -119,15 +117,13 @@ func (a *cli) clusterTransferLeaderCmd() *cobra.Command {
 Running jobs go on.`,
 		Example: `  lancemaster cluster transfer-leader
   lancemaster cluster transfer-leader master-2`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return a.withClient(func(c *client.Client) error {
-			leader, err := c.Transfer(ctx, strings.Join(args, ""))
-			if err != nil {
-				return err
-			}
-			return a.Done(api.Transfer{NodeID: leader}, "%s leads now", leader)
-		})
-	})
+	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
+		leader, err := c.Transfer(ctx, strings.Join(args, ""))
+		if err != nil {
+			return err
+		}
+		return a.Done(api.Transfer{NodeID: leader}, "%s leads now", leader)
+	}))
 }
 
 func (a *cli) clusterReopenCmd() *cobra.Command {

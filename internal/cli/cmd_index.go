@@ -142,9 +142,9 @@ measurements before that, the oldest first.
 	return a.staleRead(cmd)
 }
 
-func (a *cli) inspect(ctx context.Context, in api.Inspect, people func(*output.Page, api.Table)) (err error) {
+func (a *cli) inspect(ctx context.Context, in api.Inspect, render func(*output.Page, api.Table)) (err error) {
 	if in.Table, err = a.table(ctx, in.Table); err != nil {
 		return err
 	}
-	return show(a, func(c *client.Client) (api.Table, error) { return c.Inspect(ctx, in) }, people)
+	return show(a, func(c *client.Client) (api.Table, error) { return c.Inspect(ctx, in) }, render)
 }

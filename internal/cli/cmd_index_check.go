@@ -8,9 +8,9 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/vectorfile"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
-	"github.com/lancemaster/lancemaster/internal/cli/vectors"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
@@ -85,7 +85,7 @@ func (a *cli) readQueries(ctx context.Context, s *submission, table, file string
 	} else if err != nil {
 		return err
 	}
-	sample, err := vectors.Read(file, names)
+	sample, err := vectorfile.Read(file, names)
 	if err != nil {
 		return exit.Usagef("--queries %s: %v", file, err)
 	}

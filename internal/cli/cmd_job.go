@@ -133,13 +133,9 @@ func (a *cli) jobShowCmd() *cobra.Command {
 		Long:       "Show a job: what happened, how long it took, and why it was ordered. -o wide adds the details of the protocol.\n\n" + readHelp,
 		Example: `  lancemaster job show 7
   lancemaster job show 7 -o json`,
-	}, func(_ context.Context, cmd *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
-		return read(a, cmd, args[1:], func(ctx context.Context, s *flow.Session) (api.Job, error) { return s.Job(ctx, id) }, view.JobOf)
-	})))
+	}, onJob(func(_ context.Context, cmd *cobra.Command, id job.ID, rest []string) error {
+		return read(a, cmd, rest, func(ctx context.Context, s *flow.Session) (api.Job, error) { return s.Job(ctx, id) }, view.Job)
+	}))))
 }
 
 func (a *cli) jobExplainCmd() *cobra.Command {
@@ -150,16 +146,12 @@ func (a *cli) jobExplainCmd() *cobra.Command {
 done. -o wide and -o json add a code for each reason, and the details of the protocol. A submission that was refused
 made no job: see what stands in its way with lancemaster index create --dry-run.`,
 		Example: `  lancemaster job explain 7`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		return show(a, func(c *client.Client) (api.Explanation, error) { return c.Explain(ctx, id) }, func(out *output.Page, x api.Explanation) {
 			out.Wide = out.Wide || a.line.Old() // the first release showed the codes
 			view.Explanation(out, x)
 		})
-	})
+	}))
 }
 
 func (a *cli) jobHistoryCmd() *cobra.Command {
@@ -167,11 +159,7 @@ func (a *cli) jobHistoryCmd() *cobra.Command {
 		Use:     "history JOB",
 		Short:   "Show each step of a job: when, by whom, what happened",
 		Example: `  lancemaster job history 7`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		var j api.Job
 		return show(a, func(c *client.Client) (api.History, error) {
 			h, err := c.History(ctx, id)
@@ -180,7 +168,7 @@ func (a *cli) jobHistoryCmd() *cobra.Command {
 			}
 			return h, err
 		}, func(out *output.Page, h api.History) { view.History(out, h, j) })
-	}))
+	})))
 }
 
 func (a *cli) jobRetryCmd() *cobra.Command {
@@ -198,11 +186,7 @@ job was submitted. It is refused then, and also while the first job runs or afte
 
 ` + exitWait,
 		Example: `  lancemaster job retry 7 --wait`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		body.RequestID = cmp.Or(body.RequestID, client.NewRequestID())
 		return a.withClient(func(c *client.Client) error {
 			answer, err := c.Retry(ctx, id, body)
@@ -216,7 +200,7 @@ job was submitted. It is refused then, and also while the first job runs or afte
 			a.Note("job %d retries job %d: %s", answer.Job.ID, id, text.Change(*answer.Job))
 			return a.wait(ctx, c, *answer.Job, timeout)
 		})
-	})
+	}))
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the new job, and exit by its outcome")
 	cmd.Flags().StringVar(&body.RequestID, "request-id", "", "makes the command idempotent: the same id gives the same new job")
 	timeoutFlag(cmd, &timeout)

@@ -11,7 +11,6 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
@@ -35,10 +34,10 @@ it does unless it has begun to commit. A DROP that was sent, and a job on a thir
 		Example: `  lancemaster job cancel 7 --note "wrong column"`,
 	}, verb{do: (*client.Client).Cancel, done: func(j api.Job) remedy.Step {
 		if j.Settling != "" {
-			return remedy.Run("a worker is checking whether it changed the table; see how it ends", view.JobCommand("wait", j.ID))
+			return remedy.Run("a worker is checking whether it changed the table; see how it ends", j.ID.Command("wait"))
 		}
 		if !j.State.Terminal() {
-			return remedy.Run("its worker is asked to stop; see how it ends", view.JobCommand("wait", j.ID))
+			return remedy.Run("its worker is asked to stop; see how it ends", j.ID.Command("wait"))
 		}
 		return remedy.Do("cancelled")
 	}})
@@ -90,11 +89,7 @@ You are asked whether to go on; a script gives --yes. The note and your name are
 func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
 	var body api.Verb
 	var yes bool
-	cmd = a.leaf(cmd, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	cmd = a.leaf(cmd, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		if v.means != nil && body.Note == "" {
 			return exit.Usagef("--note is missing: say why the job's process is known to be gone")
 		}
@@ -117,7 +112,7 @@ func (a *cli) verbCmd(cmd *cobra.Command, v verb) *cobra.Command {
 			}
 			return a.Done(j, "job %d: %v", id, v.done(j))
 		})
-	})
+	}))
 	cmd.Flags().StringVar(&body.Note, "note", "", "why, for the history")
 	if v.means != nil {
 		yesFlag(cmd, &yes)

@@ -15,13 +15,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
-	"github.com/lancemaster/lancemaster/internal/job/remedy"
-	"github.com/lancemaster/lancemaster/internal/job/times"
 )
 
 const (
@@ -40,11 +37,7 @@ func (a *cli) jobWaitCmd() *cobra.Command {
 		Long:  "Wait for a job, and exit by its outcome.\n\n" + waitHelp + "\n\n" + exitWait + " After a check: 6 an index gives wrong rows or distances.\nAfter a verify or a repair: 6 the table is damaged.",
 		Example: `  lancemaster job wait 7
   lancemaster job wait 7 --timeout 30m`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	}, onJob(func(ctx context.Context, _ *cobra.Command, id job.ID, _ []string) error {
 		return a.withClient(func(c *client.Client) error {
 			j, err := c.Job(ctx, id)
 			if err != nil {
@@ -52,30 +45,15 @@ func (a *cli) jobWaitCmd() *cobra.Command {
 			}
 			return a.wait(ctx, c, j, timeout)
 		})
-	})
+	}))
 	timeoutFlag(cmd, &timeout)
 	return cmd
 }
 
 // wait waits for a job, shows how it ended and makes that the exit status.
 func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout time.Duration) error {
-	if !flow.Settled(j) {
-		interruptible, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		defer end()
-		bounded, cancel := context.WithTimeout(interruptible, timeout)
-		defer cancel()
-		err := a.waiter(view.EachStage).Follow(bounded, c, &j)
-		if err != nil && bounded.Err() == nil {
-			return err
-		}
-		if err != nil {
-			stopped := exit.With(exit.TimedOut, "job %d goes on: after %s it is still %s", j.ID, times.Duration(timeout), text.Standing(j))
-			if interruptible.Err() != nil {
-				stopped = exit.With(exit.Failed, "the wait was ended; job %d goes on", j.ID)
-			}
-			stopped.Also = []reason.Reason{{Step: remedy.Run("or wait on", view.JobCommand("wait", j.ID))}}
-			return stopped.Next("see what it waits for", view.JobCommand("explain", j.ID)...)
-		}
+	if err := a.waiter(view.EachStage).Follow(ctx, c, &j, timeout); err != nil {
+		return err
 	}
 	if err := a.Print(j, func(out *output.Page) {
 		out.Printf("job %d: %s\n", j.ID, text.Standing(j))
@@ -145,15 +123,5 @@ func (a *cli) printEvent(e job.Event) error {
 	if a.JSON() {
 		return json.NewEncoder(a.Out).Encode(e)
 	}
-	state, refresh := e.To.String(), ""
-	if e.From.Valid() && e.From != e.To {
-		state = e.From.String() + " -> " + state
-	}
-	if e.ToRefresh != job.RefreshNotRequired {
-		refresh = ", refresh " + e.ToRefresh.String()
-	}
-	if a.Format != "wide" {
-		return a.Done(nil, "%s job %d: %s, by %s: %s", output.Moment(e.At), e.Job, state, text.Actor(e.Actor), text.Step(e, nil))
-	}
-	return a.Done(nil, "%s job %d: %s%s, by %s %s", output.Moment(e.At), e.Job, state, refresh, e.Actor, e.Reason)
+	return a.Show(func(out *output.Page) { view.Event(out, e) })
 }

@@ -104,13 +104,7 @@ func (a *cli) ruleHistoryCmd() *cobra.Command {
 				return api.RulesHistory{}, err
 			}
 			return c.RulesHistory(ctx, tables, limit)
-		}, func(out *output.Page, list api.RulesHistory) {
-			t := out.Table("AGE", "TABLES", "OLD", "NEW", "BY").Wide("AT")
-			for _, c := range list.Changes {
-				t.Row(out.Age(c.At), c.Tables, view.RuleText(c.Old), view.RuleText(c.New), c.Actor, output.Moment(c.At))
-			}
-			t.End()
-		})
+		}, view.RulesHistory)
 	})
 	cmd.Flags().IntVar(&limit, "limit", 100, "changes at most, 1 to 1000")
 	return a.staleRead(cmd)

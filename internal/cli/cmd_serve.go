@@ -2,16 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
-	"github.com/lancemaster/lancemaster/internal/app"
+	"github.com/lancemaster/lancemaster/internal/app/service"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/cli/service"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -42,7 +38,7 @@ func (a *cli) serveCmd() *cobra.Command {
 		}
 		cfg, err := load()
 		if err == nil {
-			err = a.serve(ctx, cfg, load)
+			err = service.Master(ctx, cfg, a.Err, load)
 		}
 		return a.inTheLog(cfg.LogFormat, err)
 	})
@@ -61,62 +57,4 @@ func (a *cli) inTheLog(format string, err error) error {
 		log.Error("the master did not start, or ends", "error", e.Error())
 	}
 	return exit.Silently(exit.Failed)
-}
-
-func (a *cli) serve(ctx context.Context, cfg config.Config, load func() (config.Config, error)) error {
-	level := new(slog.LevelVar)
-	level.Set(cfg.LogLevel)
-	log := config.NewLogger(a.Err, level, cfg.LogFormat)
-	signals, end := service.StopSignals()
-	defer end()
-	hangups, endHangups := service.ReloadSignals()
-	defer endHangups()
-	manager := service.NewSystemd(log)
-	var n *app.App
-	running := false // n is there for good, and not being made
-	return service.Run(ctx, service.Lifecycle{
-		Signals:  signals,
-		Reloads:  hangups,
-		Stopping: manager.Stopping,
-		StopTimeout: func() time.Duration {
-			if running {
-				return n.ShutdownTimeout()
-			}
-			return cfg.ShutdownTimeout
-		},
-		Start: func(ctx context.Context) (_ service.Node, err error) {
-			app.LimitHeapGrowth()
-			n, err = app.New(cfg, app.Options{Logger: log, LogLevel: level})
-			if err != nil {
-				return nil, err
-			}
-			if err := n.Start(ctx); err != nil {
-				return nil, errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
-			}
-			return n, nil
-		},
-		Started: func() error {
-			running = true
-			at := n.Addrs()
-			listens := []any{"report", at.Report, "http", at.HTTP, "raft", at.Raft}
-			if at.Admin != "" {
-				listens = append([]any{"admin", at.Admin}, listens...)
-			}
-			log.Info("started", append([]any{"version", config.BuildInfo().Version, "node", cfg.NodeID}, listens...)...)
-			manager.Ready(n.Healthy)
-			return nil
-		},
-		Reload: func(ctx context.Context) {
-			manager.Reloading(func() {
-				next, err := load()
-				if ctx.Err() == nil { // else the node stops, and it does not matter any more
-					n.Reload(next, err)
-				}
-			})
-		},
-		ReloadIsSlow: func() {
-			n.ReloadIsSlow(service.SlowReload)
-			manager.Notify(daemon.SdNotifyReady) // as before, for all that anybody can tell
-		},
-	})
 }

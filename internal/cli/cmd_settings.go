@@ -30,9 +30,7 @@ func (a *cli) settingsListCmd() *cobra.Command {
 		Use:     "list",
 		Short:   "List all settings: those that were changed first",
 		Example: `  lancemaster settings list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Settings, error) { return c.Settings(ctx) }, view.Settings)
-	}))
+	}, fetch(a, (*client.Client).Settings, view.Settings)))
 }
 
 func (a *cli) settingsGetCmd() *cobra.Command {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
@@ -39,22 +39,20 @@ appears only when it is complete, with mode 0600: it holds names, URIs, catalog 
 tokens and the query vectors of unfinished checks. With --stale it is one master's own state, which
 spares the leader.`,
 		Example: `  lancemaster snapshot save backup.lms`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return a.withClient(func(c *client.Client) error {
-			saved := struct {
-				File string `json:"file"`
-				Size int64  `json:"size_bytes"`
-			}{File: args[0]}
-			err := local.WriteFile(saved.File, 0o600, force, func(f *os.File) (err error) {
-				saved.Size, err = c.Snapshot(ctx, f)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			return a.Done(saved, "saved %s, %d bytes; see what it holds: %v", saved.File, saved.Size, remedy.Lancemaster("snapshot", "inspect", saved.File))
+	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
+		saved := struct {
+			File string `json:"file"`
+			Size int64  `json:"size_bytes"`
+		}{File: args[0]}
+		err := local.WriteFile(saved.File, 0o600, force, func(f *os.File) (err error) {
+			saved.Size, err = c.Snapshot(ctx, f)
+			return err
 		})
-	}))
+		if err != nil {
+			return err
+		}
+		return a.Done(saved, "saved %s, %d bytes; see what it holds: %v", saved.File, saved.Size, remedy.Lancemaster("snapshot", "inspect", saved.File))
+	})))
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it is there")
 	return cmd
 }
@@ -72,29 +70,7 @@ rules, workers and changed settings are listed.`,
 		if err != nil {
 			return err
 		}
-		return a.Print(v, func(out *output.Page) {
-			out.Printf("%s is whole\n", v.File)
-			c := out.Card()
-			c.Addf("made", "%s, by %s", out.At(v.CreatedAt), v.CreatedBy)
-			c.Addf("cluster", "%d, incarnation %d", v.ClusterID, v.Incarnation)
-			c.Addf("ends at", "entry %d of term %d", v.RaftIndex, v.RaftTerm)
-			if v.Quarantined {
-				c.Add("quarantined", "yes: it was restored or recovered, and not reopened since")
-			}
-			jobs, members := []string{fmt.Sprintf("%d open", v.OpenJobs)}, []string(nil)
-			for _, n := range v.Jobs {
-				jobs = append(jobs, fmt.Sprintf("%d %s", n.Jobs, n.State))
-			}
-			for _, m := range v.Members {
-				members = append(members, m.NodeID+" at "+m.Address)
-			}
-			c.Add("jobs", strings.Join(jobs, ", "))
-			c.Add("members", strings.Join(members, ", "))
-			c.Addf("also", "%d catalogs, %d rules, %d workers, %d tokens, %d changed settings",
-				len(v.Catalogs), len(v.Rules), len(v.Backends), v.Tokens, len(v.Settings))
-			c.Addf("sha256", "%s", v.FileSHA256)
-			c.End()
-		})
+		return a.Print(v, func(out *output.Page) { view.Snapshot(out, v) })
 	})
 }
 

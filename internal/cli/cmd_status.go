@@ -2,11 +2,19 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/lancemaster/lancemaster/internal/api"
+	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
+	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cli/view"
+	"github.com/lancemaster/lancemaster/internal/cluster/members"
+	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 func (a *cli) statusCmd() *cobra.Command {
@@ -22,4 +30,88 @@ and with each index. For a monitor's exit status, use lancemaster doctor.
 	}, func(_ context.Context, cmd *cobra.Command, args []string) error {
 		return read(a, cmd, args, flow.Status, view.Status)
 	}))
+}
+
+func (a *cli) healthCmd() *cobra.Command {
+	var live bool
+	cmd := a.leaf(&cobra.Command{
+		Use:   "health",
+		Short: "Ask each master whether it is ready, and say why not",
+		Long: `Ask each master of --addr whether it is ready, and say why not. The leader is ready. A master that
+follows it and keeps up stands by, which is as good: it forwards calls.
+
+With --live the answer says only whether the process works, as a container's probe wants it. Nobody
+needs a token for that, and on this machine no certificate is checked.
+
+Exit status: 0 all are ready or stand by, 1 one is not or does not answer, 2 wrong usage.`,
+		Example: `  lancemaster health
+  lancemaster health --addr 10.0.0.1:8030,10.0.0.2:8030,10.0.0.3:8030
+  lancemaster health --live`,
+	}, a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+		if live {
+			return c.Live(ctx)
+		}
+		return a.health(c.Masters(ctx))
+	}))
+	cmd.Flags().BoolVar(&live, "live", false, "ask only whether the processes work")
+	return cmd
+}
+
+func (a *cli) health(masters []client.Master) error {
+	ready := true
+	err := a.Print(masters, func(out *output.Page) { view.Masters(out, masters) })
+	for _, m := range masters {
+		switch {
+		case m.Problem != nil:
+			a.Failure(m.Problem.Reason())
+		case view.Readiness(m) == "no":
+			notReady := api.Problem{Code: refuse.CodeUnavailable, Detail: m.Address + ": " + m.Node.NotReady}
+			a.Failure(notReady.Reason().Then(remedy.Run("", remedy.Lancemaster("doctor"))))
+		default:
+			continue
+		}
+		ready = false
+	}
+	if err == nil && !ready {
+		err = exit.Silently(exit.Failed)
+	}
+	return err
+}
+
+func (a *cli) doctorCmd() *cobra.Command {
+	return a.leaf(&cobra.Command{
+		Use:   "doctor",
+		Short: "Diagnose a cluster, and name the next steps",
+		Long: `Diagnose a cluster: its problems with their next steps, then what is healthy. FAIL marks what is
+critical, by the same rule as the alerts: jobs are not served, or soon will not be, or a table is damaged.
+WARN marks the rest. Every master of --addr is asked, for 2 seconds at most, and the leader for what the
+masters know of each other, their disks, certificates and files, the workers, the jobs and the tables.
+The leader also tries the access to each catalog.
+
+Exit status: 0 nothing failed, 1 something is FAIL, 2 wrong usage.`,
+		Example: `  lancemaster doctor
+  lancemaster doctor --addr 10.0.0.1:8030,10.0.0.2:8030,10.0.0.3:8030`,
+	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
+		var d flow.Diagnosis
+		err := a.withClient(func(c *client.Client) error {
+			a.stale = true
+			return a.withClient(func(stale *client.Client) (err error) {
+				d, err = flow.Diagnose(ctx, c, stale, a.Now())
+				return err
+			})
+		})
+		if err != nil {
+			return err
+		}
+		err = a.Print(d, func(out *output.Page) {
+			view.Warnings(out, d.Warnings)
+			for _, line := range d.Healthy {
+				out.Printf("ok    %s\n", line)
+			}
+		})
+		if err == nil && slices.ContainsFunc(d.Warnings, func(w members.Warning) bool { return w.Urgent }) {
+			err = exit.Silently(exit.Failed)
+		}
+		return err
+	})
 }

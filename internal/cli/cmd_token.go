@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/flow"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
+	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job"
 )
 
@@ -71,19 +71,7 @@ func (a *cli) tokenListCmd() *cobra.Command {
 		Use:     "list",
 		Short:   "List the access tokens, without their secrets",
 		Example: `  lancemaster token list`,
-	}, func(ctx context.Context, _ *cobra.Command, _ []string) error {
-		return show(a, func(c *client.Client) (api.Tokens, error) { return c.Tokens(ctx) }, func(out *output.Page, list api.Tokens) {
-			t := out.Table("TOKEN", "ROLE", "AGE", "BY", "TABLES", "EXPIRES")
-			for _, k := range list.Tokens {
-				expires := "never"
-				if k.ExpiresAt != 0 {
-					expires = out.At(k.ExpiresAt)
-				}
-				t.Row(k.Name, k.Role, out.Age(k.CreatedAt), k.CreatedBy, cmp.Or(string(k.Tables), "all"), expires)
-			}
-			t.End()
-		})
-	}))
+	}, fetch(a, (*client.Client).Tokens, view.Tokens)))
 }
 
 func (a *cli) tokenRevokeCmd() *cobra.Command {
@@ -97,23 +85,21 @@ func (a *cli) tokenRevokeCmd() *cobra.Command {
 
 Workers that registered with the token are removed, and their jobs go to other workers.`,
 		Example: `  lancemaster token revoke ci`,
-	}, func(ctx context.Context, _ *cobra.Command, args []string) error {
-		return a.withClient(func(c *client.Client) error {
-			list, err := c.Tokens(ctx)
-			if err != nil {
-				return err
-			}
-			admin := slices.ContainsFunc(list.Tokens, func(t job.Token) bool { return t.Name == args[0] && t.Role == job.RoleAdmin })
-			if err := a.Confirm(ctx, yes || !admin, fmt.Sprintf("The token %s has the role admin; if you call with it, this is the last thing that is done with it", args[0])); err != nil {
-				return err
-			}
-			t, err := c.RevokeToken(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			return a.Done(t, "revoked the token %s", t.Name)
-		})
-	})
+	}, a.online(func(ctx context.Context, c *client.Client, args []string) error {
+		list, err := c.Tokens(ctx)
+		if err != nil {
+			return err
+		}
+		admin := slices.ContainsFunc(list.Tokens, func(t job.Token) bool { return t.Name == args[0] && t.Role == job.RoleAdmin })
+		if err := a.Confirm(ctx, yes || !admin, fmt.Sprintf("The token %s has the role admin; if you call with it, this is the last thing that is done with it", args[0])); err != nil {
+			return err
+		}
+		t, err := c.RevokeToken(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return a.Done(t, "revoked the token %s", t.Name)
+	}))
 	yesFlag(cmd, &yes)
 	return cmd
 }

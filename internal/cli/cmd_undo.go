@@ -34,16 +34,12 @@ commands call, or if there is none, of the journal of the current folder.
 Exit status: 0 undone, now or before, 1 failed or declined, 2 wrong usage, 3 refused or not finished, 5 timed out.`,
 		Example: `  lancemaster undo JOB
   lancemaster undo JOB ~/tables --dry-run`,
-	}, func(ctx context.Context, cmd *cobra.Command, args []string) error {
-		id, err := parseID[job.ID]("job", args[0])
-		if err != nil {
-			return err
-		}
+	}, onJob(func(ctx context.Context, cmd *cobra.Command, id job.ID, rest []string) error {
 		s, err := a.session(cmd, &session)
 		if err != nil {
 			return err
 		}
-		o := flow.UndoOptions{Job: id, Folder: args[1:], DryRun: dryRun}
+		o := flow.UndoOptions{Job: id, Folder: rest, DryRun: dryRun}
 		if !yes && a.Interactive() {
 			o.Confirm = a.confirmUndo
 		}
@@ -58,7 +54,7 @@ Exit status: 0 undone, now or before, 1 failed or declined, 2 wrong usage, 3 ref
 			view.UndoPlan(out, plan)
 			out.Printf("Nothing was changed. To do it: %v\n", s.UndoCommand(id))
 		})
-	})
+	}))
 	a.addSessionFlags(cmd, &session, "the time limit")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be undone, but change nothing")
 	yesFlag(cmd, &yes)

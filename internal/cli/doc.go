@@ -5,7 +5,6 @@
 //   - exit: exit statuses, and the errors that choose them
 //   - repeats: what a flag means that is given twice
 //   - output: text and JSON, progress, questions
-//   - service: a master or a worker in this process, with its signals
 //   - local: the master of a folder, its journal and its worker
 //   - flow: what takes more than one call, such as run and reclaim; it prints nothing
 //   - view: results as pages for people

@@ -149,9 +149,12 @@ func (a *cli) group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Co
 	return cmd
 }
 
+// action is what a command does.
+type action func(ctx context.Context, cmd *cobra.Command, args []string) error
+
 // leaf is a command that does something. The usage line names its arguments after the command's name. One in brackets
 // may be left out; one with dots may be repeated.
-func (a *cli) leaf(cmd *cobra.Command, run func(ctx context.Context, cmd *cobra.Command, args []string) error) *cobra.Command {
+func (a *cli) leaf(cmd *cobra.Command, run action) *cobra.Command {
 	explained(cmd)
 	cmd.Args = namedArgs(strings.Fields(cmd.Use)[1:])
 	cmd.DisableFlagsInUseLine = false
@@ -203,7 +206,11 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 var forms = []string{"table", "wide", "json"}
 
 func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
-	if err := repeats.Check(cmd, args); err != nil {
+	format := a.Getenv("LANCEMASTER_LOG_FORMAT", "")
+	if flag := cmd.Flag("log-format"); flag != nil && flag.Changed {
+		format = flag.Value.String()
+	}
+	if err := repeats.Check(cmd, a.warningLog(format)); err != nil {
 		return err
 	}
 	if !slices.Contains(forms, a.Format) && !compat.IsOldOutput(a.Format) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lancemaster/lancemaster/internal/cli/local"
+	"github.com/lancemaster/lancemaster/internal/api/rulefile"
 )
 
 func TestAFileTakesTheGoalOnAnIndexOrOnItsRule(t *testing.T) {
@@ -17,9 +17,9 @@ func TestAFileTakesTheGoalOnAnIndexOrOnItsRule(t *testing.T) {
 		"metric: cosine, indexes: [v, {column: w, metric: dot}]": "indexes: [{column: v, set: metric=cosine}, {column: w, set: metric=dot}]",
 		`"verify_bytes": 0`: "",
 	} {
-		got, err := local.RulesOf([]byte("rules: [{tables: t, " + given + "}]"))
+		got, err := rulefile.Read([]byte("rules: [{tables: t, " + given + "}]"))
 		ok(t, err)
-		want, err := local.RulesOf([]byte("rules: [{tables: t, " + same + "}]"))
+		want, err := rulefile.Read([]byte("rules: [{tables: t, " + same + "}]"))
 		ok(t, err)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is %+v, want %+v", given, got, want)
@@ -38,7 +38,7 @@ func TestAFileDropsNoValueSilently(t *testing.T) {
 		"metric: cosine":                    "asks for none",
 		"indexes: [{column: v, metric: dot, set: {metric: l2}}]": "stands twice",
 	} {
-		if _, err := local.RulesOf([]byte("rules: [{tables: t, " + given + "}]")); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := rulefile.Read([]byte("rules: [{tables: t, " + given + "}]")); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", given, err)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/apitest"
+	"github.com/lancemaster/lancemaster/internal/api/rulefile"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
-	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -235,7 +235,7 @@ func utf16File(text string) string {
 
 func TestFormsOfARulesFile(t *testing.T) {
 	const plain = "rules:\n  - tables: local/docs\n    rows: 100000\n    indexes:\n      - {column: v, type: IVF_PQ, set: [m=8, metric=cosine]}\n      - {column: t}\n"
-	want, err := local.RulesOf([]byte(plain))
+	want, err := rulefile.Read([]byte(plain))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,12 +245,12 @@ func TestFormsOfARulesFile(t *testing.T) {
 		"rules:\n- <<: {rows: 100k, tables: other}\n  tables: local/docs\n  indexes:\n  - {column: v, type: ivf-pq, set: 'm=8, metric=cosine'}\n  - t\n---\n",
 		"{\n\t\"rules\": [{\"tables\": \"local\\/docs\", \"rows\": 1e5, \"indexes\": [{\"column\": \"v\", \"type\": \"IVF_PQ\", \"set\": [{\"m\": 8}, \"metric=cosine\"]}, \"t\"]}]}",
 	} {
-		if got, err := local.RulesOf([]byte(file)); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := rulefile.Read([]byte(file)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q gives %+v, %v", file, got, err)
 		}
 	}
 	for _, words := range []string{"[2024, no:btree]", "2024, no:BTree", "[2024, no: btree]"} {
-		got, err := local.RulesOf([]byte("rules:\n- tables: a/b\n  indexes: " + words))
+		got, err := rulefile.Read([]byte("rules:\n- tables: a/b\n  indexes: " + words))
 		if err != nil || len(got[0].Indexes) != 2 || got[0].Indexes[0].Word() != "2024" || got[0].Indexes[1].Word() != "no:btree" {
 			t.Errorf("%s gives %+v, %v", words, got, err)
 		}

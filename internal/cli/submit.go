@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
+	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 	"github.com/lancemaster/lancemaster/internal/job/times"
 )
@@ -100,9 +101,9 @@ func (a *cli) submit(ctx context.Context, s *submission, table string) (err erro
 		if err != nil {
 			return flow.Resumable(err, s.RequestID)
 		}
-		for _, warning := range answer.Warnings {
-			a.Note("warning: %s", warning)
-		}
+		a.Aside(func(out *output.Page) {
+			out.Notices(output.Labelled(answer.Notices.OrTexts(reason.Warning, answer.Warnings)))
+		})
 		if answer.Job == nil || !s.wait {
 			return a.Print(answer, func(out *output.Page) { view.Submitted(out, answer) })
 		}

@@ -150,7 +150,7 @@ func TestTLSTrustThatCannotBeReadIsLeft(t *testing.T) {
 		prepare func()
 		says    string
 	}{
-		"too large to be read":  {func() { write(string(good) + strings.Repeat("\n", maxPEM)) }, "cannot be read: "},
+		"too large to be read":  {func() { write(string(good) + strings.Repeat("\n", 1<<20)) }, "cannot be read: "},
 		"a directory":           {func() { ok(t, os.Mkdir(at("ca.crt"), 0o700)) }, "cannot be read: "},
 		"with half of one":      {func() { write(string(good) + string(good[:len(good)/2])) }, "cannot be read: "},
 		"without a certificate": {func() { write("MIIB, in DER perhaps") }, "holds no certificate in PEM"},

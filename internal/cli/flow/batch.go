@@ -6,9 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -84,12 +81,8 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 	for _, t := range result.Tables {
 		tasks = append(tasks, &task{request: b.requestFor(t.Table), Submitted: t.Submitted})
 	}
-	interruptible, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-	defer end()
-	bounded, cancel := context.WithTimeout(interruptible, b.Timeout)
-	defer cancel()
 	q := &queue{Waiter: b.Waiter, master: b.Master, limit: len(tasks), detach: !b.Wait, submit: b.submit, retries: b.retries}
-	err = q.run(bounded, only(tasks, func(t *task) bool { return t.Outcome == outcomeNotStarted }))
+	err = q.runFor(ctx, b.Timeout, only(tasks, func(t *task) bool { return t.Outcome == outcomeNotStarted }))
 	for i, t := range tasks {
 		result.Tables[i].Submitted = t.Submitted
 		if t.refusal != nil {
@@ -100,9 +93,9 @@ func (b *Batch) Run(ctx context.Context, arg string) (_ *BatchResult, err error)
 	switch {
 	case err == nil:
 		err = b.verdict(result.Tables)
-	case interruptible.Err() != nil:
+	case errors.Is(err, context.Canceled):
 		err = exit.With(exit.Failed, "the command was ended; the jobs that it has started go on")
-	case bounded.Err() != nil:
+	case errors.Is(err, context.DeadlineExceeded):
 		err = exit.With(exit.TimedOut, "%s have passed; the jobs that were started go on", times.Duration(b.Timeout)).
 			Next("", remedy.Lancemaster("job", "list")...)
 	}

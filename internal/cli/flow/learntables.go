@@ -195,7 +195,7 @@ func (l *learner) findKeys(ctx context.Context) {
 		case failure != nil:
 			failure.Why.Detail = unknown + failure.Why.Text()
 			l.warn(t.seen.Name, failure.Why)
-		case j == nil || !Settled(*j):
+		case j == nil || !settled(*j):
 			l.warn(t.seen.Name, reason.NoWorker.With(fmt.Sprintf("%sno worker has read it: %v", unknown, err)))
 		case j.Report() != nil && j.Report().Key != nil:
 			l.addKey(t, *j.Report().Key)

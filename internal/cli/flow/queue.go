@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -14,6 +17,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/refuse"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
+	"github.com/lancemaster/lancemaster/internal/job/times"
 	"github.com/lancemaster/lancemaster/internal/leader/explain"
 )
 
@@ -137,14 +142,14 @@ func (q *queue) poll(ctx context.Context) error {
 		}
 		*t.Job = next
 		wait = 0
-		if Settled(next) {
+		if settled(next) {
 			q.retryAt = time.Time{}
 			q.Ended(next)
 		} else if !next.State.Terminal() {
 			open = append(open, next)
 		}
 	}
-	q.open = slices.DeleteFunc(q.open, func(t *task) bool { return Settled(*t.Job) })
+	q.open = slices.DeleteFunc(q.open, func(t *task) bool { return settled(*t.Job) })
 	if len(q.open) > 0 && q.open[0].Job.Progress == nil && !q.explained && time.Since(q.changedAt) >= q.Patience {
 		q.explain(ctx, q.open[0].Job.ID)
 	}
@@ -174,15 +179,38 @@ func (q *queue) explain(ctx context.Context, id job.ID) {
 	}
 }
 
-// Settled reports whether waiting for a job is of no use any more.
-func Settled(j api.Job) bool {
+// settled reports whether waiting for a job is of no use any more.
+func settled(j api.Job) bool {
 	return j.State == job.StateUnknown || j.State.Terminal() && !j.FenceHeld
 }
 
-// Follow keeps j up to date until it is settled.
-func (w Waiter) Follow(ctx context.Context, c *client.Client, j *api.Job) error {
+// Follow keeps j up to date until it is settled, the time has passed, or a signal comes.
+func (w Waiter) Follow(ctx context.Context, c *client.Client, j *api.Job, timeout time.Duration) error {
+	if settled(*j) {
+		return nil
+	}
 	w.Open(*j)
-	return (&queue{Waiter: w, master: c, limit: 1}).run(ctx, []*task{{Submitted: api.Submitted{Job: j}}})
+	err := (&queue{Waiter: w, master: c, limit: 1}).runFor(ctx, timeout, []*task{{Submitted: api.Submitted{Job: j}}})
+	stopped := exit.With(exit.Failed, "the wait was ended; job %d goes on", j.ID)
+	if errors.Is(err, context.DeadlineExceeded) {
+		stopped = exit.With(exit.TimedOut, "job %d goes on: after %s it is still %s", j.ID, times.Duration(timeout), text.Standing(*j))
+	} else if !errors.Is(err, context.Canceled) {
+		return err
+	}
+	stopped.Also = []reason.Reason{{Step: remedy.Run("or wait on", j.ID.Command("wait"))}}
+	return stopped.Next("see what it waits for", j.ID.Command("explain")...)
+}
+
+// runFor is run, until a time has passed or a signal comes. It then returns the error of a context.
+func (q *queue) runFor(ctx context.Context, timeout time.Duration, tasks []*task) error {
+	ctx, end := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer end()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := q.run(ctx, tasks); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return nil
 }
 
 // carryOut takes tasks through the session's master. They wait for the jobs that lock their tables.
@@ -232,7 +260,7 @@ func (s *Session) failure(t *task) *exit.Error {
 	switch j := t.Job; {
 	case t.refusal != nil:
 		return refusalError(t.refusal)
-	case j == nil, !Settled(*j), j.WentWell():
+	case j == nil, !settled(*j), j.WentWell():
 		return nil
 	default:
 		return &exit.Error{Status: exit.NotCommitted, Why: s.whyOf(*j)}

@@ -39,7 +39,7 @@ func (v *verifier) readHistory(ctx context.Context, t *CheckedTable) (unfinished
 	undone := map[job.ID]bool{}
 	for _, j := range list.Jobs { // the newest first
 		switch kind := j.Spec.Mutation; {
-		case (kind == mutation.Repair || kind == mutation.Undo) && !Settled(j):
+		case (kind == mutation.Repair || kind == mutation.Undo) && !settled(j):
 			unfinished = &task{Submitted: api.Submitted{Job: &j}}
 		case kind == mutation.Undo && !reported:
 			undone[j.Spec.Undoes.Job] = true

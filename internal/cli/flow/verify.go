@@ -233,7 +233,7 @@ func (v *verifier) record(t *CheckedTable, done *task) {
 	case failure != nil:
 		t.State = StateFailed
 		t.Remark = remarkOf(failure)
-	case j == nil || !Settled(*j):
+	case j == nil || !settled(*j):
 		t.State = StateUnfinished
 	case report == nil && done == t.verify:
 		t.State = StateFailed

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/lancemaster/lancemaster/internal/cli/service"
+	"github.com/lancemaster/lancemaster/internal/app/service"
 )
 
 // Host is the machine on which a command runs.

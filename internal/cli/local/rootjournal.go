@@ -15,6 +15,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/api/client"
+	"github.com/lancemaster/lancemaster/internal/api/rulefile"
 	"github.com/lancemaster/lancemaster/internal/app/datadir"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
@@ -131,7 +132,7 @@ func readNote(path string, ofRoot bool) ([]rule.Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return RulesOf(text)
+	return rulefile.Read(text)
 }
 
 func noteText(path string, ofRoot bool) ([]byte, error) {
@@ -147,7 +148,7 @@ func noteText(path string, ofRoot bool) ([]byte, error) {
 	if ofRoot && othersWrite(info) {
 		return nil, errors.New("another user can write it")
 	}
-	text, err := io.ReadAll(io.LimitReader(f, MaxRuleFile))
+	text, err := io.ReadAll(io.LimitReader(f, rulefile.MaxBytes))
 	if err != nil || !bytes.HasPrefix(text, []byte(noteHeading)) { // the error of a parser might quote a secret file
 		return nil, cmp.Or(err, errors.New("it is no note of lancemaster"))
 	}

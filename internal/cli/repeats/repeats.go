@@ -4,6 +4,7 @@ package repeats
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -31,14 +32,14 @@ func Guard(cmd *cobra.Command) {
 }
 
 // Check refuses the flags of a command, or warns of them, once they are parsed. It shows no value, since one may be a secret.
-func Check(cmd *cobra.Command, _ []string) (err error) {
+func Check(cmd *cobra.Command, log *slog.Logger) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch w, ok := f.Value.(*watched); {
 		case !ok || len(w.given) < 2:
 		case slices.Contains(selectors, f.Name):
 			err = fmt.Errorf("--%s takes one value, and %d were given; keep one, or run the command once for each", f.Name, len(w.given))
 		default:
-			cmd.PrintErrf("warning: --%s takes one value, and %d were given; the last one counts\n", f.Name, len(w.given))
+			log.Warn(fmt.Sprintf("--%s takes one value, and %d were given; the last one counts", f.Name, len(w.given)))
 		}
 	})
 	return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/cli"
+	"github.com/lancemaster/lancemaster/internal/cli/repeats"
 	"github.com/lancemaster/lancemaster/internal/cli/stubcli"
 )
 
@@ -57,13 +59,8 @@ func giveTwice(t *testing.T, program func() *cobra.Command, path []string, name 
 		if cmd.ParseFlags([]string{"--" + name + "=" + pair[0], "--" + name + "=" + pair[1]}) != nil {
 			continue
 		}
-		hooked := cmd
-		for hooked.PersistentPreRunE == nil { // cobra runs only the nearest
-			hooked = hooked.Parent()
-		}
 		var warnings strings.Builder
-		cmd.SetErr(&warnings)
-		err = hooked.PersistentPreRunE(cmd, nil)
+		err = repeats.Check(cmd, slog.New(slog.NewTextHandler(&warnings, nil)))
 		return cmd.Flag(name), pair, fmt.Sprint(warnings.String(), err)
 	}
 	t.Fatalf("%s --%s takes none of the pairs; add one", path, name)

@@ -88,7 +88,9 @@ func Command(out, errOut io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&format, "log-format", "text", "text or json, on standard error")
 	cmd.Flags().StringArrayVar(&rules, "simulate", nil, "SIMULATE an outcome: a `RULE` as above; may be repeated, the first that matches decides")
 	repeats.Guard(cmd)
-	cmd.PersistentPreRunE = repeats.Check
+	cmd.PersistentPreRunE = func(*cobra.Command, []string) error {
+		return repeats.Check(cmd, config.NewLogger(errOut, slog.LevelWarn, format))
+	}
 	return cmd
 }
 

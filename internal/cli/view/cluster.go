@@ -2,9 +2,7 @@ package view
 
 import (
 	"cmp"
-	"net"
-	"slices"
-	"strconv"
+	"fmt"
 	"strings"
 	"time"
 
@@ -14,10 +12,10 @@ import (
 	"github.com/lancemaster/lancemaster/internal/app/backup"
 	"github.com/lancemaster/lancemaster/internal/cli/output"
 	"github.com/lancemaster/lancemaster/internal/cluster/members"
-	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
+// Cluster shows what is wrong, and the members.
 func Cluster(out *output.Page, k api.Cluster) {
 	Warnings(out, k.Warnings)
 	if len(k.Members) == 0 {
@@ -75,66 +73,7 @@ func Warnings(out *output.Page, list []members.Warning) {
 	}
 }
 
-func Backends(out *output.Page, list api.Backends) {
-	slices.SortStableFunc(list.Backends, func(x, y api.Backend) int { return cmp.Compare(output.YesNo(x.Alive), output.YesNo(y.Alive)) })
-	t := out.Table("BACKEND", "STATE", "ALIVE", "SLOTS", "LAST-OK", "ADDRESS", "PROBLEM").Wide("HEARTBEAT-PORT", "VERSION", "LABELS", "CHANGED", "BY")
-	for _, b := range list.Backends {
-		labels := ""
-		for _, l := range b.Labels {
-			labels += " " + l.Key + "=" + l.Value
-		}
-		t.Row(b.ID, b.State, output.YesNo(b.Alive), b.SlotsHeld, out.Age(b.LastOKAt), BackendAddress(b), cmp.Or(b.Warning, b.LastError),
-			b.Address.HeartbeatPort, b.Version, labels, out.Age(b.UpdatedAt), b.UpdatedBy)
-	}
-	t.End()
-}
-
-func Workers(out *output.Page, list api.Backends) {
-	slices.SortStableFunc(list.Backends, func(x, y api.Backend) int { return cmp.Compare(output.YesNo(x.Alive), output.YesNo(y.Alive)) })
-	t := out.Table("WORKER", "STATE", "JOBS", "LAST-SEEN", "ADDRESS", "ENGINE").Wide("SLOTS", "SHORT-SLOTS", "JOB-MEMORY", "VERSION").Last("PROBLEM")
-	for _, b := range list.Backends {
-		state, info, memory := "offline", cmp.Or(b.Info, &job.WorkerInfo{}), ""
-		if b.Alive {
-			state = "online"
-		} else if b.Stopped {
-			state = "stopped"
-			b.LastError = ""
-		}
-		if b.State == job.BackendDraining {
-			state += ", draining"
-		}
-		if info.JobMemory > 0 {
-			memory = text.Bytes(info.JobMemory)
-		}
-		t.Row(b.ID, state, b.SlotsHeld, out.Age(b.LastOKAt), BackendAddress(b), info.Engine, info.Slots, info.ShortSlots, memory, b.Version, cmp.Or(b.Warning, b.LastError))
-	}
-	t.End()
-	if len(list.Backends) == 0 {
-		out.Printf("There is no worker yet. Start one with: %v\n", remedy.Lancemaster("worker"))
-	}
-}
-
-func BackendAddress(b api.Backend) string {
-	return net.JoinHostPort(b.Address.Host, strconv.Itoa(int(b.Address.BePort)))
-}
-
-func Catalog(out *output.Page, k api.Catalog) {
-	out.Printf("Catalog %s\n", k.Name)
-	c := out.Card()
-	c.Add("root", k.Root)
-	c.Add("store", k.Store)
-	c.Addf("jobs", "%d open, %d with a lock", k.OpenJobs, k.UnresolvedJobs)
-	c.Addf("changed", "%s, by %s", out.At(k.UpdatedAt), k.UpdatedBy)
-	for _, o := range k.Options {
-		c.Add("option", o.Key+"="+o.Value+o.Ref)
-	}
-	r := k.Refresher
-	c.Add("refresher", strings.Join(slices.DeleteFunc([]string{
-		string(r.Kind), r.URL, strings.Join(r.Frontends, ","), r.User, r.PasswordRef, r.CARef,
-	}, func(s string) bool { return s == "" }), " "))
-	c.End()
-}
-
+// Readiness says whether a master that has answered is ready.
 func Readiness(m client.Master) string {
 	switch {
 	case m.Node.Ready:
@@ -168,21 +107,40 @@ With third-party backends the cluster is in quarantine. Then also:
 `, again)
 }
 
-func Settings(out *output.Page, list api.Settings) {
-	slices.SortStableFunc(list.Settings, func(x, y api.Setting) int {
-		return map[bool]int{true: 1}[x.Value == x.Default] - map[bool]int{true: 1}[y.Value == y.Default]
-	})
-	t := out.Table("SETTING", "VALUE", "DEFAULT", "MEANING").Wide("TYPE", "CHANGED", "BY")
-	for _, s := range list.Settings {
-		t.Row(s.Name, s.Value, s.Default, s.Help, s.Type, out.Age(s.ChangedAt), s.ChangedBy)
+// Masters shows which are ready.
+func Masters(out *output.Page, masters []client.Master) {
+	t := out.Table("MASTER", "READY", "NODE", "LEADER", "UP", "VERSION").Wide("RAFT", "TERM", "APPLIED", "INSTANCE", "REPORTS")
+	for _, m := range masters {
+		if n := m.Node; n != nil {
+			t.Row(m.Address, Readiness(m), n.NodeID, n.LeaderID, out.Age(n.StartedAt), n.Version, n.RaftState, n.RaftTerm, n.AppliedIndex, n.InstanceID, n.ReportAddress)
+		} else {
+			t.Row(m.Address, "no", "", "", "", "", "", "", "", "", "")
+		}
 	}
 	t.End()
 }
 
-func SettingsHistory(out *output.Page, list api.SettingsHistory) {
-	t := out.Table("AGE", "SETTING", "OLD", "NEW", "BY").Wide("AT")
-	for _, s := range list.Changes {
-		t.Row(out.Age(s.At), s.Name, s.Old, s.New, s.Actor, output.Moment(s.At))
+// Snapshot shows what a file holds.
+func Snapshot(out *output.Page, v *backup.Content) {
+	out.Printf("%s is whole\n", v.File)
+	c := out.Card()
+	c.Addf("made", "%s, by %s", out.At(v.CreatedAt), v.CreatedBy)
+	c.Addf("cluster", "%d, incarnation %d", v.ClusterID, v.Incarnation)
+	c.Addf("ends at", "entry %d of term %d", v.RaftIndex, v.RaftTerm)
+	if v.Quarantined {
+		c.Add("quarantined", "yes: it was restored or recovered, and not reopened since")
 	}
-	t.End()
+	jobs, members := []string{fmt.Sprintf("%d open", v.OpenJobs)}, []string(nil)
+	for _, n := range v.Jobs {
+		jobs = append(jobs, fmt.Sprintf("%d %s", n.Jobs, n.State))
+	}
+	for _, m := range v.Members {
+		members = append(members, m.NodeID+" at "+m.Address)
+	}
+	c.Add("jobs", strings.Join(jobs, ", "))
+	c.Add("members", strings.Join(members, ", "))
+	c.Addf("also", "%d catalogs, %d rules, %d workers, %d tokens, %d changed settings",
+		len(v.Catalogs), len(v.Rules), len(v.Backends), v.Tokens, len(v.Settings))
+	c.Addf("sha256", "%s", v.FileSHA256)
+	c.End()
 }

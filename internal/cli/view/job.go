@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/planner"
 )
 
+// Jobs lists them.
 func Jobs(out *output.Page, list api.Jobs) {
 	t := out.Table("JOB", "KIND", "STATE", "AGE", "TOOK", "TABLE", "INDEX").
 		Wide("TYPE", "COLUMN", "REFRESH", "HOLDS", "BACKEND", "RESULT", "BY", "ADDRESS", "WHY").Last("WHAT HAPPENED")
@@ -95,6 +96,7 @@ func metricNote(out *output.Page, spec *job.Spec) {
 	}
 }
 
+// Submitted shows what became of a submission.
 func Submitted(out *output.Page, s api.Submitted) {
 	switch {
 	case s.Job == nil:
@@ -112,7 +114,7 @@ func Submitted(out *output.Page, s api.Submitted) {
 			out.Line(s.Detail)
 		}
 		metricNote(out, &s.Job.Spec)
-		out.Printf("next: %v\n", JobCommand("wait", s.Job.ID))
+		out.Printf("next: %v\n", s.Job.ID.Command("wait"))
 	default:
 		out.Printf("%s\n", text.Change(*s.Job))
 		metricNote(out, &s.Job.Spec)
@@ -134,21 +136,9 @@ func Submitted(out *output.Page, s api.Submitted) {
 	}
 }
 
-// JobOf shows a job with commands that find the same journal.
-func JobOf(out *output.Page, s *local.Session, j api.Job) {
+// Job shows one, with commands that find the same journal.
+func Job(out *output.Page, s *local.Session, j api.Job) {
 	out.Rewrite = func(c remedy.Command) remedy.Command { return s.ByPath(c, text.TableName(j.Target), j.Target.Locator) }
-	Job(out, j)
-	MasterHint(out, s)
-}
-
-// MasterHint says how to get a master, if the session had its own and the page has a command that needs one.
-func MasterHint(out *output.Page, s *local.Session) {
-	if i := slices.IndexFunc(out.Commands(), local.NeedsMaster); i >= 0 && s.Own != nil {
-		out.Printf("The command %q needs a running master:\n  %v\n", out.Commands()[i][1], s.UpCommand())
-	}
-}
-
-func Job(out *output.Page, j api.Job) {
 	out.Printf("Job %d: %s\n", j.ID, text.Standing(j))
 	c := out.Card()
 	if j.Failed() {
@@ -178,6 +168,14 @@ func Job(out *output.Page, j api.Job) {
 	c.End()
 	JobFindings(out, j)
 	out.Next(AfterFailure(j))
+	masterHint(out, s)
+}
+
+// masterHint says how to get a master, if the session had its own and the page has a command that needs one.
+func masterHint(out *output.Page, s *local.Session) {
+	if i := slices.IndexFunc(out.Commands(), local.NeedsMaster); i >= 0 && s.Own != nil {
+		out.Printf("The command %q needs a running master:\n  %v\n", out.Commands()[i][1], s.UpCommand())
+	}
 }
 
 // Failure says why a job has failed. Its report may have the next step instead, and a master up to release 0.4.0 sends
@@ -277,11 +275,11 @@ func AfterFailure(j api.Job) remedy.Step {
 	switch {
 	case !j.Failed(), j.Report() != nil: // its report has the next step
 	case j.State == job.StateUnknown:
-		return remedy.Run("see what is known", JobCommand("explain", j.ID))
+		return remedy.Run("see what is known", j.ID.Command("explain"))
 	case j.CheckRetry() == nil && j.Result.Outcome == job.OutcomeDamaged:
 		return remedy.Run("repair the table, and then retry the job", job.RepairCommand(text.TableName(j.Target)).With("--read-data"))
 	case j.CheckRetry() == nil && j.Result.Outcome != job.OutcomeRejected: // the same request would miss its bounds again
-		return remedy.Run("once the cause is fixed", JobCommand("retry", j.ID))
+		return remedy.Run("once the cause is fixed", j.ID.Command("retry"))
 	}
 	return remedy.Step{}
 }
@@ -304,14 +302,10 @@ func WrongIndexes(j api.Job) []reason.Reason {
 	return reasons
 }
 
-// JobCommand is one about a job.
-func JobCommand(verb string, id job.ID) remedy.Command {
-	return remedy.Lancemaster("job", verb, fmt.Sprint(id))
-}
-
 // routine are the reasons that hold for most jobs. They are news only if something can be done about them.
 var routine = []explain.Code{explain.Closed, explain.BackendAlive, explain.FenceHeld, explain.SlotHeld}
 
+// Explanation says what a job waits for, or why it ended.
 func Explanation(out *output.Page, x api.Explanation) {
 	out.Printf("Job %d: %s\n", x.Job.ID, text.Standing(x.Job))
 	if !out.Wide {
@@ -332,6 +326,7 @@ func Explanation(out *output.Page, x api.Explanation) {
 	}
 }
 
+// History lists the steps of a job.
 func History(out *output.Page, h api.History, j api.Job) {
 	t := out.Table("AGE", "AFTER", "STATE", "BY").Wide("REFRESH", "STEP", "REASON", "AT", "REVISION", "RAFT-INDEX").Last("WHAT HAPPENED")
 	for _, e := range h.Events {
@@ -351,4 +346,20 @@ func subjectOf(j api.Job) string {
 		subject = j.Target.IndexName + " of " + subject
 	}
 	return strings.ToLower(j.Spec.Mutation.String()) + " " + subject
+}
+
+// Event shows a step of a job in one line.
+func Event(out *output.Page, e job.Event) {
+	state := e.To.String()
+	if e.From.Valid() && e.From != e.To {
+		state = e.From.String() + " -> " + state
+	}
+	if !out.Wide {
+		out.Printf("%s job %d: %s, by %s: %s\n", output.Moment(e.At), e.Job, state, text.Actor(e.Actor), text.Step(e, nil))
+		return
+	}
+	if e.ToRefresh != job.RefreshNotRequired {
+		state += ", refresh " + e.ToRefresh.String()
+	}
+	out.Printf("%s job %d: %s, by %s %s\n", output.Moment(e.At), e.Job, state, e.Actor, e.Reason)
 }

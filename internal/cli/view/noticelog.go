@@ -63,13 +63,14 @@ func (l *noticeLog) choose(all []output.Notice, quiet, wide bool) (chosen []outp
 	for _, n := range all {
 		known := slices.Contains(l.before, fmt.Sprint(keyOf(n), "#", counts[keyOf(n)]))
 		show := true
-		switch {
-		case n.Label == output.Note:
+		switch n.Label {
+		case output.Note:
 			show = !quiet && (wide || !known)
-		case n.Label == output.Deferred:
+		case output.Deferred:
 			show = !quiet
-		case n.Label == output.Warning, n.Label == output.Refused, n.Label == output.Skipped:
+		case output.Warning, output.Refused, output.Skipped:
 			show = !quiet && !showsOnce(n) || wide || !known
+		default:
 		}
 		if show {
 			chosen = append(chosen, n)

@@ -128,6 +128,7 @@ func workNotesText(out *output.Page, work []report.PlannedJob) {
 	out.Notices(output.Labelled(notes))
 }
 
+// Rules lists them.
 func Rules(out *output.Page, list api.Rules) {
 	t := out.Table("TABLES", "LAG", "VERSIONS", "CHANGED", "SAYS").Wide("BY")
 	for _, r := range list.Rules {
@@ -136,7 +137,7 @@ func Rules(out *output.Page, list api.Rules) {
 	t.End()
 }
 
-func RuleText(r *rule.Rule) string {
+func ruleText(r *rule.Rule) string {
 	if r == nil {
 		return ""
 	}
@@ -174,4 +175,13 @@ func halted(out *output.Page, why reason.Reason, line string) {
 	if line != "" {
 		out.Printf("No job can start: %s\n", inOneLine(why.Or(reason.Reason{Detail: line})))
 	}
+}
+
+// RulesHistory lists the changes of rules.
+func RulesHistory(out *output.Page, list api.RulesHistory) {
+	t := out.Table("AGE", "TABLES", "OLD", "NEW", "BY").Wide("AT")
+	for _, c := range list.Changes {
+		t.Row(out.Age(c.At), c.Tables, ruleText(c.Old), ruleText(c.New), c.Actor, output.Moment(c.At))
+	}
+	t.End()
 }

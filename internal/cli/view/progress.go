@@ -44,9 +44,9 @@ func (p Progress) Open(jobs ...api.Job) {
 	switch {
 	case p.Detail == NoProgress:
 	case p.HasBars(), p.Detail == EachStage:
-		p.Console.Progress(jobs...)
+		p.Progress(jobs...)
 	case p.Detail != OnlyBars:
-		p.Console.Progress(slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Waiting() || p.Elapsed(j) <= output.LogInterval })...)
+		p.Progress(slices.DeleteFunc(jobs, func(j api.Job) bool { return j.Waiting() || p.Elapsed(j) <= output.LogInterval })...)
 	}
 }
 

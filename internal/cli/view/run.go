@@ -153,7 +153,7 @@ func (r *Run) result(out *output.Page, res *flow.RunResult) {
 			out.FewNotices(list)
 		}
 	}
-	MasterHint(out, r.Session)
+	masterHint(out, r.Session)
 }
 
 // notices returns a list for each label, the most urgent last.

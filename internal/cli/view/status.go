@@ -38,7 +38,7 @@ func Status(out *output.Page, s *local.Session, status api.Status) {
 		out.Notice(lossNotice(subject, j))
 	}
 	attentionText(out, s, status)
-	MasterHint(out, s)
+	masterHint(out, s)
 }
 
 func statusCard(out *output.Page, s *local.Session, status api.Status) {
@@ -51,8 +51,7 @@ func statusCard(out *output.Page, s *local.Session, status api.Status) {
 	c.Add("last 30 days", cmp.Or(strings.Join(work, ", "), "no rows indexed, and no space freed"))
 	c.Add("recall", text.RecallRange(status.Gains))
 	if sum := status.Summary; sum.Reclaimable > 0 {
-		size := cmp.Or(sum.Stored, sum.Bytes+sum.Reclaimable) // older masters do not send it
-		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(size), text.Bytes(sum.Reclaimable))
+		c.Addf("size", "%s, of which about %s are reclaimable", text.Bytes(cmp.Or(sum.Stored, sum.Bytes+sum.Reclaimable)), text.Bytes(sum.Reclaimable)) // older masters send no Stored
 	}
 	if s.Own != nil {
 		if open := status.RunningAll + status.Waiting; open > 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
 
+// Table shows a table's version, columns and indexes.
 func Table(out *output.Page, d api.Table) {
 	out.Printf("%s\n", d.Locator)
 	c := out.Card()
@@ -114,6 +115,7 @@ func qualityLines(out *output.Page, c *output.Card, q planner.IndexQuality) {
 	c.Add("  filters", q.Ignored)
 }
 
+// Tables lists them with their state.
 func Tables(out *output.Page, l report.Listing, q report.Query) {
 	s := l.Summary
 	switch {
@@ -188,6 +190,7 @@ func tableRows(out *output.Page, tables []report.TableHealth) {
 // inOneLine is a reason with its code and its next step, where there is no room for a line of each.
 func inOneLine(why reason.Reason) string { return why.After(output.Coded(why)) }
 
+// TableHealth shows how a table is, and what will be done for it.
 func TableHealth(out *output.Page, v report.TableHealth) {
 	out.Printf("%s\n", v.Name)
 	c := out.Card()

@@ -1,5 +1,7 @@
 package reason
 
+import "slices"
+
 // Severity says how much a notice matters.
 type Severity string
 
@@ -59,12 +61,15 @@ func (list Notices) Lines(severity Severity) []string {
 
 // OrTexts returns the notices of one severity. An older master sends only texts, which become notices without a code.
 func (list Notices) OrTexts(severity Severity, texts []string) Notices {
-	found := list.Of(severity)
-	if len(found) > 0 {
-		return found
+	if len(list) > 0 {
+		return list.Of(severity)
 	}
+	var found Notices
 	for _, text := range texts {
 		found = append(found, Reason{Detail: text}.As(severity))
 	}
 	return found
 }
+
+// AllLines is [Notices.Lines] for a released list of warnings, some of which are only notes now.
+func (list Notices) AllLines() []string { return slices.Concat(list.Lines(Warning), list.Lines(Note)) }

@@ -60,7 +60,7 @@ func (c *Chore) Warn(d *lance.Dataset) {
 	case c.build != nil && c.build.MayBeVector():
 		c.Notices = BuildChangesMetric(d, c.Index, c.build.Column, MetricChoice{c.build.Properties()[indextype.Metric], c.MetricSource})
 	}
-	c.Warnings = c.Notices.Lines(reason.Warning)
+	c.Warnings = c.Notices.AllLines()
 }
 
 func metricChange(d *lance.Dataset, column lance.Column, after []string, severity reason.Severity) reason.Notices {

@@ -26,9 +26,8 @@ var rooms = map[string][]string{
 	"cli/exit":    {},
 	"cli/learn":   {},
 	"cli/repeats": {},
-	"cli/service": {},
 	"cli/output":  {"cli/exit"},
-	"cli/local":   {"cli/exit", "cli/service"},
+	"cli/local":   {"cli/exit"},
 	"cli/flow":    {"cli/exit", "cli/learn", "cli/local"}, // it prints nothing
 	"cli/view":    {"cli/exit", "cli/learn", "cli/local", "cli/output", "cli/flow"},
 }

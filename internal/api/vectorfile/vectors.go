@@ -1,5 +1,5 @@
-// Package vectors reads a sample of the vectors in a NumPy or Parquet file, in memory that does not grow with the file.
-package vectors
+// Package vectorfile reads a sample of the vectors in a NumPy or Parquet file, in memory that does not grow with the file.
+package vectorfile
 
 import (
 	"errors"

@@ -1,4 +1,5 @@
-package local
+// Package rulefile reads maintenance rules from YAML or JSON.
+package rulefile
 
 import (
 	"github.com/lancemaster/lancemaster/internal/api"
@@ -7,8 +8,8 @@ import (
 	"github.com/lancemaster/lancemaster/internal/job/rule"
 )
 
-// MaxRuleFile bounds a file of rules, in bytes.
-const MaxRuleFile = 1 << 20
+// MaxBytes bounds a file of rules, in bytes.
+const MaxBytes = 1 << 20
 
 // fileRule is a rule that may give all of its vector indexes a goal, as flags do.
 type fileRule struct {
@@ -16,8 +17,8 @@ type fileRule struct {
 	rule.IndexGoal
 }
 
-// RulesOf reads all documents of a file.
-func RulesOf(data []byte) (rules []rule.Rule, err error) {
+// Read reads all documents of a file.
+func Read(data []byte) (rules []rule.Rule, err error) {
 	file, err := yamlfile.Read(data)
 	if err != nil {
 		return nil, err

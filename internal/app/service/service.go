@@ -32,7 +32,7 @@ type Lifecycle struct {
 	Signals     <-chan os.Signal
 	// Reload is called when Reloads has a signal while the node runs; both may be nil. It reads files that may hang, so
 	// it runs beside the wait for signals. One reload runs at a time, and signals that come meanwhile cause one more.
-	// Its context ends when the node is to stop. ReloadIsSlow is called when a reload has taken [SlowReload].
+	// Its context ends when the node is to stop. ReloadIsSlow is called when a reload has taken [slowReload].
 	Reload       func(context.Context)
 	Reloads      <-chan os.Signal
 	ReloadIsSlow func()
@@ -40,9 +40,9 @@ type Lifecycle struct {
 	Stopping func()
 }
 
-// ReloadSignals makes the channel of the signal that reloads the configuration. It is taken from the
+// reloadSignals makes the channel of the signal that reloads the configuration. It is taken from the
 // beginning, since the default is to end the process.
-func ReloadSignals() (signals chan os.Signal, end func()) {
+func reloadSignals() (signals chan os.Signal, end func()) {
 	signals = make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	return signals, func() { signal.Stop(signals) }
@@ -126,8 +126,8 @@ func (l Lifecycle) run(ctx context.Context, n Node) error {
 }
 
 const (
-	// SlowReload is how long a reload may take before something is said.
-	SlowReload = 10 * time.Second
+	// slowReload is how long a reload may take before something is said.
+	slowReload = 10 * time.Second
 	// reloadGrace is how long a stopped node waits for a reload.
 	reloadGrace = time.Second
 )
@@ -148,7 +148,7 @@ func (l Lifecycle) reloadOnSignal(ctx context.Context) {
 		select {
 		case <-ended:
 			continue
-		case <-time.After(SlowReload):
+		case <-time.After(slowReload):
 			l.ReloadIsSlow()
 		}
 		<-ended

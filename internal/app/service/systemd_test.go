@@ -1,4 +1,4 @@
-package cli
+package service
 
 import (
 	"errors"
@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lancemaster/lancemaster/internal/cli/service"
 	"github.com/lancemaster/lancemaster/internal/config"
 )
 
@@ -34,7 +33,7 @@ func TestAReloadThatEndsLateIsNotReady(t *testing.T) {
 		return string(said[:n])
 	}
 	t.Setenv("NOTIFY_SOCKET", socket)
-	s := service.NewSystemd(config.NewLogger(t.Output(), nil, "text"))
+	s := newSystemd(config.NewLogger(t.Output(), nil, "text"))
 	s.Reloading(s.Stopping)
 	for _, want := range []string{"RELOADING=1", "STOPPING=1"} {
 		if got := hear(20 * time.Second); !strings.HasPrefix(got, want) {

@@ -9,8 +9,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// Systemd reports a node's status to the service manager (sd_notify). It does nothing if there is none.
-type Systemd struct {
+// systemd reports a node's status to the service manager (sd_notify). It does nothing if there is none.
+type systemd struct {
 	log    *slog.Logger
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -19,11 +19,11 @@ type Systemd struct {
 	stopped bool // no other state is sent after that one
 }
 
-// NewSystemd returns one that logs its failures.
-func NewSystemd(log *slog.Logger) *Systemd { return &Systemd{log: log} }
+// newSystemd returns one that logs its failures.
+func newSystemd(log *slog.Logger) *systemd { return &systemd{log: log} }
 
 // Notify sends a state. A failure is no reason to stop a node.
-func (s *Systemd) Notify(state string) {
+func (s *systemd) Notify(state string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
@@ -37,7 +37,7 @@ func (s *Systemd) Notify(state string) {
 
 // Ready says that the node has started, and keeps the watchdog quiet while healthy holds. A node
 // without a leader is healthy: restarting it helps nobody.
-func (s *Systemd) Ready(healthy func(context.Context) error) {
+func (s *systemd) Ready(healthy func(context.Context) error) {
 	s.Notify(daemon.SdNotifyReady)
 	limit, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Systemd) Ready(healthy func(context.Context) error) {
 	s.done.Go(func() { s.watch(ctx, limit, healthy) })
 }
 
-func (s *Systemd) watch(ctx context.Context, limit time.Duration, healthy func(context.Context) error) {
+func (s *systemd) watch(ctx context.Context, limit time.Duration, healthy func(context.Context) error) {
 	tick := time.NewTicker(limit / 3)
 	defer tick.Stop()
 	for {
@@ -73,14 +73,14 @@ func (s *Systemd) watch(ctx context.Context, limit time.Duration, healthy func(c
 }
 
 // Reloading brackets a reload.
-func (s *Systemd) Reloading(reload func()) {
+func (s *systemd) Reloading(reload func()) {
 	s.Notify(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 	reload()
 	s.Notify(daemon.SdNotifyReady)
 }
 
 // Stopping says that the node stops, and ends the watchdog's goroutine.
-func (s *Systemd) Stopping() {
+func (s *systemd) Stopping() {
 	s.Notify(daemon.SdNotifyStopping)
 	if s.cancel != nil {
 		s.cancel()
