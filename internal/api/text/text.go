@@ -186,7 +186,6 @@ func Expiry(e lance.Expiry) string {
 	return text
 }
 
-// clusterLine says which cluster it is, and what it bears.
 // Cluster says in one line which it is, and how many failures it tolerates.
 func Cluster(k api.Cluster) string {
 	lost := "none"

@@ -156,7 +156,7 @@ func (r *Run) result(out *output.Page, res *flow.RunResult) {
 	masterHint(out, r.Session)
 }
 
-// notices returns a list for each label, the most urgent last.
+// notices returns a list for each label and each kind of note, the most urgent last.
 func (r *Run) notices(out *output.Page, res *flow.RunResult) [][]output.Notice {
 	all := output.Labelled(res.Notices)
 	if out.Wide {
@@ -175,7 +175,19 @@ func (r *Run) notices(out *output.Page, res *flow.RunResult) [][]output.Notice {
 	}
 	var lists [][]output.Notice
 	for _, label := range []output.Label{output.Note, output.Deferred, output.Skipped, output.Refused, output.Warning, output.Loss, output.Attention} {
-		lists = append(lists, slices.DeleteFunc(slices.Clone(all), func(n output.Notice) bool { return n.Label != label }))
+		for _, n := range all {
+			if n.Label != label {
+				continue
+			}
+			// A long list is cut, so each kind of advice has its own.
+			i := slices.IndexFunc(lists, func(l []output.Notice) bool {
+				return l[0].Label == label && (label != output.Note || l[0].Code == n.Code)
+			})
+			if i < 0 {
+				i, lists = len(lists), append(lists, nil)
+			}
+			lists[i] = append(lists[i], n)
+		}
 	}
 	return lists
 }
