@@ -106,6 +106,7 @@ type App struct {
 	settingUp atomic.Bool
 	// onDemand: see upkeep.Config.
 	onDemand bool
+	idle     bool // see SingleOptions
 	// beforeServing, if set, runs at the start of a term, before the leader's services.
 	beforeServing func() error
 
@@ -307,8 +308,12 @@ func splitAddress(address string) (host string, port int32, err error) {
 }
 
 func (a *App) startLeading(context.Context) error {
+	services := []term.Service{a.monitor, a.dispatcher, a.retention, a.upkeep, a.webhook, a.members.Tender()}
+	if a.idle {
+		services = []term.Service{a.upkeep}
+	}
 	manager, err := term.New(term.Config{
-		Node: a.node, Services: []term.Service{a.monitor, a.dispatcher, a.retention, a.upkeep, a.webhook, a.members.Tender()}, OnTermStart: a.startTerm, StepDown: a.node.TransferLeadership,
+		Node: a.node, Services: services, OnTermStart: a.startTerm, StepDown: a.node.TransferLeadership,
 		Logger: a.log.With("part", "leader"), Fatal: func(err error) { _ = a.fail(err) },
 	})
 	if err != nil {

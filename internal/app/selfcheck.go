@@ -54,7 +54,8 @@ func (a *App) lookAtSelf() {
 			if free < alert.NoDisk {
 				c = alert.DiskFull
 			}
-			warn(c, warnDisk, remedy.Do("free space, or make the file system larger"), "%.0f%% of the disk of its data directory is free", 100*free)
+			warn(c, warnDisk, remedy.Do("free space, or make the file system larger"), "only %.0f%% of the disk with its data directory is free, %.1f GB",
+				100*free, own["data_filesystem_avail_bytes"]/1e9)
 		}
 	}
 	if entries := own["raft_last_log_index"] - own["raft_snapshot_index"]; entries > longLog {

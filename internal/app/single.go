@@ -41,6 +41,8 @@ type SingleOptions struct {
 	Stays bool
 	// Muted turns the webhook off for good, in a copy of a journal.
 	Muted bool
+	// Idle makes it only answer questions: it calls no backend, refresher or webhook.
+	Idle bool
 	// Private lets no other process call it.
 	Private bool
 	// Config, if set, is the configuration by key, in place of DataDir, Listen and the free ports.
@@ -112,6 +114,7 @@ func StartSingle(ctx context.Context, o SingleOptions) (_ *Single, err error) {
 	}()
 	s.app.settingUp.Store(true)
 	s.app.onDemand = o.OnDemand
+	s.app.idle = o.Idle
 	starting, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	s.app.beforeServing = sync.OnceValue(func() error { // a later term must not remove this start's backend

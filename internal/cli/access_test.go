@@ -142,3 +142,22 @@ func TestTLSFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestASuggestedCommandReachesTheSameMaster(t *testing.T) {
+	a := newCLI(Streams{}, nil)
+	if err := a.root().ParseFlags([]string{"--addr", "127.0.0.1:1", "--token-file", "my token"}); err != nil {
+		t.Fatal(err)
+	}
+	for command, want := range map[string]string{
+		"lancemaster undo 12":                "lancemaster undo 12 --addr 127.0.0.1:1 --token-file 'my token'",
+		"lancemaster worker list":            "lancemaster worker list --addr 127.0.0.1:1 --token-file 'my token'",
+		"lancemaster status --addr other:80": "lancemaster status --addr other:80 --token-file 'my token'",
+		"lancemaster up /lake":               "lancemaster up /lake",
+		"lancemaster worker":                 "lancemaster worker",
+		"ray status":                         "ray status",
+	} {
+		if got := a.forSameMaster(strings.Fields(command)).String(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -75,7 +75,11 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 	case j.State == job.StateNotCommitted:
 		status = exit.NotCommitted
 	}
-	return &exit.Error{Status: status, Why: view.Failure(j), Also: []reason.Reason{{Step: view.AfterFailure(j)}}}
+	why, then := view.Failure(j), view.AfterFailure(j)
+	if len(why.Command) == 0 {
+		return &exit.Error{Status: status, Why: why.Then(why.Before(then))}
+	}
+	return &exit.Error{Status: status, Why: why, Also: []reason.Reason{{Step: then}}}
 }
 
 func (a *cli) jobWatchCmd() *cobra.Command {

@@ -224,6 +224,9 @@ func (a *cli) checkGlobals(cmd *cobra.Command, args []string) error {
 	if err := a.expandPathFlags(cmd); err != nil {
 		return err
 	}
+	if local.CallsMaster(strings.Fields(cmd.CommandPath())) {
+		a.Complete = a.forSameMaster
+	}
 	return a.line.Check(cmd, args)
 }
 

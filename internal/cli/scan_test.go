@@ -210,3 +210,38 @@ func TestScanListing(t *testing.T) {
 		t.Errorf("of an old file:\n%s", out)
 	}
 }
+
+func TestScanAdvisesNothingThatWasRefused(t *testing.T) {
+	t.Parallel()
+	l := tableFolder{t, filepath.Join(t.TempDir(), "lake")}
+	copyWhole(t, "behind.lance", l.at("behind.lance"))
+	link := l.at("../link")
+	if err := os.Symlink(l.dir, link); err != nil {
+		t.Fatal(err)
+	}
+	const compact = "lancemaster table compact "
+	if said := l.says(exit.NeedsAttention, "scan", l.dir); !strings.Contains(said, compact) {
+		t.Errorf("without a journal: %s", said)
+	}
+
+	l.says(exit.NeedsAttention, "run", l.dir, "--oldest-reader", "lancedb-0.15.0", "--hours", closedHours())
+
+	for _, dir := range []string{l.dir, link} {
+		if said := l.says(exit.NeedsAttention, "scan", dir); strings.Contains(said, compact) || !strings.Contains(said, "[READER_TOO_OLD]") {
+			t.Errorf("the scan of %s says: %s", dir, said)
+		}
+	}
+}
+
+func TestScanAdvisesNoRunAboveAJournal(t *testing.T) {
+	t.Parallel()
+	l := tableFolder{t, filepath.Join(t.TempDir(), "lake")}
+	copyWhole(t, "behind.lance", l.at("sub/behind.lance"))
+	l.says(exit.OK, "run", l.at("sub"), "--hours", closedHours())
+
+	said := l.says(exit.NeedsAttention, "scan", l.dir)
+
+	if strings.Contains(said, "lancemaster run") || !strings.Contains(said, "lancemaster scan "+l.at("sub")) {
+		t.Errorf("the scan says: %s", said)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lancemaster/lancemaster/internal/api/client"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
@@ -76,13 +77,36 @@ func (a *cli) session(cmd *cobra.Command, f *localFlags) (*flow.Session, error) 
 	}
 	options, err := a.localOptions(f, "job", "table", "below") // the command reports on its jobs and tables
 	s := &local.Session{Host: a.Host, Options: options, Remote: a.remote(), Limit: f.limit}
-	s.Flags = slices.Clone(s.Remote.Flags)
-	for _, name := range []string{"token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "data", "python", "job-memory"} {
-		if flag := cmd.Flag(name); flag != nil && flag.Changed {
-			s.Flags = append(s.Flags, "--"+name, flag.Value.String())
+	s.Flags = slices.Concat(a.masterFlags(), given(cmd.Flags(), "data", "python", "job-memory"))
+	return &flow.Session{Session: s, Waiter: a.waiter(view.SlowJobs)}, err
+}
+
+// given returns those of some flags that are on the command line, with their values.
+func given(f *pflag.FlagSet, names ...string) (args []string) {
+	for _, name := range names {
+		if f.Changed(name) {
+			args = append(args, "--"+name, f.Lookup(name).Value.String())
 		}
 	}
-	return &flow.Session{Session: s, Waiter: a.waiter(view.SlowJobs)}, err
+	return args
+}
+
+// masterFlags are those of the command line that say which master to call, and as whom.
+func (a *cli) masterFlags() []string {
+	return slices.Concat(a.remote().Flags, given(a.access.flags, "token-file", "tls-ca", "tls-cert", "tls-key", "tls-server-name"))
+}
+
+// forSameMaster adds the master flags that a suggested command lacks. Without them, it could act on another master's job.
+func (a *cli) forSameMaster(c remedy.Command) remedy.Command {
+	if !local.CallsMaster(c) {
+		return c
+	}
+	for flag := range slices.Chunk(a.masterFlags(), 2) {
+		if !slices.Contains(c, flag[0]) {
+			c = c.With(flag...)
+		}
+	}
+	return c
 }
 
 func (a *cli) remote() local.Remote {

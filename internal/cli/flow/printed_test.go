@@ -162,6 +162,11 @@ func TestGoldenRuns(t *testing.T) {
 	several.Tables = 3
 	large := flow.DeadTable{Table: "local/items", Space: lance.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}, Keeps: new(rule.Rule).Keeps()}
 	bloated := flow.RunResult{Space: flow.NewDeadSpace([]flow.DeadTable{large}, reclaim)}
+	lacking := func(column string) flow.RunResult {
+		var r report.Remainder
+		r.Warn("", reason.Column.Withf("there is no column %q to index in local/t", column).Then(remedy.Step{}))
+		return left(r)
+	}
 	repair := endedJob(mutation.Repair, "items", "repaired")
 	repair.Result.Integrity = &integrity.Report{Repaired: true, Plan: &integrity.Plan{Loss: integrity.Loss{UnknownCommits: 1}}}
 
@@ -188,6 +193,9 @@ func TestGoldenRuns(t *testing.T) {
 		{"", "--quiet", poor("local/2", "0.712")},
 		{"", "--quiet", poor("local/1", "0.712")},
 		{"", "", poor("local/1", "0.712")},
+		{"Another column is another warning.", "--quiet", lacking("aaa")},
+		{"", "--quiet", lacking("aaa")},
+		{"", "--quiet", lacking("bbb")},
 		{"Cron mails damage each time, and what a repair has lost.", "--quiet", damaged},
 		{"", "--quiet", damaged},
 		{"", "--quiet", jobs(repair)},

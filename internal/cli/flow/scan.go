@@ -6,11 +6,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/lancemaster/lancemaster/internal/api"
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/cli/local"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
 	"github.com/lancemaster/lancemaster/internal/job/remedy"
 	"github.com/lancemaster/lancemaster/internal/job/rule"
+	"github.com/lancemaster/lancemaster/internal/job/uri"
 	"github.com/lancemaster/lancemaster/internal/lance"
 	"github.com/lancemaster/lancemaster/internal/leader/report"
 )
@@ -68,7 +70,9 @@ func Scan(ctx context.Context, s *Session, listing bool, progress func(*ScanResu
 	})
 	slices.SortFunc(result.Failures, func(a, b ScanFailure) int { return cmp.Compare(a.Table, b.Table) })
 	slices.SortFunc(result.Skipped, func(a, b report.Skipped) int { return cmp.Compare(a.Table, b.Table) })
-	scan.advise(ctx)
+	if scan.advise(ctx); ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 
 	var failed failures
 	for _, f := range result.Failures {
@@ -97,7 +101,7 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 	}
 	var t ScannedTable
 	if found.Dataset != nil {
-		t = examine(address, found, s.Now())
+		t = s.examine(ctx, address, found)
 		if found.Stored == 0 && local.Folder(found.Locator).OnDisk() { // where that is cheap; a failure leaves out its dead space
 			found.Stored, _ = new(lance.Reader).Stored(ctx, found.Locator, nil)
 		}
@@ -130,6 +134,21 @@ func (s *scanner) add(ctx context.Context, found lance.Found) {
 	}
 }
 
+// examine reads a table's history before it advises work, which the application that has written it may rule out. In an
+// object store that costs many requests, so there it does so only for a build.
+func (s *scanner) examine(ctx context.Context, address string, found lance.Found) ScannedTable {
+	t := examine(address, found, s.Now())
+	if len(t.Unindexed) == 0 && (len(t.Cures()) == 0 || !local.Folder(found.Locator).OnDisk()) {
+		return t
+	}
+	history, err := new(lance.Reader).History(ctx, found.Locator, nil, lance.History{})
+	if err != nil { // the table was read, so only the advice is less sure
+		return t
+	}
+	found.History = history
+	return examine(address, found, s.Now())
+}
+
 // advise finds the run that cures the tables and indexes the columns that would gain, if there is anything to do.
 func (s *scanner) advise(ctx context.Context) {
 	result := &s.result
@@ -141,8 +160,12 @@ func (s *scanner) advise(ctx context.Context) {
 	}
 	result.GroupUnindexed()
 	flags := AdvisedFlags(all, result.IndexAdvice, nil)
-	if result.Curable() || len(result.Unindexed) > 0 {
-		result.Step = remedy.Run("", s.Command("run").With(flags...))
+	if !result.Curable() && len(result.Unindexed) == 0 {
+		return
+	}
+	result.Step = remedy.Run("", s.Command("run").With(flags...))
+	if inner := s.InnerFolder(); inner != "" {
+		result.Step = remedy.Run("take each folder that has a journal by itself, and begin with", remedy.Lancemaster("scan", inner))
 	}
 }
 
@@ -171,8 +194,14 @@ func (s *scanner) readJournal(ctx context.Context) rule.Rule {
 		if i := slices.IndexFunc(rules.rules, func(r *rule.Rule) bool { return r.Tables == all.Tables }); i >= 0 {
 			all = *rules.rules[i]
 		}
+		if len(all.Indexes) > 0 { // so that the advice repeats no misspelled column
+			if plan, err := peek.Master.Plan(ctx, api.PlanBody{Rules: []rule.Rule{all}}); err == nil {
+				s.result.Unknown = plan.Unknown
+			}
+		}
 		inParallel(len(tables), readsAtOnce, func(i int) {
-			if health, err := peek.Master.TableHealth(ctx, tables[i].locator); err == nil && health.Rule != "" {
+			locator, _ := uri.Rebase(tables[i].locator, string(s.Folder), string(peek.Folder)) // they differ behind a link
+			if health, err := peek.Master.TableHealth(ctx, locator); err == nil && health.Rule != "" {
 				tables[i].rule = rules.protecting(health)
 				tables[i].refuse(health.Next)
 			}

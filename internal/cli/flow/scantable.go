@@ -31,7 +31,7 @@ type ScannedTable struct {
 
 	locator  string
 	degree   float64    // of the worst problem
-	blocked  bool       // it is damaged, and gets no new index
+	blocked  bool       // it gets no new index: it is damaged, or no type is safe for its application
 	rule     *rule.Rule // of the journal, or nil
 	refusals []planner.Chore
 }
@@ -80,6 +80,7 @@ func examine(address string, found lance.Found, now time.Time) ScannedTable {
 		}
 		plan = planner.For(input)
 	}
+	t.blocked = t.blocked || !plan.Indexable
 	t.refuse(plan.Tasks)
 	return t
 }

@@ -241,7 +241,7 @@ func (v *verifier) record(t *CheckedTable, done *task) {
 	default:
 		t.State = StateHealthy
 		t.Code = ""
-		t.Report = report
+		t.Report = v.located(j)
 		if report != nil && report.Repaired {
 			t.State = StateRepaired
 		}
@@ -262,9 +262,23 @@ func (v *verifier) recordJob(t *CheckedTable, j *api.Job) {
 		t.Undo = v.UndoCommand(j.ID).String()
 	}
 	if j.Report() != nil {
-		t.Report = j.Report()
+		t.Report = v.located(j)
 		t.Figures = j.Result.Figures
 	}
+}
+
+// located returns a job's report, or nil, with commands that find the same journal.
+func (v *verifier) located(j *api.Job) *integrity.Report {
+	if j.Report() == nil {
+		return nil
+	}
+	report := *j.Report()
+	report.Remarks = slices.Clone(report.Remarks)
+	for i, remark := range report.Remarks {
+		why := v.Locate(remark.Notice().Reason, text.TableName(j.Target), j.Target.Locator)
+		report.Remarks[i].Parts = reason.PartsOf(remark.Parts.Detail, why.Step)
+	}
+	return report.WithLines()
 }
 
 // RepairCommand finds the damage of a report again, and makes the same plan.

@@ -3,6 +3,7 @@ package local
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lancemaster/lancemaster/internal/api/text"
 	"github.com/lancemaster/lancemaster/internal/job"
@@ -63,6 +64,17 @@ func (s *Session) Locate(why reason.Reason, table, locator string) reason.Reason
 func NeedsMaster(c remedy.Command) bool {
 	standalone := []string{"run", "learn", "reclaim", "verify", "repair", "undo", "scan", "status", "up"}
 	return len(c) > 1 && c[0] == "lancemaster" && !slices.Contains(standalone, c[1])
+}
+
+// CallsMaster reports whether a command is a client of the master that --addr names.
+func CallsMaster(c remedy.Command) bool {
+	others := []string{"scan", "up", "dev", "serve", "config", "tls", "version"}
+	const name, subcommand = 1, 2
+	if len(c) <= name || c[0] != "lancemaster" || slices.Contains(others, c[name]) {
+		return false
+	}
+	startsWorker := c[name] == "worker" && (len(c) == subcommand || strings.HasPrefix(c[subcommand], "-"))
+	return !startsWorker
 }
 
 // UpCommand starts a master that stays, on the journal of the session's own.

@@ -134,6 +134,12 @@ func (s *Session) journal() (root Folder, data string, err error) {
 	return root, data, err
 }
 
+// InnerFolder returns one below the session's that has a journal of its own, and so rules out a run on the whole.
+func (s *Session) InnerFolder() string {
+	inner, _ := s.journalBelow(s.Folder)
+	return inner
+}
+
 // above returns the folder around a table, and any other folder as it is. f is the session's, in any spelling.
 func (s *Session) above(f Folder) Folder {
 	if parent, ok := f.Parent(); ok && s.IsTable() {
@@ -262,7 +268,7 @@ func (s *Session) startMaster(ctx context.Context, root Folder, data string) err
 	own, err := app.StartSingle(ctx, app.SingleOptions{
 		Tables: root.String(), DataDir: data, Listen: app.AnyPort, Logger: s.Options.Log, LogLevel: s.Options.LogLevel, OnDemand: true, Private: true,
 		OfTables: s.Options.Data == "" && root.OnDisk() || filepath.Dir(s.Options.Data) == root.String(), Muted: s.Copied,
-		Stays: s.Need == ReadJournal,
+		Stays: s.Need == ReadJournal, Idle: s.Copied && s.Need == ReadJournal,
 	})
 	if err != nil {
 		return err

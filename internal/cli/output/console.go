@@ -17,6 +17,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/exit"
 	"github.com/lancemaster/lancemaster/internal/compat"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 // Streams are what a command reads and writes.
@@ -31,6 +32,8 @@ type Console struct {
 	Streams
 	Format string // the value of -o
 	Now    func() time.Time
+	// Complete, if set, adds to each suggested command what it needs to reach the same master.
+	Complete func(remedy.Command) remedy.Command
 
 	getenv func(name, otherwise string) string
 	former *compat.Line // has the formats of the first release
@@ -81,7 +84,7 @@ func (c *Console) Done(value any, format string, args ...any) error {
 
 // Show writes a page while the command goes on. Beside JSON, it goes to stderr.
 func (c *Console) Show(render func(*Page)) error {
-	p := &Page{Now: c.Now(), Wide: c.Wide()}
+	p := &Page{Now: c.Now(), Wide: c.Wide(), complete: c.Complete}
 	if !p.Wide {
 		p.width = WidthOf(c.Out)
 	}
@@ -99,7 +102,7 @@ func (c *Console) Note(format string, args ...any) {
 
 // Aside writes a page on stderr.
 func (c *Console) Aside(render func(*Page)) {
-	p := &Page{Now: c.Now(), width: WidthOf(c.Err)}
+	p := &Page{Now: c.Now(), width: WidthOf(c.Err), complete: c.Complete}
 	render(p)
 	_ = c.write(c.Err, p.String()) // there is nowhere else to report it
 }

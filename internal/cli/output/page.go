@@ -28,6 +28,7 @@ type Page struct {
 	// Rewrite, if set, changes each command before it is shown.
 	Rewrite func(remedy.Command) remedy.Command
 
+	complete func(remedy.Command) remedy.Command // see [Console.Complete]
 	text     bytes.Buffer
 	width    int // of the terminal; 0: no line is cut or wrapped
 	commands []remedy.Command
@@ -105,6 +106,9 @@ func (p *Page) format(verb string, value any) string {
 	case remedy.Command:
 		if p.Rewrite != nil {
 			v = p.Rewrite(v)
+		}
+		if p.complete != nil {
+			v = p.complete(v)
 		}
 		p.commands = append(p.commands, v)
 		return unbroken + Clean(v.String())

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -33,11 +34,15 @@ func openNoticeLog(s *local.Session) *noticeLog {
 	return &noticeLog{file: file, before: strings.Fields(string(keys))}
 }
 
-// keyOf identifies a notice from run to run, whatever its words and figures. Only one without a code goes by its text.
+// figures are the numbers that are no part of a name.
+var figures = regexp.MustCompile(`(^| )\d[\d.,]*\b`)
+
+// keyOf identifies a notice from run to run, whatever its figures. A table can have several warnings with one code, each for
+// another column or index. So their words count, too: new words may show a warning again, but never hide one.
 func keyOf(n output.Notice) string {
 	parts := append([]string{string(n.Label), n.Subject}, n.Command...)
-	if n.Code == "" {
-		parts = append(parts, n.Detail)
+	if n.Code == "" || n.Label == output.Warning {
+		parts = append(parts, figures.ReplaceAllString(n.Detail, ""))
 	}
 	return string(n.Code) + ":" + local.Digest(strings.Join(parts, "\x00"))
 }

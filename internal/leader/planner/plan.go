@@ -9,6 +9,7 @@ import (
 
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/application"
+	"github.com/lancemaster/lancemaster/internal/job/indextype"
 	"github.com/lancemaster/lancemaster/internal/job/mutation"
 	"github.com/lancemaster/lancemaster/internal/job/readers"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
@@ -75,6 +76,8 @@ type Plan struct {
 	OldestReader readers.LanceVersion
 	// VerifyAt is when the next routine verification is due, or zero. It is among the tasks only from then on.
 	VerifyAt time.Time
+	// Indexable means that a new vector index would not be refused: the table is whole, and some type is safe for its application.
+	Indexable bool
 	// Application is the one that the table's columns show, or the zero value.
 	Application application.Application
 	// Warnings say what a person should know of its indexes, and fail nothing.
@@ -140,6 +143,7 @@ func For(in Input) Plan {
 	if out.Tasks = p.tasks(); p.dropBackoffs(out.Tasks) {
 		out.Tasks = p.tasks()
 	}
+	out.Indexable = out.Blocked.Code == "" && p.mayChoose(indextype.IVFFlat)
 	out.Application = p.app
 	out.Warnings = slices.Concat(p.metricWarnings(), p.scaleWarnings(), p.unknownColumns(), p.guessedMetrics())
 	for i, q := range out.Quality {

@@ -94,7 +94,9 @@ func (p *planner) check(c *Chore) {
 // writtenTypes returns those of the indexes that a task cannot do without writing.
 func (p *planner) writtenTypes(c *Chore) []indextype.Type {
 	if c.leavesChoice() && c.build.Recall != 0 && p.checkReader(c.Mutation, indextype.IVFFlat) == nil { // the worker can fall back on that
-		return nil
+		if !c.choosesNew() || p.mayChoose(indextype.IVFFlat) {
+			return nil
+		}
 	}
 	types := []indextype.Type{c.kind}
 	for _, x := range p.report.Indexes {
@@ -123,8 +125,10 @@ func (p *planner) otherCure(c *Chore) remedy.Step {
 		return remedy.Do(", or take the index out of the rule, as with --index '' and no --recall: no other type is safe either")
 	case c.kind == "": // no new index
 		return remedy.Step{}
+	case !c.kind.IsVector():
+		return remedy.Do(", or take the index out of the rule")
 	}
-	return remedy.Do(", or leave the choice of its type to the worker")
+	return remedy.Do(", or take the index out of the rule and ask for it again without a type, so that the worker chooses one")
 }
 
 // checkReader refuses work on indexes of these types that is measured to harm the table's application.

@@ -95,7 +95,7 @@ func (m *Remainder) Add(t *Table, d Details, p Progress, now time.Time) {
 		step := remedy.Do(fmt.Sprintf("to have it rebuilt, name its column with --index and add --recall %g", indextype.DefaultRecall))
 		m.Warn(t.Name, reason.RecallPoor.With(poor).Then(step))
 	}
-	if t.Outlook.Blocked.Code == "" {
+	if t.Outlook.Indexable {
 		m.AddUnindexed(t.Name, t.Rule, t.Outlook.Report)
 	}
 	for i, task := range t.Outlook.Tasks {

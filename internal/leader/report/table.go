@@ -37,6 +37,7 @@ type Outlook struct {
 	Tasks        []planner.Chore
 	Blocked      reason.Reason
 	Damage       reason.Reason
+	Indexable    bool
 	VerifyAt     time.Time
 	OldestReader readers.LanceVersion
 	Application  application.Application
@@ -50,7 +51,7 @@ func OutlookOf(p planner.Plan) Outlook {
 	return Outlook{
 		Report: p.Report, Problems: p.Problems, Quality: p.Quality, Tasks: p.Tasks, Blocked: p.Blocked, OldestReader: p.OldestReader, Revision: p.Status.Rev(),
 		Damage: p.Damage, VerifyAt: p.VerifyAt, Application: p.Application, Warnings: p.Warnings,
-		StaleSince: StaleSince(p.Status, p.AppManaged),
+		StaleSince: StaleSince(p.Status, p.AppManaged), Indexable: p.Indexable,
 	}
 }
 

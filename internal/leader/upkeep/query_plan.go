@@ -194,7 +194,8 @@ func (v *visit) addTo(p *report.Plan, name string, plan planner.Plan) {
 	}
 	if plan.Blocked.Code != "" {
 		p.Blocked = append(p.Blocked, report.Unread(name, v.target.Locator, plan.Blocked))
-	} else {
+	}
+	if plan.Indexable {
 		p.AddUnindexed(name, v.rule, plan.Report)
 	}
 	for _, c := range plan.Tasks {
