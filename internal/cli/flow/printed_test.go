@@ -259,3 +259,16 @@ func TestScanFindsVectorsWithoutAnIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestReclaimIgnoresRulesOnlyIfTheyHoldAllTheSpace(t *testing.T) {
+	reclaim := remedy.Lancemaster("reclaim", "/tables")
+	open := flow.DeadTable{Table: "local/open", Space: lance.Space{Stored: 30e9, Live: 5e9, Retention: 25e9}}
+	kept := flow.DeadTable{Table: "local/kept", Space: open.Space, Protected: true}
+
+	if got := flow.NewDeadSpace([]flow.DeadTable{kept}, reclaim).Next; got != "lancemaster reclaim /tables --ignore-rules" {
+		t.Errorf("for a protected table: %s", got)
+	}
+	if got := flow.NewDeadSpace([]flow.DeadTable{kept, open}, reclaim).Next; got != "lancemaster reclaim /tables" {
+		t.Errorf("beside an open table: %s", got)
+	}
+}

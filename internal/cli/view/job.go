@@ -184,7 +184,12 @@ func Failure(j api.Job) reason.Reason {
 	if j.Report().Repairable() {
 		return j.Why.Then(remedy.Step{})
 	}
-	return j.Why.Or(reason.Reason{Detail: j.Result.Cause()})
+	why := j.Why.Or(reason.Reason{Detail: j.Result.Cause()})
+	repair := job.RepairCommand(text.TableName(j.Target))
+	if j.Result.Outcome == job.OutcomeDamaged && j.Report() == nil && slices.Equal(why.Command, repair) {
+		return why.Then(remedy.Run(why.Action, repair.With("--read-data"))) // the job may have met the damage inside a file
+	}
+	return why
 }
 
 // JobFindings shows what a job has left to a person, and what it has measured or found.
@@ -277,7 +282,7 @@ func AfterFailure(j api.Job) remedy.Step {
 	case j.State == job.StateUnknown:
 		return remedy.Run("see what is known", j.ID.Command("explain"))
 	case j.CheckRetry() == nil && j.Result.Outcome == job.OutcomeDamaged:
-		return remedy.Run("repair the table, and then retry the job", job.RepairCommand(text.TableName(j.Target)).With("--read-data"))
+		return remedy.Run("once the table is whole", j.ID.Command("retry"))
 	case j.CheckRetry() == nil && j.Result.Outcome != job.OutcomeRejected: // the same request would miss its bounds again
 		return remedy.Run("once the cause is fixed", j.ID.Command("retry"))
 	}

@@ -98,7 +98,9 @@ func TestReclaim(t *testing.T) {
 	if !slices.ContainsFunc(scanned.Space.Tables, func(s struct{ lance.Space }) bool { return min(s.Tags, s.Branches, s.Clones, s.Retention) > 500_000 }) {
 		t.Errorf("scan does not say what holds the versions: %+v", scanned)
 	}
-	d.says(0, "--ignore-rules", "run", kept, "--never", "cleanup,compact")
+	if said := d.says(0, `"protected_by_rule": true`, "run", kept, "--never", "cleanup,compact", "-o", "json"); strings.Contains(said, "lancemaster reclaim") {
+		t.Errorf("for a few megabytes, a run suggests deleting the history: %s", said)
+	}
 	programs.Launch(t, "up", nil, programs.Path(t, "lancemaster"), "up", db, "--listen", "127.0.0.1:0", "--python", python).ExpectLine("Ready")
 
 	before := sizeOf(t, items)
@@ -226,7 +228,7 @@ func TestReclaimInABucket(t *testing.T) {
 	d, db := disk{t, append(s3.Env(), "XDG_STATE_HOME="+t.TempDir())}, s3.Bucket+"/db"
 	d.lance("imported", db+"/items.lance")
 	d.says(3, "lancemaster reclaim "+db, "scan", db)
-	d.says(0, "lancemaster reclaim "+db, "run", db)
+	d.says(0, `"reclaimable_bytes"`, "run", db, "-o", "json")
 	d.says(0, "Freed", "reclaim", db, "--yes")
 	d.versions(db+"/items.lance", "1")
 }
