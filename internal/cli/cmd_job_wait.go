@@ -19,6 +19,7 @@ import (
 	"github.com/lancemaster/lancemaster/internal/cli/view"
 	"github.com/lancemaster/lancemaster/internal/job"
 	"github.com/lancemaster/lancemaster/internal/job/reason"
+	"github.com/lancemaster/lancemaster/internal/job/remedy"
 )
 
 const (
@@ -76,10 +77,13 @@ func (a *cli) wait(ctx context.Context, c *client.Client, j api.Job, timeout tim
 		status = exit.NotCommitted
 	}
 	why, then := view.Failure(j), view.AfterFailure(j)
-	if len(why.Command) == 0 {
-		return &exit.Error{Status: status, Why: why.Then(why.Before(then))}
+	switch {
+	case len(why.Command) > 0:
+		return &exit.Error{Status: status, Why: why, Also: []reason.Reason{{Step: then}}}
+	case why.Code == reason.NotAccepted, why.Code == reason.Failed: // their steps lead up to the retry
+		return &exit.Error{Status: status, Why: why.Then(remedy.Run(why.Next, then.Command))}
 	}
-	return &exit.Error{Status: status, Why: why, Also: []reason.Reason{{Step: then}}}
+	return &exit.Error{Status: status, Why: why.Then(why.Before(then))}
 }
 
 func (a *cli) jobWatchCmd() *cobra.Command {

@@ -189,7 +189,6 @@ func (w Waiter) Follow(ctx context.Context, c *client.Client, j *api.Job, timeou
 	if settled(*j) {
 		return nil
 	}
-	w.Open(*j)
 	err := (&queue{Waiter: w, master: c, limit: 1}).runFor(ctx, timeout, []*task{{Submitted: api.Submitted{Job: j}}})
 	stopped := exit.With(exit.Failed, "the wait was ended; job %d goes on", j.ID)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -207,6 +206,9 @@ func (q *queue) runFor(ctx context.Context, timeout time.Duration, tasks []*task
 	defer end()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	for _, t := range only(tasks, func(t *task) bool { return t.Job != nil }) { // only now, as its reader may press Ctrl-C at once
+		q.Open(*t.Job)
+	}
 	if err := q.run(ctx, tasks); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}

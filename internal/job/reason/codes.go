@@ -95,12 +95,12 @@ var (
 	WorkerLost = define("WORKER_LOST", "the worker stopped or fell silent",
 		"see its log, and", "worker", "list")
 	NotAccepted = define("NOT_ACCEPTED", "no backend accepted the job",
-		"start a worker that can do it")
+		"start a worker that can do it, and retry the job")
 	OutcomeUnknown = define("OUTCOME_UNKNOWN", "it is not known whether the job changed the table",
 		"see its indexes with", "index", "list", remedy.Table)
 	Cancelled = define("CANCELLED", "somebody cancelled the job", "")
 	Failed    = define("FAILED", "the job failed",
-		"see the worker's log")
+		"see the worker's log, and retry the job")
 )
 
 // Why work waits.

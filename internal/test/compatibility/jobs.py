@@ -21,6 +21,7 @@ from engine.job import Job
 from engine.lancelib.descriptions import spoiled
 from engine.maintenance import copying, tiers
 from engine.maintenance.segments import Index
+from engine.message import Message, Reason
 from engine.outcome import Outcome
 from engine.protocol import Request, Supervisor
 from engine.safety import compatibility, readers
@@ -61,7 +62,8 @@ def index(table: Path, case: Case) -> None:
 def maintain(table: Path, job: str, split: bool) -> None:
     """With `split`, new rows get a segment of their own, as they do in a large index. Otherwise they are merged."""
     asked = request(table, "COMPACT" if job == UNINDEXED else job.upper())
-    unsafe = {d.name: "a finding" for d in lance.dataset(table).describe_indices()} if job == UNINDEXED else {}
+    finding = Message(Reason.READER_TOO_OLD, "a finding")
+    unsafe = {d.name: finding for d in lance.dataset(table).describe_indices()} if job == UNINDEXED else {}
     with (
         mock.patch.object(readers, "unreadable", return_value=unsafe),
         mock.patch.object(tiers, "cheap_tail", return_value=0),

@@ -9,6 +9,7 @@ import pkgutil
 import subprocess
 import sys
 import uuid
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -63,7 +64,7 @@ def run(table: Table, mutation: str, **fields: object) -> Result:
     if fields.get("index_type") == "INVERTED" and int(table.client.lance.split(".")[0]) < NEW_TEXT_FORMAT:
         request["text_format_version"] = 1
     supervisor = sys.modules["engine.protocol"].Supervisor()
-    result: Result = json.loads(json.dumps(sys.modules["engine.operations"].run(request, supervisor)))
+    result: Result = json.loads(json.dumps(sys.modules["engine.operations"].run(request, supervisor), default=asdict))
     result["reference"] = {
         "job_id": request["job_id"],
         "mutation": mutation,
