@@ -15,6 +15,7 @@ import pyarrow as pa
 
 PATIENCE = 900  # seconds
 DAMAGE_FOUND = 6
+FORK = 3  # the version at which the branch begins
 WAYS = {
     "missing": None,
     "empty": lambda old, _: b"",
@@ -44,7 +45,7 @@ def write(uri: str, dice: random.Random) -> None:
     ds.create_index("vector", "IVF_FLAT", num_partitions=2)
     ds.create_scalar_index(*dice.choice([("id", "BTREE"), ("text", "INVERTED")]))
     ds.tags.create("v1.0", 1)
-    ds.create_branch("side/a")
+    ds.create_branch("side/a", FORK)
     for step in range(1, dice.randint(3, 5)):
         at = dice.randrange(250)
         if step == 1 or dice.choice((True, False)):
@@ -89,6 +90,8 @@ def main() -> None:
             write(f"{root}/{table}.lance", dice)
             whole[table] = content(f"{root}/{table}.lance")
         files = sorted((folder / f"{name}.lance").glob(KINDS[kind]))
+        if name == "transaction-missing":  # Lance's own cleanup removes that of the fork, so its absence is no damage
+            files = [file for file in files if not file.name.startswith(f"{FORK - 1}-")]  # named after the version read
         file = files[0] if kind == "manifest" else dice.choice(files)
         if kind == "manifest" and way == "missing" and not list(file.parent.glob("*hint*")):
             continue  # nothing says that it was there
