@@ -34,6 +34,6 @@ say "4. The same calls, from the unchanged application"
 python3 app.py after.json >/dev/null
 python3 "$demo/compare.py" before.json after.json
 
-say "5. A stub in place of the worker (lancemaster up tables --stub) refuses every job, which changes nothing"
+say "5. A stub in place of the worker (up --stub) refuses every job, and the table stays as it is"
 up tables --stub
 wrapped ends 3 index create local/items id --wait
