@@ -26,6 +26,6 @@ for want in \
   'built vector_idx, recall' 'built shop_idx' \
   '^search +[0-9.]+ ms +[0-9.]+ ms .* of 200$' \
   '^filtered search +[0-9.]+ ms +[0-9.]+ ms .* of 200$' \
-  '^job [0-9]+: NOT_COMMITTED' 'lanceworker-stub accepts no work'; do
+  '^job [0-9]+: NOT_COMMITTED' 'NOT_ACCEPTED: .*\(not implemented\): lanceworker-stub accepts no'; do
   grep -qE "$want" <<<"$output" || fail "no line matches $want"
 done
