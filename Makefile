@@ -479,7 +479,7 @@ bench-learn: build pylance $(BIN)/recall/$(LANCEDB_PYTHON) ## An application's c
 # The other workloads wait for minutes at any scale, or repeat a suite of faults.
 .PHONY: bench-sample
 bench-sample: ## Check that the benchmarks run, and the recall on one real data set (etcd, apt)
-	$(MAKE) bench SCALE=0.02 ONLY='Tables|Syncing|Jobs|Event|Day|Admissions'
+	$(MAKE) bench SCALE=0.02 ONLY='Tables|CPU|Syncing|Jobs|Event|Day|Admissions'
 	$(MAKE) bench-recall ONLY=fashion
 	$(MAKE) bench-large ROWS=50000 ONLY='key|verify|deletes'
 	$(MAKE) bench-learn ROWS=50000 ONLY=calls

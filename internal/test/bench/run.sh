@@ -17,6 +17,10 @@ measure() {
 }
 
 measure StaleTables test/real
+measure CPUOfManyTables test/real
+measure CPUOfManyAppends test/real
+measure CPUOfManyVersions test/real
+measure CPUOfStaleTables test/real
 measure Syncing test/real
 measure Verify test/real
 measure StaleTablesOnS3 test/real

@@ -95,12 +95,3 @@ func (c *cluster) killLeader() {
 	})
 	leader.Process = leader.start()
 }
-
-func script(t *testing.T, name string) string {
-	t.Helper()
-	path, err := filepath.Abs(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}

@@ -116,11 +116,16 @@ func (tb *table) timeKeep(catalog, folder string, count int) float64 {
 
 func timeLoop(b *testing.B, env []string, uri string, count int) float64 {
 	b.Helper()
+	return lastNumber(b, fleet(b, env, lancedbPython(b), "loop", uri, strconv.Itoa(count)))
+}
+
+func lancedbPython(b *testing.B) string {
+	b.Helper()
 	lancedb := os.Getenv("LANCEMASTER_LANCEDB_PYTHON")
 	if lancedb == "" {
 		b.Fatal("LANCEMASTER_LANCEDB_PYTHON must name a Python with lancedb")
 	}
-	return lastNumber(b, fleet(b, env, lancedb, "loop", uri, strconv.Itoa(count)))
+	return lancedb
 }
 
 func lastNumber(b *testing.B, output string) float64 {
@@ -136,15 +141,21 @@ func lastNumber(b *testing.B, output string) float64 {
 // fleet runs fleet.py, and returns its output.
 func fleet(t testing.TB, env []string, python string, args ...string) string {
 	t.Helper()
-	script, err := filepath.Abs("fleet.py")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := programs.Launch(t, args[0], env, python, append([]string{script}, args...)...)
+	p := programs.Launch(t, args[0], env, python, append([]string{script(t, "fleet.py")}, args...)...)
 	if p.Wait(fleetPatience); p.ExitCode() != 0 {
 		t.Fatalf("%v ended with exit code %d", args, p.ExitCode())
 	}
 	return p.Out()
+}
+
+// script returns the path of a file beside the tests.
+func script(t testing.TB, name string) string {
+	t.Helper()
+	path, err := filepath.Abs(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 func makeModel(b *testing.B, state string) string {
@@ -167,11 +178,22 @@ func copyTable(b *testing.B, model, folder string, count int) {
 // usage is that of a process and its descendants.
 type usage struct {
 	seconds   float64 // of CPU, with that of descendants that have ended
+	own       float64 // of those seconds, the process's own
 	megabytes float64 // resident
 }
 
-func usageOf(t testing.TB, pid int) (u usage) {
+func usageOf(t testing.TB, pid int) usage {
 	t.Helper()
+	u := statOf(pid)
+	for _, child := range children(t, pid) {
+		more := usageOf(t, child)
+		u.seconds, u.megabytes = u.seconds+more.seconds, u.megabytes+more.megabytes
+	}
+	return u
+}
+
+// statOf leaves out the descendants that still run.
+func statOf(pid int) (u usage) {
 	const ticks = 100 // in a second, on every Linux
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -182,11 +204,9 @@ func usageOf(t testing.TB, pid int) (u usage) {
 		value, _ := strconv.ParseFloat(strings.Fields(rest)[number-3], 64)
 		return value
 	}
-	u = usage{seconds: (field(14) + field(15) + field(16) + field(17)) / ticks, megabytes: field(24) * float64(os.Getpagesize()) / 1e6}
-	for _, child := range children(t, pid) {
-		more := usageOf(t, child)
-		u.seconds, u.megabytes = u.seconds+more.seconds, u.megabytes+more.megabytes
-	}
+	u.own = (field(14) + field(15)) / ticks
+	u.seconds = u.own + (field(16)+field(17))/ticks
+	u.megabytes = field(24) * float64(os.Getpagesize()) / 1e6
 	return u
 }
 
