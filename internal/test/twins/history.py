@@ -16,6 +16,7 @@ from typing import Any
 
 import lance
 
+import retention
 from processes import Failed, wait
 from scenarios import CURRENT, MAINTAINED, RETRIES_DELETES, RIGHT_FILTERS, Scenario, Version
 
@@ -234,8 +235,9 @@ class History:
 
         def old_versions() -> str:
             oldest = self.app("version", self.kept, fresh=fresh_handles)
-            count = sum(version_of(manifest) < oldest for manifest in self.kept.glob("_versions/*.manifest"))
-            return f"{count} old versions remain" if count > len(self.references) else ""
+            clones = [self.kept.with_stem(one["clone"]) for one in self.references if "clone" in one]
+            left = retention.needless(self.kept, oldest, clones)
+            return f"the old versions {left} remain" if left else ""
 
         self.master("keep", self.name, "--keep-versions=3s", f"--fresh-handles={fresh_handles}")
         wait(lambda: self.pending(space_excuses=False) or old_versions())
@@ -302,11 +304,6 @@ class History:
             truth = set(self.app("filter", self.twin, where="text LIKE '%{}%'".format(query.strip('"'))))
             if not twin or len(kept) != len(set(kept)) or not truth & set(twin) <= set(kept) <= truth | set(twin):
                 raise Failed(f"{query} has {len(kept)} hits, {len(twin)} on the twin, and is in {len(truth)} rows")
-
-
-def version_of(manifest: Path) -> int:
-    number = int(manifest.stem)
-    return min(number, 2**64 - 1 - number)  # newer tables count down, so that a listing begins with the latest
 
 
 def stored(table: Path) -> int:
