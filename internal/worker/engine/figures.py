@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
 
 from lance import LanceDataset
 from lance.fragment import FragmentMetadata
 
 from engine.job import Job
+from engine.lancelib.private import data_path
 from engine.lancelib.table import Table
 
 # Index segments and data files by their paths in the table, with their sizes. Old writers noted none.
 Sizes = dict[str, int | None]
-
-THREADS = 16
 
 
 def segments(ds: LanceDataset) -> Sizes:
@@ -23,7 +21,7 @@ def segments(ds: LanceDataset) -> Sizes:
 
 
 def data(fragments: Iterable[FragmentMetadata]) -> Sizes:
-    return {f"data/{file.path}": file.file_size_bytes for f in fragments for file in f.files}
+    return {f"data/{data_path(file)}": file.file_size_bytes for f in fragments for file in f.files}
 
 
 def segments_before(ds: LanceDataset, fallback: Sizes) -> Sizes:
@@ -47,5 +45,4 @@ def total(table: Table, sizes: Sizes) -> int:
         return 0
 
     known = sum(size or 0 for size in sizes.values())
-    with ThreadPoolExecutor(THREADS) as pool:
-        return known + sum(pool.map(measure, [path for path, size in sizes.items() if not size]))
+    return known + sum(table.files.each([path for path, size in sizes.items() if not size], measure))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 from collections.abc import Iterable
 
 from lance import LanceDataset
@@ -30,7 +31,8 @@ def check_cleanup(job: Job, ds: LanceDataset, going: set[int]) -> None:
     head, oldest = history.at(ds.version), history.at(min(going))
     if not head:
         return
-    first_kept = next(filter(None, map(history.at, (n for n in history.whole if n > max(going)))), head)
+    later = history.whole[bisect.bisect_right(history.whole, max(going)) :]
+    first_kept = next(filter(None, map(history.at, later)), head)
     came = files(first_kept) - files(oldest)
     damages = structure(head, head.fragments.values())
     if not damages:

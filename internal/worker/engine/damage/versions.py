@@ -18,6 +18,7 @@ from engine.lancelib import disk
 from engine.lancelib.errors import NEWER, SENSELESS, UNDECODABLE
 from engine.lancelib.files import Store, open_store
 from engine.lancelib.manifest import NEWEST_FOOTER, ManifestFile, StoredSegment, format_of, hinted, version_of
+from engine.lancelib.private import data_path
 from engine.lancelib.staging import Staged
 from engine.lancelib.table import Table
 from engine.message import Reason
@@ -26,6 +27,7 @@ from engine.safety import compatibility
 
 CACHE = 64 << 20  # bytes of metadata, and of indexes
 KEPT = 8  # open versions
+MANIFEST = re.compile(r"(?:^|/)(_versions/\d+\.manifest)$")
 
 
 class Roots:
@@ -119,7 +121,7 @@ class Version:
 
     def data_files(self, fragment: FragmentMetadata) -> list[File]:
         files = [*fragment.files, *(overlay.data_file for overlay in fragment.overlays)]
-        return [File(*self._locate(f.base_id, "data/", f.path), "data", f.file_size_bytes) for f in files]
+        return [File(*self._locate(f.base_id, "data/", data_path(f)), "data", f.file_size_bytes) for f in files]
 
     def deletion_file(self, fragment: FragmentMetadata) -> File | None:
         deletions = fragment.deletion_file
@@ -216,7 +218,7 @@ class History:
         if len(messages) != len(fragments):
             return {f.fragment_id: f.metadata for f in fragments}
         new = {m: self._counted(f, stored) for m, f in zip(messages, fragments, strict=True) if m not in self._decoded}
-        check_names(file.path for f in new.values() for file in f.files)
+        check_names(data_path(file) for f in new.values() for file in f.files)
         self._decoded = {message: new.get(message) or self._decoded[message] for message in messages}
         return {f.id: f for f in self._decoded.values()}
 
@@ -282,7 +284,7 @@ class History:
 def manifests_in(store: Store, prefix: str) -> dict[int, str]:
     found = {}
     for path in store.under(f"{prefix}_versions"):
-        if name := re.search(r"(?:^|/)(_versions/\d+\.manifest)$", path):
+        if name := MANIFEST.search(path):
             found[version_of(name[1])] = prefix + name[1]
     return found
 

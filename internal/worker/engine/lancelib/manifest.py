@@ -150,6 +150,11 @@ def with_files_in(ds: LanceDataset, folder: str, sizes: dict[str, int]) -> bytes
     return changed + delimited(BASES, numeric(BASE_ID, base) + delimited(BASE_PATH, folder.encode()))
 
 
+def paths_for(version: int) -> tuple[str, str]:
+    """Return where the manifest of a version is in the newer naming scheme, and in the older one."""
+    return f"_versions/{LAST_VERSION - version}.manifest", f"_versions/{version}.manifest"
+
+
 def version_of(path: str) -> int:
     number = int(path.removeprefix("_versions/").removesuffix(".manifest"))
     return min(number, 2**64 - 1 - number)  # newer writers count down
@@ -266,15 +271,21 @@ class ManifestFile:
         entries = [dict(fields(entry)) for entry in repeated(self.message, SCHEMA_METADATA)]
         return {entry.get(1, b""): entry.get(2, b"") for entry in entries}
 
+    def index_section(self) -> bytes:
+        return self._section(self.fields.get(INDEX_SECTION))
+
     def index_entries(self) -> list[bytes]:
-        return repeated(self._section(self.fields.get(INDEX_SECTION)), 1)
+        return repeated(self.index_section(), 1)
 
     def segments(self) -> list[StoredSegment]:
         return [StoredSegment.parse(entry) for entry in self.index_entries()]
 
     def own_paths(self) -> list[str]:
         """Return what it names beside the files of its fragments, in whichever base that is."""
-        return [f"_transactions/{self.transaction_file}", *(f"_indices/{segment.id}" for segment in self.segments())]
+        return [f"_transactions/{self.transaction_file}", *self.index_paths()]
+
+    def index_paths(self) -> list[str]:
+        return [f"_indices/{segment.id}" for segment in self.segments()]
 
     def columns(self) -> list[tuple[Any, ...]]:
         """Return what gives the columns of a data file their meaning."""
@@ -340,6 +351,15 @@ def deletion_path(fragment: int, deletions: dict[int, Any]) -> str:
     return f"_deletions/{name}.{'bin' if deletions.get(DELETIONS_TYPE) else 'arrow'}"
 
 
+def split(content: bytes) -> tuple[bytes, bytes]:
+    """Return the sections and the message of a manifest, or raise if they do not add up to its size."""
+    start = int.from_bytes(content[-FOOTER:-8], "little")
+    length = int.from_bytes(content[start : start + LENGTH], "little")
+    if not format_of(content) or start + LENGTH + length + FOOTER != len(content):
+        raise ValueError("it is cut off or overwritten")
+    return content[:start], content[start + LENGTH : -FOOTER]
+
+
 def assembled(sections: bytes, message: bytes, file_format: bytes) -> ManifestFile:
     length = len(message).to_bytes(LENGTH, "little")
     return ManifestFile(sections + length + message + len(sections).to_bytes(8, "little") + file_format)
@@ -368,8 +388,7 @@ def beginning_of(remains: bytes, like: ManifestFile) -> ManifestFile | None:
 
 def stored(table: Table, version: int) -> tuple[str, ManifestFile]:
     """Read the manifest of a version, and return its path too."""
-    for name in (LAST_VERSION - version, version):
-        path = f"_versions/{name}.manifest"
+    for path in paths_for(version):
         if content := table.files.content(path):
             return path, ManifestFile(content)
     raise FileNotFoundError(f"the manifest of version {version} is gone")

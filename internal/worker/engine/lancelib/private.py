@@ -8,10 +8,16 @@ from typing import Any
 import lance
 import pyarrow as pa
 from lance import LanceDataset
+from lance.fragment import DataFile
 
 
 def serialized_manifest(ds: LanceDataset) -> bytes:
     return ds._ds.serialized_manifest()
+
+
+def data_path(file: DataFile) -> str:
+    """Return the path of a file in its folder. The public property defines a class in each call."""
+    return file._path
 
 
 def take_rows(ds: LanceDataset, ids: list[int], columns: Any) -> pa.Table:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 VARINT = 0
 DELIMITED = 2
 WIDTHS = {1: 8, 5: 4}  # of the other wire types
+ONE_BYTE = 127  # the largest number that takes one
+NUMBER_AND_VALUE = operator.itemgetter(0, 1)
 
 
 def mapped(message: bytes, number: int, change: Callable[[bytes], bytes]) -> bytes:
@@ -33,19 +36,33 @@ def encoded(number: int) -> bytes:
 
 def fields(message: bytes) -> Iterator[tuple[int, Any]]:
     """Yield the number and the value of each field, which is an integer or bytes."""
-    at = 0
-    while at < len(message):
-        tag, at = varint(message, at)
-        number, wire = divmod(tag, 8)
-        if wire == VARINT:
+    return map(NUMBER_AND_VALUE, located(message))
+
+
+def located(message: bytes, at: int = 0) -> Iterator[tuple[int, Any, int]]:
+    """Yield the fields from an offset on, each with the offset after it."""
+    size = len(message)
+    while at < size:
+        tag = message[at]
+        at += 1
+        if tag > ONE_BYTE:  # few numbers are longer, and a call costs more than the rest of a field
+            tag, at = varint(message, at - 1)
+        wire = tag & 7
+        if wire in WIDTHS:
+            value = WIDTHS[wire]
+        elif wire not in (VARINT, DELIMITED):
+            raise KeyError(wire)
+        elif (value := message[at]) > ONE_BYTE:
             value, at = varint(message, at)
-            yield number, value
+        else:
+            at += 1
+        if wire == VARINT:
+            yield tag >> 3, value, at
             continue
-        length, at = varint(message, at) if wire == DELIMITED else (WIDTHS[wire], at)
-        if at + length > len(message):
+        at += value
+        if at > size:
             raise ValueError("a field of the message ends after it")
-        yield number, message[at : at + length]
-        at += length
+        yield tag >> 3, message[at - value : at], at
 
 
 def numbers(packed: bytes) -> list[int]:
@@ -62,16 +79,16 @@ def varint(message: bytes, at: int) -> tuple[int, int]:
     """Return the number at an offset, and the offset after it."""
     value = shift = 0
     while True:
-        more, bits = divmod(message[at], 128)
-        value |= bits << shift
+        byte = message[at]
+        value |= (byte & ONE_BYTE) << shift
         shift += 7
         at += 1
-        if not more:
+        if byte <= ONE_BYTE:
             return value, at
 
 
 def repeated(message: bytes, number: int) -> list[bytes]:
-    return [value for n, value in fields(message) if n == number]
+    return [value for n, value, _ in located(message) if n == number]
 
 
 def replaced(message: bytes, values: Mapping[int, int | bytes | None]) -> bytes:

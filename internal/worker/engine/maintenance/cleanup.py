@@ -9,7 +9,6 @@ import os
 import re
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import cast
 
 from lance import LanceDataset
 
@@ -21,6 +20,7 @@ from engine.job import Job
 from engine.lancelib import disk, errors, manifest
 from engine.lancelib.errors import DENIED
 from engine.lancelib.files import Entry
+from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.maintenance import marker
 from engine.maintenance.report import report
@@ -40,13 +40,15 @@ def cleanup(job: Job) -> Result:
     ds = job.table.open()
     retention = timedelta(milliseconds=job.request["older_than_ms"])
     files = job.table.files.inventory(ds)
-    expired = expired_versions(ds, datetime.now().astimezone() - retention)
-    live = Liveness(job, files, unneeded(job, ds, expired))
+    references = References(job.table, files, liveness.check_manifest)
+    references.read(ds)
+    expired = expired_versions(references, datetime.now().astimezone() - retention)
+    live = Liveness(job, files, unneeded(job, ds, expired), references)
     run = Run(job, live)
     job.count(bytes_freed=0)
     if live.going:
         check_deletes(job)
-        links.check(job, live, live.dead()[0])
+        links.check(job, live, live.dead()[0] if links.linked(job) else [])
         gates.check_cleanup(job, live.ds, live.going)
     run.remove_leftovers(retention)  # first, since they would pass for those of a writer that a barrier waits for
     if live.going:
@@ -159,9 +161,9 @@ class Run:
         return notices
 
 
-def expired_versions(ds: LanceDataset, moment: datetime) -> set[int]:
+def expired_versions(references: References, moment: datetime) -> set[int]:
     """Readers may have opened what was the newest version at that moment, however old it is."""
-    old = {v["version"] for v in ds.versions() if cast(datetime, v["timestamp"]).astimezone() <= moment}
+    old = {version for version, committed in references.committed.items() if committed <= moment}
     return old - {max(old, default=0)}
 
 

@@ -8,19 +8,18 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import timedelta
 
 import lance
-import pyarrow as pa
-import pyarrow.compute as pc
 from lance import LanceDataset
 
 from engine.job import Job
 from engine.lancelib import manifest
 from engine.lancelib.files import Entry
 from engine.lancelib.manifest import ManifestFile
+from engine.lancelib.references import References
 from engine.lancelib.table import Table
 from engine.message import TABLE, Reason, lancemaster
 from engine.outcome import Failure, Outcome, Refusal
@@ -35,13 +34,12 @@ OF_LANCE = re.compile(
 # Lance alone knows which files are alive in any other folder, such as _blobs.
 KNOWN = re.compile(r"(data|_deletions|_transactions|_indices|_versions|_refs|_mem_wal|tree|_lancemaster\w*)/|[^/]*$")
 BRANCH_MANIFEST = re.compile(r"tree/.+/_versions/\d+\.manifest")
-CHUNK = 200_000  # rows of the list of tracked files that are held at once
 
 
 def unit(path: str) -> str:
     """Name what a file is kept with: an index segment is one unit, and so are a data file and its blobs."""
     if path.startswith("_indices/"):
-        return "/".join(path.split("/")[:2])
+        return "/".join(path.split("/", 2)[:2])
     if path.endswith(".blob"):
         return path.rpartition("/")[0]
     return path.removesuffix(".lance")
@@ -71,13 +69,17 @@ class Candidate:
 class Liveness:
     """Sorts the files of a table, given the versions that go. Where a file is does not count: its name is random."""
 
-    def __init__(self, job: Job, files: dict[str, Entry], going: Collection[int]) -> None:
+    def __init__(
+        self, job: Job, files: dict[str, Entry], going: Collection[int], references: References | None = None
+    ) -> None:
         """The files were listed before, so each version that can name one of them is seen here."""
         self.table = job.table
         self.files = files
         self.going = set(going)
-        self.manifests: dict[int, str] = {}  # by version
-        self.transactions: dict[int, str] = {}
+        self._references = references or References(job.table, files, check_manifest)
+        self.manifests = self._references.manifests  # by version
+        self.transactions = self._references.transactions
+        self._counted = 0  # the newest version whose files are in the two sets
         self._alive: set[str] = set()  # units
         self._named: set[str] = set()
         self._branch_manifests: set[str] = set()
@@ -87,24 +89,27 @@ class Liveness:
     def catch_up(self) -> LanceDataset:
         """Take in the roots that have come since the last call, and return the newest version."""
         self.ds = self.table.open()
-        check_flags(manifest.flags(self.ds))
-        self._managed_blobs |= bool(manifest.flags(self.ds).reader & manifest.MANAGED_BLOBS)
+        flags = manifest.flags(self.ds)
+        check_flags(flags)
+        self._managed_blobs |= bool(flags.reader & manifest.MANAGED_BLOBS)
         if self.ds.version not in self.manifests:
-            self._read_versions(max(self.manifests, default=0) + 1)
+            self._references.read(self.ds)
         if self.ds.version not in self.manifests or self.ds.version in self.going:
             raise Failure(Outcome.CONFLICT, "the table was replaced while its versions were read", retry=True)
+        self._count_versions()
         self.going &= self.manifests.keys()
         self.keep(pinned(self.ds) if self.going else ())
         self._read_branches()
         return self.ds
 
-    def _read_versions(self, first: int) -> None:
-        going = pa.array(sorted(self.going), pa.int64())
-        for rows in in_chunks(self.ds.tracked_files(min_version=first)):
-            self.manifests |= paths_by_version(rows, "manifest")
-            self.transactions |= paths_by_version(rows, "transaction file")
-            self._named |= tracked_units(rows)
-            self._alive |= tracked_units(rows.filter(pc.invert(pc.is_in(rows["version"], going))))
+    def _count_versions(self) -> None:
+        new = [version for version in self.manifests if version > self._counted]
+        if not new:
+            return
+        self._named.update(map(unit, self._references.paths(new)))
+        self._alive.update(map(unit, self._references.paths([version for version in new if version not in self.going])))
+        self._alive |= tracked_units(self.ds, self.ds.version)  # a second opinion, where a mistake would cost most
+        self._counted = new[-1]
 
     def _read_branches(self) -> None:
         """Go by the folders. A branch has no file in _refs yet while it is created, and may have lost it."""
@@ -132,14 +137,18 @@ class Liveness:
     def dead(self) -> tuple[list[Entry], list[Entry]]:
         """Return the files that only the versions which go have named, and those that no version names."""
         released, unnamed = [], []
+        asks_lance = False
         for path, file in self.files.items():
-            if self.is_left_to_lance(path) or self.is_alive(path):
+            name = unit(path)
+            if self.is_left_to_lance(path):
+                asks_lance = True
+            elif name in self._alive:
                 continue
-            if unit(path) in self._named and not path.endswith(".manifest"):
+            elif name in self._named and not path.endswith(".manifest"):
                 released.append(file)
             elif OF_LANCE.fullmatch(path):
                 unnamed.append(file)
-        if any(map(self.is_left_to_lance, self.files)):
+        if asks_lance:
             for found in candidates(self.ds, self.files, timedelta(0), [0, *self.going]):  # the list must not be empty
                 if self.is_left_to_lance(found.file.path):
                     (released if found.released else unnamed).append(found.file)
@@ -166,26 +175,12 @@ def candidates(
     return found
 
 
-def in_chunks(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
-    held, rows = [], 0
-    for batch in batches:
-        held.append(batch)
-        rows += len(batch)
-        if rows >= CHUNK:
-            yield pa.Table.from_batches(held)
-            held, rows = [], 0
-    if held:
-        yield pa.Table.from_batches(held)
+def tracked_units(ds: LanceDataset, first: int) -> set[str]:
+    """Ask Lance what the versions from one on name.
 
-
-def paths_by_version(tracked: pa.Table, kind: str) -> dict[int, str]:
-    rows = tracked.filter(pc.equal(tracked["type"], kind))
-    return dict(zip(rows["version"].to_pylist(), rows["path"].to_pylist(), strict=True))
-
-
-def tracked_units(tracked: pa.Table) -> set[str]:
-    """A base that is no table has its data files at the top. It may be the table's own data folder."""
-    paths = tracked["path"].unique().to_pylist()
+    A base that is no table has its data files at the top. It may be the table's own data folder.
+    """
+    paths = (path for batch in ds.tracked_files(min_version=first) for path in batch["path"].to_pylist())
     return {unit(path if "/" in path else f"data/{path}") for path in paths}
 
 
@@ -218,8 +213,13 @@ def check_manifest(path: str, stored: ManifestFile) -> None:
         raise Refusal(Reason.WORKER_OUTDATED, f"{path} lists its fragments in other files", "upgrade lancemaster")
 
 
+@functools.lru_cache(maxsize=16)
+def is_known(flags: manifest.Flags) -> bool:
+    return compatibility.unknown_flags({}, flags) == manifest.Flags()
+
+
 def check_flags(flags: manifest.Flags) -> None:
-    if compatibility.unknown_flags({}, flags) != manifest.Flags():
+    if not is_known(flags):
         raise Refusal(
             Reason.WORKER_OUTDATED,
             f"the table has features that pylance {lance.__version__} lacks, so it is not known which files it needs",

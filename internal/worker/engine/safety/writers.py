@@ -16,6 +16,7 @@ from lance import LanceDataset
 
 from engine.lancelib import disk, history
 from engine.lancelib.files import DATA, INDEXES, Entry, LocalStore, birth_time
+from engine.lancelib.private import data_path
 from engine.lancelib.table import Table
 from engine.safety import diskwatch
 
@@ -64,7 +65,7 @@ class Writers:
         store = self.table.files
         if not isinstance(store, LocalStore):
             return ""
-        self._settled |= self.own | {f"data/{file.path}" for f in ds.get_fragments() for file in f.data_files()}
+        self._settled |= self.own | data_files(ds)
         recent = time.time() - SILENCE
         new = [file for file in store.listing(ds, DATA) if file.arrived > recent and file.path not in self._settled]
         copied = {file.path for file in new if birth_time(store.folder / file.path) > file.modified}
@@ -84,7 +85,7 @@ class Writers:
                 return committed
 
     def _uncommitted(self, ds: LanceDataset) -> set[Entry]:
-        known = self.own | {f"data/{file.path}" for f in ds.get_fragments() for file in f.data_files()}
+        known = self.own | data_files(ds)
         segments = {s.uuid for d in ds.describe_indices() for s in d.segments}
         recent = time.time() - ABANDONED
         files = {
@@ -114,6 +115,10 @@ class Writers:
             return bool(self.table.files.reader(file.path).metadata().schema.names != ds.schema.names)
         except (OSError, ValueError):
             return self.table.files.contains(file.path)
+
+
+def data_files(ds: LanceDataset) -> set[str]:
+    return {f"data/{data_path(file)}" for f in ds.get_fragments() for file in f.data_files()}
 
 
 def last_row_change(ds: LanceDataset) -> int:

@@ -14,9 +14,12 @@ from lance.optimize import Compaction
 
 from engine import operations
 from engine.lancelib import errors
+from engine.lancelib.references import References
+from engine.lancelib.table import Table
 from engine.maintenance import cleanup, tiers
 from engine.outcome import Outcome, size
 from engine.protocol import Supervisor
+from engine.safety import liveness
 from engine.tests.conftest import ROWS, rows
 from engine.tests.test_engine import append, coverage, request, run
 
@@ -163,10 +166,12 @@ def test_cleanup_keeps_what_was_the_newest_within_the_time(uri, monkeypatch):
     ds = lance.dataset(uri)
     written = [v["timestamp"].astimezone() for v in ds.versions()]
     expired = cleanup.expired_versions
-    assert expired(ds, written[2]) == {1, 2}
-    assert expired(ds, written[2] - timedelta(microseconds=1)) == {1}
-    assert expired(ds, written[0] - timedelta(days=1)) == set()
-    monkeypatch.setattr(cleanup, "expired_versions", lambda ds, _: expired(ds, written[1]))
+    read = References(Table(uri, None), {}, liveness.check_manifest)
+    read.read(ds)
+    assert expired(read, written[2]) == {1, 2}
+    assert expired(read, written[2] - timedelta(microseconds=1)) == {1}
+    assert expired(read, written[0] - timedelta(days=1)) == set()
+    monkeypatch.setattr(cleanup, "expired_versions", lambda found, _: expired(found, written[1]))
     assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
     assert versions(uri) == [2, 3, 4]
 

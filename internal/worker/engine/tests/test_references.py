@@ -1,0 +1,151 @@
+"""The engine's own reading of a table's history gives what Lance's does, and decodes nothing twice."""
+
+from __future__ import annotations
+
+import random
+import shutil
+from collections import Counter, defaultdict
+from pathlib import Path
+
+import lance
+import pyarrow as pa
+import pytest
+from lance import LanceOperation
+from lance.fragment import write_fragments
+
+from engine.lancelib import manifest
+from engine.lancelib.files import LocalStore
+from engine.lancelib.references import References
+from engine.lancelib.table import Table
+from engine.outcome import Failure, Outcome
+from engine.safety import liveness
+from engine.safety.liveness import unit
+from engine.tests.conftest import rows
+from engine.tests.test_engine import append
+from engine.tests.test_maintenance import keep, versions
+
+FIXTURES = Path(__file__).parents[4] / "testdata" / "lance"
+
+
+def ours(uri: str) -> dict[int, tuple]:
+    table = Table(uri, None)
+    ds = table.open()
+    read = References(table, table.files.inventory(ds), liveness.check_manifest)
+    read.read(ds)
+    found = {}
+    for version, time in read.committed.items():
+        # Lance lists the files of an index, and the fixtures lack some.
+        paths = [path for path in read.paths([version]) if not path.startswith("_indices/") or Path(uri, path).exists()]
+        found[version] = time, set(map(unit, paths))
+    return found
+
+
+def of_lance(uri: str) -> dict[int, tuple]:
+    ds = Table(uri, None).open()
+    units = defaultdict(set)
+    for row in ds.tracked_files().read_all().to_pylist():
+        units[row["version"]].add(unit(row["path"] if "/" in row["path"] else f"data/{row['path']}"))
+    return {v["version"]: (v["timestamp"].astimezone(), units[v["version"]]) for v in ds.versions()}
+
+
+def play(uri: str, seed: int, **layout) -> None:
+    dice = random.Random(seed)
+    ds = lance.write_dataset(rows(60).select(["id", "text"]), uri, max_rows_per_file=20, **layout)
+
+    def some() -> pa.Table:
+        return rows(5, dice.randrange(90) // 10 * 10).select(["id", "text"])
+
+    steps = [
+        lambda: ds.insert(some()),
+        lambda: ds.insert(some()),
+        lambda: ds.delete(f"id % 30 = {dice.randrange(30)}"),
+        lambda: ds.update({"text": "'new'"}, f"id = {dice.randrange(60)}"),
+        lambda: ds.add_columns({f"c{ds.version}": "id * 2"}),
+        lambda: ds.drop_columns(ds.schema.names[2:]) if ds.schema.names[2:] else None,
+        lambda: ds.create_scalar_index("id", dice.choice(["BTREE", "BITMAP"]), name=dice.choice("ab")),
+        lambda: ds.optimize.optimize_indices(num_indices_to_merge=dice.randrange(2)),
+        lambda: ds.optimize.compact_files(defer_index_remap=dice.random() < 0.3 and not ds.has_stable_row_ids),
+        lambda: ds.update_config({"step": str(ds.version)}),
+        lambda: ds.checkout_version(dice.randint(1, ds.version)).restore(),
+        lambda: ds.insert(some(), mode="overwrite"),
+    ]
+    for step in dice.sample(2 * steps, 2 * len(steps)):
+        step()
+        ds = lance.dataset(uri)
+
+
+@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize(
+    "layout",
+    [{}, {"enable_stable_row_ids": True}, {"enable_v2_manifest_paths": False, "data_storage_version": "2.0"}],
+    ids=["plain", "stable row ids", "old names"],
+)
+def test_each_version_has_the_time_and_the_files_that_lance_gives(tmp_path, seed, layout):
+    uri = str(tmp_path / "table")
+    play(uri, seed, **layout)
+    assert ours(uri) == of_lance(uri)
+    for version in random.Random(seed).sample(versions(uri)[:-1], 5):
+        Path(uri, manifest.stored(Table(uri, None), version)[0]).unlink()
+    assert ours(uri) == of_lance(uri)
+
+
+@pytest.mark.parametrize("name", ["behind", "deferred", "indexed", "nested", "v1names"])
+def test_so_it_is_for_other_writers(tmp_path, name):
+    uri = str(shutil.copytree(FIXTURES / f"{name}.lance", tmp_path / "table"))
+    assert ours(uri) == of_lance(uri)
+
+
+@pytest.mark.parametrize("name", ["a b", "é%20#"])
+def test_so_it_is_for_files_that_the_application_has_named(uri, name):
+    (fragment,) = write_fragments(rows(5), uri)
+    Path(uri, "data", fragment.files[0].path).rename(Path(uri, "data", f"{name}.lance"))
+    fragment.files[0]._path = f"{name}.lance"
+    lance.LanceDataset.commit(uri, LanceOperation.Append([fragment]), read_version=1)
+    assert ours(uri) == of_lance(uri)
+
+
+def test_a_flipped_bit_is_noticed_or_misleads_no_more_than_it_does_lance(tmp_path):
+    uri = str(tmp_path / "table")
+    ds = lance.write_dataset(pa.table({"id": [1, 2]}), uri)
+    ds.create_scalar_index("id", "BTREE")
+    ds.delete("id = 1")
+    for _ in range(2):
+        ds.insert(pa.table({"id": [3]}))
+    path, stored = manifest.stored(Table(uri, None), 4)
+    whole = of_lance(uri)
+    for at, byte in enumerate(stored.content):
+        Path(uri, path).write_bytes(stored.content[:at] + bytes([byte ^ 1 << at % 8]) + stored.content[at + 1 :])
+        try:
+            found = ours(uri)
+        except Failure:
+            continue
+        try:
+            assert found == of_lance(uri), at
+        except (OSError, ValueError):  # Lance checks more of an index than tells which files it has
+            assert (at < len(stored.index_section()) + manifest.LENGTH, found) == (True, whole), at
+
+
+def test_a_damaged_manifest_stops_a_cleanup(uri):
+    append(uri)
+    append(uri)
+    Path(uri, manifest.stored(Table(uri, None), 2)[0]).write_bytes(b"")
+    ended = keep(uri, "CLEANUP")
+    assert (ended["outcome"], ended["retry"], len(list(Path(uri).glob("_versions/*.manifest")))) == (
+        Outcome.FAILED,
+        True,
+        3,
+    )
+
+
+def test_a_cleanup_reads_each_manifest_and_decodes_each_fragment_once(tmp_path, monkeypatch):
+    uri = str(tmp_path / "table")
+    for i in range(20):
+        lance.write_dataset(rows(2, 2 * i), uri, mode="append")
+    reads, decoded = Counter(), Counter()
+    read, paths_of = LocalStore.read, manifest.paths_of
+    monkeypatch.setattr(LocalStore, "read", lambda store, path, *more: reads.update([path]) or read(store, path, *more))
+    monkeypatch.setattr(manifest, "paths_of", lambda fragment: decoded.update([fragment]) or paths_of(fragment))
+    monkeypatch.setattr(lance.LanceDataset, "versions", None)
+    assert keep(uri, "CLEANUP")["outcome"] == Outcome.DONE
+    assert {reads[manifest.paths_for(version)[0]] for version in range(2, 20)} == {1}
+    assert list(decoded.values()) == [1] * 20
