@@ -5,6 +5,7 @@ from datetime import timedelta
 from pathlib import Path
 
 ROWS, APPENDED = 300, 3
+MOST_FRAGMENTS, MOST_VERSIONS = 4, 2
 
 
 def make(uri, appends, compact_every="0"):
@@ -42,9 +43,9 @@ def check(folder, command, appends):
     for path in Path(folder).glob("*.lance"):
         table = lance.dataset(path)
         assert table.count_rows() == ROWS + int(appends) * APPENDED, f"{path} has lost rows"
-        assert len(table.get_fragments()) <= 4, f"{path} is not compacted"
+        assert len(table.get_fragments()) <= MOST_FRAGMENTS, f"{path} is not compacted"
         if command == "reclaim":
-            assert len(table.versions()) <= 2, f"{path} has old versions"
+            assert len(table.versions()) <= MOST_VERSIONS, f"{path} has old versions"
         else:
             assert table.describe_indices()[0].num_rows_indexed == table.count_rows(), f"{path} has unindexed rows"
 
